@@ -1,5 +1,6 @@
 // Users who put frontends before pods, and the invariants of their addresses, ports and routes.
 
+import { listReservations } from "../../src/model/state/admission/port-owners.ts";
 import { frontendKey, publishedByFrontends } from "../../src/model/state/frontends/frontend.ts";
 import {
   type ClusterState,
@@ -15,19 +16,49 @@ import { listEligibleTasks } from "../../src/proxy/discovery/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import { deleteObject, type ObjectArea, pick, putObject, type UserView } from "./object-area.ts";
 import { workloads } from "./pod-specs.ts";
+import { namespace as ownNamespace } from "./services.ts";
 
 export const frontendArea: ObjectArea = {
   draw: (view) => [drawChange(view), drawChange(view)],
-  checkEntry: ({ before, after }) => [...checkAddresses(before, after), ...checkPorts(after)],
+  checkEntry: ({ before, after }) => [
+    ...checkAddresses(before, after),
+    ...checkPorts(after),
+    ...checkReservation(before, after),
+  ],
   checkConverged: checkRoutes,
 };
 
+const reservedPort = 88;
+
+function isReserved(state: ClusterState, port: number | undefined): boolean {
+  return listReservations(state).some(({ published }) => published === port);
+}
+
+/** Reserves a port that frontends ask for, or assigns it to their namespace. */
+function drawOwner(view: UserView): Command {
+  const owner = {
+    kind: "port",
+    name: `${reservedPort}/tcp`,
+    namespace: pick(view, [null, ownNamespace]),
+    isExplicit: true,
+  } as const;
+  return { kind: "set_owners", owners: [owner], restrictedNamespaces: [ownNamespace] };
+}
+
+function* checkReservation(before: ClusterState, after: ClusterState): Iterable<string> {
+  const isPublished = (state: ClusterState) =>
+    publishedByFrontends(state).some(({ port }) => port.published === reservedPort);
+  if (isReserved(after, reservedPort) && isPublished(after) && !isPublished(before))
+    yield `the reserved port ${reservedPort} is newly published`;
+}
+
 function drawChange(view: UserView): Command {
+  if (view.random.next() < 0.15) return drawOwner(view);
   const name = { kind: "Service", name: pick(view, ["a", "b", "c"]) };
   if (view.random.next() < 0.25) return deleteObject(view, name);
   const port = {
     protocol: "tcp",
-    port: pick(view, [88, 30_000]),
+    port: pick(view, [reservedPort, 30_000]),
     target: pick(view, ["http", 81]),
     nodePort: pick(view, [undefined, 0, 30_000]),
     publication: pick(view, [undefined, "requested"]),
@@ -56,12 +87,17 @@ function* checkPorts(state: ClusterState): Iterable<string> {
   const taken = new Set<number | undefined>();
   for (const { key, frontend, port } of publishedByFrontends(state)) {
     if (taken.has(port.published)) yield `${key} shares the port ${port.published}`;
-    if (state.owners?.get(`port ${port.published}/tcp`)?.namespace !== frontend.namespace)
+    const owner = state.owners?.get(`port ${port.published}/tcp`)?.namespace;
+    if (owner !== frontend.namespace && !isReserved(state, port.published))
       yield `the namespace of ${key} does not own the port ${port.published}`;
     taken.add(port.published);
   }
   for (const [key, { record }] of recordsOf(state, "frontend")) {
-    if (record.ports.some(({ port, publication }) => publication && !taken.has(port)))
+    if (
+      record.ports.some(
+        ({ port, publication }) => publication && !taken.has(port) && !isReserved(state, port),
+      )
+    )
       yield `${key} waits for a free port`;
   }
 }

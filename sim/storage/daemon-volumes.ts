@@ -85,6 +85,7 @@ export function startDaemonVolumes(context: StorageContext, node: Options) {
     fileSync: createSyncedVolumes(runtime.volumes),
     secrets: notSimulated,
     httpPort: notSimulated,
+    hostPorts: notSimulated,
     podInputs: (request, bindVolumes, options) => bindVolumes(request, options),
   });
 

@@ -34,6 +34,7 @@ import { watchDigests } from "../node/consensus/digest-watch.ts";
 import type { NodeContext } from "../node/context.ts";
 import { combineFeatures, type PrestartHook } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
+import { startPortGuard } from "../node/ports/start-port-guard.ts";
 import { orderPrestartHooks } from "../node/prestart.ts";
 import { startReporting } from "../node/report/start-reporting.ts";
 import { startNodeAgent } from "../node/start-agent.ts";
@@ -47,7 +48,8 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const digests = context.resources.use(watchDigests(context));
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
-  const { routes, gate } = startRouting(context);
+  const ports = startPortGuard(context);
+  const { routes, gate } = startRouting(context, ports.filter);
   // Starts before everything that removes containers.
   const savedLogs = startSavingLogs(context);
   const replication = startReplication(context);
@@ -60,7 +62,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     workload,
     prestart,
     forKubernetes,
-  } = startWorkloadFeatures(context, events, replication, savedLogs.prestart);
+  } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
   const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart,
@@ -97,6 +99,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const report = await startReporting(context, {
     agent,
     routes,
+    portHistory: ports.history,
     pending,
     ensureImage: images.ensure,
     meter: metrics.hostMeter,
@@ -137,6 +140,7 @@ function startWorkloadFeatures(
   events: EventRecorder,
   { pools }: Replication,
   logOrigin: PrestartHook,
+  hostPorts: PrestartHook,
 ) {
   const secrets = startSecrets(context);
   const certificates = startCertificates(context, secrets);
@@ -179,6 +183,7 @@ function startWorkloadFeatures(
     fileSync: fileSync.prestart,
     secrets: secrets.prestart,
     httpPort: reserveHttpPort(context),
+    hostPorts,
     podInputs: startPodInputs(context, values),
   });
   const workload = combineFeatures([

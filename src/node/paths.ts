@@ -43,6 +43,8 @@ export type Paths = {
   /** The confirmed firewall state, and the ports passed to the firewall hook. */
   readonly firewall: string;
   readonly hookedPorts: string;
+  /** The ports that this node leaves to SSH and the host's other programs. */
+  readonly portHistory: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   readonly watchdogSocket: string;
@@ -104,6 +106,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     images: join(dataDirectory, "images.json"),
     firewall: join(dataDirectory, "firewall.json"),
     hookedPorts: join(dataDirectory, "firewall-hook.json"),
+    portHistory: join(dataDirectory, "host-ports.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

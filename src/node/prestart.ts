@@ -20,6 +20,7 @@ export type PrestartHooks = {
   readonly fileSync: PrestartHook;
   readonly secrets: PrestartHook;
   readonly httpPort: PrestartHook;
+  readonly hostPorts: PrestartHook;
   /** Prepares a pod's environment and files. It calls `bindVolumes`, for other containers too. */
   readonly podInputs: (
     request: ContainerRequest,
@@ -43,10 +44,11 @@ export function orderPrestartHooks(hooks: PrestartHooks): PrestartHook {
     hooks.fileSync,
     hooks.secrets,
     hooks.httpPort,
+    hooks.hostPorts,
     // Last, so that a task that cannot start here binds no storage to this node.
     (request, options) => hooks.podInputs(request, bindVolumes, options),
   );
-  const forSandbox = chainHooks(volumes.sandboxPrestart, hooks.httpPort);
+  const forSandbox = chainHooks(volumes.sandboxPrestart, hooks.httpPort, hooks.hostPorts);
   return (request, options) => (isSandbox(request) ? forSandbox : forContainer)(request, options);
 }
 

@@ -1,10 +1,13 @@
 import { abortOnDispose } from "../lib/index.ts";
-import { type RouteLoop, startRouteLoop } from "../proxy/controller/route-loop.ts";
+import { type PortFilter, type RouteLoop, startRouteLoop } from "../proxy/controller/route-loop.ts";
 import { StartGate } from "../proxy/controller/start-gate.ts";
 import type { NodeContext } from "./context.ts";
 
 /** Keeps the proxy's route table current. The gate holds a container until the proxy expects it. */
-export function startRouting(context: NodeContext): {
+export function startRouting(
+  context: NodeContext,
+  ports: PortFilter,
+): {
   readonly routes: RouteLoop;
   readonly gate: StartGate;
 } {
@@ -21,6 +24,7 @@ export function startRouting(context: NodeContext): {
       httpPort,
       httpsPort,
       gate,
+      ports,
       engineDns: context.runtime.dns,
       isBridgeIsolated: context.runtime.isBridgeIsolated,
     }),

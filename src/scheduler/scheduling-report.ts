@@ -13,6 +13,7 @@ const ignoredFields = [
   "feeder",
   "warnings",
   "portProblems",
+  "sshPorts",
   "pending",
   "onsets",
 ] as const satisfies readonly (keyof NodeReport)[];

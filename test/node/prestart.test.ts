@@ -28,18 +28,22 @@ const hooks: PrestartHooks = {
   fileSync: append("sync"),
   secrets: append("secrets"),
   httpPort: append("port"),
+  hostPorts: append("guard"),
   podInputs: (request, bindVolumes, options) => bindVolumes(request, options),
 };
 
 t.test("storage is checked before files are synced, and claimed before it is bound", async (t) => {
   const { name } = await orderPrestartHooks(hooks)(request, { signal });
-  t.equal(name, "web templates log image takeover volumes-from check sync secrets port claim bind");
+  t.equal(
+    name,
+    "web templates log image takeover volumes-from check sync secrets port guard claim bind",
+  );
 });
 
-t.test("a sandbox only holds its volumes and leaves the HTTP port free", async (t) => {
+t.test("a sandbox only holds its volumes and checks its host ports", async (t) => {
   const labels = { [containerLabels.sandbox]: "0", [containerLabels.container]: sandboxName };
   const { name } = await orderPrestartHooks(hooks)({ ...request, labels }, { signal });
-  t.equal(name, "web hold port");
+  t.equal(name, "web hold port guard");
 });
 
 t.test("a start that a hook refuses claims no storage", async (t) => {

@@ -240,7 +240,7 @@ const serviceSituations: readonly Situation[] = [
   },
   { pattern: /^skein node hook rm$/, before: ["skein node hook set true"] },
   { pattern: /^skein rebalance\b/ },
-  { pattern: /^skein owner (?:ls|set)\b/ },
+  { pattern: /^skein owner (?:ls|set|reserve)\b/ },
   { pattern: /^skein owner release /, before: ["skein owner set host old.example.com shop"] },
   { pattern: /^skein ns quota /, after: ["skein ns quota shop --none"] },
   {

@@ -1,6 +1,7 @@
 // Recreates the desired state of a backup in a cluster.
 
 import type { Change, NamespaceView } from "../../api/contract/index.ts";
+import { hasReason } from "../../api/contract/problem.ts";
 import { restoreAutomations } from "../../features/cluster-backup/io/state/backup-automations.ts";
 import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
 import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
@@ -10,6 +11,7 @@ import { prepareOwnerRestore } from "../../features/cluster-backup/io/state/rest
 import { prepareStoredValueRestore } from "../../features/cluster-backup/io/state/restore-secrets.ts";
 import { restoreStorageRecords } from "../../features/cluster-backup/io/state/restore-storage.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
+import { serviceKeyOf } from "../../model/state/cluster-state.ts";
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { describeChanges } from "../output/format-changes.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -35,7 +37,7 @@ export async function prepareRestore(
   for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
   const objects = await prepareObjectRestore(session, content, seed);
   const quotas = await findMissingQuotas(session, content);
-  const owners = await prepareOwnerRestore(session, content.owners);
+  const owners = await prepareOwnerRestore(session, content);
   // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   const store = async (options?: { readonly loadsData: boolean }) => {
@@ -46,16 +48,14 @@ export async function prepareRestore(
     for (const batch of batches) {
       const { client, signal } = session;
       const body = { services: batch, dryRun: false };
-      const applied = await client.call("applyServices", {
-        query: { queue: "false" },
-        body,
-        signal,
-      });
+      const applied = await owners.withPorts(() =>
+        client.call("applyServices", { query: { queue: "false" }, body, signal }),
+      );
       if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
       else session.print(describeChanges(applied, false));
       changes.push(...applied.changes);
     }
-    await objects.store();
+    await owners.withPorts(objects.store);
     await owners.store();
     await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
     await restoreAutomations(session, content.automations ?? [], seed);
@@ -75,9 +75,8 @@ export async function prepareRestore(
  *
  * @throws CliError if a service exists with a different spec
  */
-async function checkServices({ client, signal }: Session, services: readonly ServiceSpec[]) {
-  const body = { services: [...services], dryRun: true };
-  const { changes } = await client.call("applyServices", { body, signal });
+async function checkServices(session: Session, services: readonly ServiceSpec[]) {
+  const changes = await previewChanges(session, services);
   const other = changes.find(({ action }) => action === "update");
   if (other !== undefined) {
     const key = `${other.namespace}/${other.name}`;
@@ -93,6 +92,30 @@ async function checkServices({ client, signal }: Session, services: readonly Ser
     .filter(isImmediateJob)
     .map(nameOf)
     .filter((name) => created.has(name));
+}
+
+/** If a port is reserved, tries the new services without ports: their owners are not restored yet. */
+async function previewChanges(
+  { client, signal }: Session,
+  services: readonly ServiceSpec[],
+): Promise<readonly Change[]> {
+  const preview = async (specs: readonly ServiceSpec[]) => {
+    const body = { services: [...specs], dryRun: true };
+    return (await client.call("applyServices", { body, signal })).changes;
+  };
+  try {
+    return await preview(services);
+  } catch (error) {
+    if (!hasReason(error, "port_reserved")) throw error;
+    const existing = new Set((await client.call("listServices", { signal })).map(serviceKeyOf));
+    return await preview(
+      services.map((spec) => (existing.has(serviceKeyOf(spec)) ? spec : withoutPorts(spec))),
+    );
+  }
+}
+
+function withoutPorts(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, ports: [], template: { ...spec.template, hostPorts: [] } };
 }
 
 function isImmediateJob({ mode, schedule, isStopped }: ServiceSpec): boolean {

@@ -64,6 +64,14 @@ function addOwners(program: Command): void {
   );
   clientAction(
     owner
+      .command("reserve")
+      .description("keep a port free for the hosts' own programs")
+      .argument("<KIND>", "port")
+      .argument("<RESOURCE>", "as 9100, 53/udp or 9000-9099"),
+    async (session, args) => (await load.owner()).reservePort(session, args.map(String)),
+  );
+  clientAction(
+    owner
       .command("release")
       .description("let other namespaces claim an unused resource")
       .argument(...kind)

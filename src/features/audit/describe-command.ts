@@ -138,8 +138,10 @@ function describeClusterCommand(
       ];
     }
     case "set_owners":
-      return command.owners.map(({ namespace, ...resource }) =>
-        createRecord("assign", resource, [`to ${namespace ?? "admins"}`]),
+      return command.owners.map(({ namespace, isExplicit, ...resource }) =>
+        isExplicit && namespace === null
+          ? createRecord("reserve", resource)
+          : createRecord("assign", resource, [`to ${namespace ?? "admins"}`]),
       );
     case "release_owner":
       return [createRecord("release", command.resource)];

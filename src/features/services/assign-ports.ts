@@ -1,6 +1,6 @@
 // Validates the published ports of submitted services and assigns the dynamic ones.
 
-import { ApiError } from "../../api/contract/problem.ts";
+import { ApiError, rejectionError } from "../../api/contract/problem.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import {
   coversPort,
@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
   validatePort,
 } from "../../model/spec/index.ts";
+import { checkReservedPorts, listSshPorts } from "../../model/state/admission/reserved-ports.ts";
 import {
   allocatePorts,
   checkPortsAllocated,
@@ -38,6 +39,7 @@ export async function withAssignedPorts(
   const reserved = listReservedPorts(facts);
   for (const spec of submitted) checkPorts(spec, reserved);
   const avoided = new Set(reserved.map(({ number }) => number));
+  for (const { published } of listSshPorts(facts)) avoided.add(published);
   const currentPorts = [...submitted, ...removed].flatMap(
     (spec) => facts.state.services.get(serviceKeyOf(spec))?.spec.ports ?? [],
   );
@@ -56,6 +58,8 @@ export async function withAssignedPorts(
     if (avoided.size > before && round < maxRounds) continue;
     const refusal = checkPortsAllocated(specs);
     if (refusal !== undefined) throw new ApiError("port_taken", refusal);
+    const portRefusal = checkReservedPorts({ kind: "put_services", specs, nowMs: 0 }, facts);
+    if (portRefusal !== undefined) throw rejectionError(portRefusal);
     return specs;
   }
 }

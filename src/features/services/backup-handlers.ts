@@ -41,7 +41,9 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
+      const { restrictedNamespaces = [] } = facts().state;
       const settings = {
+        ...(restrictedNamespaces.length > 0 && { restrictedNamespaces: [...restrictedNamespaces] }),
         ...owners,
         ...objects,
         ...automations,
@@ -76,6 +78,8 @@ function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteRe
   return {
     ...view,
     ...(view.owners && { owners: view.owners.filter(({ namespace }) => scope.has(namespace)) }),
+    // Only an admin can restore them, and a restore with a deploy token records them again.
+    restrictedNamespaces: undefined,
     ...(view.groups && { groups: filterByNamespace(view.groups, scope) }),
     storage: view.storage
       ?.filter(({ namespace = null }) => scope.has(namespace))

@@ -6,6 +6,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { checkOwnership } from "../../api/server/rbac/admission.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../api/server/rbac/filters.ts";
+import { parseBindAddress } from "../../model/spec/network/port-address.ts";
 import { parsePort } from "../../model/state/admission/overlap.ts";
 import { ownersOf, usersOf } from "../../model/state/admission/owners.ts";
 import type { Resource } from "../../model/state/admission/resource.ts";
@@ -37,7 +38,15 @@ export const ownerHandlers: Handlers<"owners", Pick<NodeContext, "state" | "subm
     audit: "raft-log",
     handle: async (request, { submit }) => {
       const owners = request.body.owners.map(parseResource);
-      return { index: await commit(submit, { kind: "set_owners", owners }, request) };
+      const misplaced = owners.find(({ kind, isExplicit }) => isExplicit && kind !== "port");
+      if (misplaced)
+        throw new ApiError(
+          "invalid",
+          `Only a port can have isExplicit. Omit it for the ${misplaced.kind} ${misplaced.name}.`,
+        );
+      return {
+        index: await commit(submit, { ...request.body, kind: "set_owners", owners }, request),
+      };
     },
   },
   releaseOwner: {
@@ -64,7 +73,16 @@ function parseResource<Named extends Resource>(resource: Named): Named {
     );
   }
   if (kind !== "port") return normalizeResource(resource);
-  const port = [name, `${name}/tcp`].find(parsePort);
+  const port = [name, `${name}/tcp`].find(isPortName);
   if (port !== undefined) return { ...resource, name: port };
   throw new ApiError("invalid", `"${name}" is not a port. Write 8080, 53/udp or 9000-9099/tcp.`);
+}
+
+function isPortName(name: string): boolean {
+  const port = parsePort(name);
+  if (port === undefined) return false;
+  const { published, count, address } = port;
+  // A wildcard is written without an address.
+  const hasValidAddress = address === undefined || Boolean(parseBindAddress(address));
+  return hasValidAddress && published > 0 && count > 0 && published + count <= 65_536;
 }

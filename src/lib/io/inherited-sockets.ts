@@ -14,11 +14,10 @@ export type ListenerDescriptor = ListenAddress & { readonly fd: number };
 /** The states of listening sockets in the kernel's tables. */
 const listeningStates = { tcp: "0A", udp: "07" } as const;
 
-/**
- * Lists a process's listening sockets, one per address. Reads /proc, because Node does not expose
- * descriptors.
- */
-export async function listListeningSockets(pid: number): Promise<readonly ListenerDescriptor[]> {
+/** All listening sockets in a process's network namespace, by the link target of their descriptors. */
+export async function readSocketAddresses(
+  pid: number,
+): Promise<ReadonlyMap<string, ListenAddress>> {
   const addresses = new Map<string, ListenAddress>();
   for (const table of ["tcp", "tcp6", "udp", "udp6"]) {
     const protocol = table.startsWith("tcp") ? "tcp" : "udp";
@@ -34,6 +33,15 @@ export async function listListeningSockets(pid: number): Promise<readonly Listen
       });
     }
   }
+  return addresses;
+}
+
+/**
+ * Lists a process's listening sockets, one per address. Reads /proc, because Node does not expose
+ * descriptors.
+ */
+export async function listListeningSockets(pid: number): Promise<readonly ListenerDescriptor[]> {
+  const addresses = await readSocketAddresses(pid);
   const found = new Map<string, ListenerDescriptor>();
   const fds = await readdir(`/proc/${pid}/fd`);
   const links = await Promise.all(

@@ -88,6 +88,7 @@ export const errorCodes = {
   unknown_field:
     "The daemon does not know a field of the request. It may be older than the client.",
   address_taken: "Another service has the published port, or the host name and path.",
+  port_reserved: "The published port is a host's SSH port, or an admin has reserved it.",
   token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
   no_backup: "The volume has no backup repository, or that has no matching backup.",
   policy_denied: "The change violates an admission policy.",

@@ -225,6 +225,8 @@ export type ClusterState = {
   readonly https?: HttpsState;
   /** Read through `ownersOf`. Absent below cluster version 7. */
   readonly owners?: Owners;
+  /** Read through `isRestrictedNamespace`. Sorted, and absent until the first is recorded. */
+  readonly restrictedNamespaces?: readonly string[];
   /** Objects of the Kubernetes API. Absent until the first is stored. */
   readonly objects?: StoredObjects;
 };

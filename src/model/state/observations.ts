@@ -75,6 +75,8 @@ export type NodeReport = {
   readonly eventsHead?: number;
   /** Published ports that the proxy cannot open. The list is capped. */
   readonly portProblems?: readonly PortProblem[];
+  /** The ports of the host's SSH server, except the default one. The list is capped. */
+  readonly sshPorts?: readonly number[];
   /** The addresses on which services publish ports, and whether this node has each. */
   readonly portAddresses?: Readonly<Record<string, boolean>>;
   /** Problems on this node that need an operator. The list is capped. */
@@ -136,6 +138,7 @@ export const maxPendingServices = 50;
 export const maxPendingReasons = 3;
 export const maxReasonLength = 500;
 export const maxPortProblems = 20;
+export const maxSshPorts = 16;
 export const maxWarnings = 20;
 
 /**

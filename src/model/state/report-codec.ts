@@ -16,6 +16,7 @@ import {
   maxPendingServices,
   maxPortProblems,
   maxReasonLength,
+  maxSshPorts,
   maxWarnings,
   type NodeReport,
 } from "./observations.ts";
@@ -189,6 +190,7 @@ const reportSchema = z.object({
   replication: replicationReportSchema.exactOptional(),
   tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),
+  sshPorts: z.array(port).max(maxSshPorts).optional(),
   portAddresses: z.record(z.string().max(64), z.boolean()).optional(),
   portProblems: z
     .array(

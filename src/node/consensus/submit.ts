@@ -1,4 +1,5 @@
 import { admitAuthor } from "../../model/state/admission/admit.ts";
+import { checkReservedPorts } from "../../model/state/admission/reserved-ports.ts";
 import { parseSourceAuthor } from "../../model/state/authority.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import {
@@ -35,6 +36,8 @@ export function createSubmit(
     const denial = isReplay ? undefined : admitAuthor(author, command, facts);
     if (denial !== undefined)
       return { kind: "rejected", code: denial.code, message: denial.message };
+    const portRefusal = checkReservedPorts(command, facts);
+    if (portRefusal !== undefined) return portRefusal;
     const authority =
       tokenId === undefined ? parseSourceAuthor(author) : { tokenId, nowMs: tokenNow(tokenId) };
     const origin = { self, author, from, queuedAtMs };

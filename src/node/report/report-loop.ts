@@ -24,6 +24,8 @@ import {
 } from "../../model/state/index.ts";
 import { usesAcks } from "../acks/ack.ts";
 import type { NodeContext } from "../context.ts";
+import type { PortHistory } from "../ports/port-history.ts";
+import { toReportedSshPorts } from "../ports/ssh-ports.ts";
 import { hasProgressed, hasSameAlerts, hasScaledFromZero, isDue, isUrgent } from "./urgency.ts";
 
 /** Changes within this time are sent as one report. */
@@ -81,6 +83,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** Polled: whether a fault requires that other nodes see this node's log index and digest. */
   readonly isLogPositionNeeded: () => boolean;
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
+  readonly portHistory?: ReadableCell<PortHistory>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
   /** This node's problems that need an operator. */
   readonly warnings: () => readonly NodeWarning[];
@@ -156,6 +159,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(used === undefined ? {} : { usage: used }),
       ...(stateDigest === undefined ? {} : { digest: stateDigest }),
       ...omitIfEmpty("portProblems", portProblems.get().slice(0, maxPortProblems).map(truncate)),
+      ...omitIfEmpty("sshPorts", toReportedSshPorts(options.portHistory?.get().ssh ?? [])),
       ...(addresses && { portAddresses: addresses }),
       ...omitIfEmpty("warnings", listWarnings()),
       ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
@@ -211,6 +215,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     isEngineSilent,
     portProblems,
     portAddresses,
+    ...(options.portHistory ? [options.portHistory] : []),
   ];
   const stop = coalesceChanges(sources, check, {
     delayMs: coalesceMs,

@@ -12,6 +12,7 @@ import { startAckLoop } from "../acks/ack-loop.ts";
 import { createLagCheck } from "../consensus/log-head.ts";
 import type { NodeContext } from "../context.ts";
 import type { Warnings } from "../feature.ts";
+import type { PortHistory } from "../ports/port-history.ts";
 import type { Scheduling } from "../start-scheduler.ts";
 import { blobWarnings } from "./blob-warning.ts";
 import { clockWarnings } from "./clock-warning.ts";
@@ -27,6 +28,7 @@ import { startReportLoop, type UpgradeReportFields } from "./report-loop.ts";
 type ReportSources = Pick<Scheduling, "pending"> & {
   readonly agent: Agent;
   readonly routes: RouteLoop;
+  readonly portHistory: ReadableCell<PortHistory>;
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly meter: HostMeter;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
@@ -101,6 +103,7 @@ export async function startReporting(
       isDialOutOnly,
       discovery: proxy.discovery,
       portProblems: routes.problems,
+      portHistory: sources.portHistory,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],

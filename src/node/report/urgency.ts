@@ -48,6 +48,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     report.isEngineSilent !== last.isEngineSilent ||
     !hasSameAlerts(report, last) ||
     !sameValue(report.portProblems, last.portProblems) ||
+    !sameValue(report.sshPorts, last.sshPorts) ||
     !sameValue(report.portAddresses, last.portAddresses) ||
     confirmsEnd(state, report, last) ||
     (!usesAcks(state) && isConfirmationAwaited(state, report, last))

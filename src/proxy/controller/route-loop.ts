@@ -36,6 +36,26 @@ interface RouteSink {
   readonly previous?: IndexedTable | undefined;
 }
 
+/** A table without some ports, and a problem for each of them. */
+export type FilteredTable = {
+  readonly table: IndexedTable;
+  readonly problems: readonly PortProblem[];
+};
+
+/** Keeps the proxy off the ports that belong to the host. */
+export interface PortFilter {
+  /** Changes when other ports may have to be withheld. */
+  readonly history: ReadableCell<unknown>;
+  /** The result keeps its identity while nothing changes. */
+  filterTable(planned: IndexedTable, options: Abortable): Promise<FilteredTable>;
+  /** Learns from what the proxy could not bind of a table, and returns the problems to report. */
+  reviewProblems(
+    table: IndexedTable,
+    problems: readonly PortProblem[],
+    options: Abortable,
+  ): Promise<readonly PortProblem[]>;
+}
+
 type RouteLoopOptions = {
   readonly self: NodeId;
   readonly httpPort?: number;
@@ -43,6 +63,7 @@ type RouteLoopOptions = {
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
+  readonly ports?: PortFilter;
   readonly engineDns?: ContainerRuntime["dns"];
   readonly isBridgeIsolated?: ContainerRuntime["isBridgeIsolated"];
   /** The proxy keeps its existing table until this is true. */
@@ -76,8 +97,12 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   let confirmed: IndexedTable | undefined;
   const problems = new Cell<readonly PortProblem[]>([]);
   const setProblems = (found: readonly PortProblem[]) => {
-    if (!sameValue(found, problems.get())) problems.set(found);
+    if (sameValue(found, problems.get())) return;
+    if (found.length > 0)
+      logger.warn({ problems: found }, "some ports cannot be served; see `skein status`");
+    problems.set(found);
   };
+  let bindProblems: readonly PortProblem[] = [];
   let planned = nothingPlanned;
   /** The slices that remain of the current full pass. */
   let resyncSlices: (readonly ServiceKey[])[] = [];
@@ -103,6 +128,21 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     }
   }
 
+  async function syncProxy({ signal }: Abortable): Promise<void> {
+    const filtered = await options.ports?.filterTable(planned.table, { signal });
+    const { table } = filtered ?? planned;
+    if (table !== confirmed) {
+      bindProblems = (await proxy.setTable(table, { signal })).problems;
+      confirmed = table;
+    } else if (bindProblems.length > 0) {
+      // The proxy retries by itself, so the port may be bound by now.
+      bindProblems = await proxy.problems({ signal });
+    }
+    const reviewed = await options.ports?.reviewProblems(table, bindProblems, { signal });
+    setProblems([...(filtered?.problems ?? []), ...(reviewed ?? bindProblems)]);
+    if (bindProblems.length > 0) controller.wakeAfter(problemRecheckMs);
+  }
+
   async function reconcile({ signal }: Abortable): Promise<void> {
     // After a failure, the proxy's table is unknown.
     if (controller.failure !== undefined) confirmed = undefined;
@@ -121,19 +161,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       nowMs: clock.now(),
     };
     planned = await replan(inputs, signal);
-    const { table } = planned;
-    if (table !== confirmed) {
-      const ack = await proxy.setTable(table, { signal });
-      if (ack.problems.length > 0 && !sameValue(ack.problems, problems.get())) {
-        logger.warn({ problems: ack.problems }, "some ports cannot be served; see `skein status`");
-      }
-      setProblems(ack.problems);
-      confirmed = table;
-    } else if (problems.get().length > 0) {
-      // The proxy retries by itself, so the port may be bound by now.
-      setProblems(await proxy.problems({ signal }));
-    }
-    if (problems.get().length > 0) controller.wakeAfter(problemRecheckMs);
+    await syncProxy({ signal });
     const notServing = listAwaitedTasks(inputs.state, inputs.observations);
     if (!sameValue(notServing, awaited.get())) awaited.set(notServing);
     routesIndex.set(inputs.state.index);
@@ -146,6 +174,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       observations,
       isReady,
       starting,
+      options.ports?.history ?? [],
       options.engineDns ?? [],
       options.isBridgeIsolated ?? [],
     ].flat(),

@@ -59,6 +59,8 @@ const publishedRangeSchema = z.object({
   port,
   target: port,
   count: port,
+  /** Not bound on this node. Its tasks still get the port's traffic from other nodes. */
+  isWithheld: optionalTrue,
 });
 
 const frontendSchema = z.object({

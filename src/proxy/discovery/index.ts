@@ -21,6 +21,7 @@ export {
   type IpProtocol,
   type NodeRoute,
   nodeRouteSchema,
+  type PublishedRange,
   ranks,
 } from "./discovery-table.ts";
 export { planFrontendEntry } from "./frontend-entry.ts";
@@ -42,7 +43,7 @@ export {
 export { planDiscoveryService, planDiscoverySettings } from "./plan-discovery.ts";
 export { withoutTasks } from "./plan-nat.ts";
 export { findPodDenial } from "./pod-policy.ts";
-export { isAddressUnavailable } from "./published-ranges.ts";
+export { isAddressUnavailable, listPublishedRanges, selectPublishers } from "./published-ranges.ts";
 export { serviceZone, taskSearchDomain } from "./resolution.ts";
 export { resolveDnsName } from "./resolve-name.ts";
 export type {

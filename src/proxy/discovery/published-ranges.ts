@@ -1,4 +1,5 @@
 import { codeOf } from "../../lib/index.ts";
+import { filterIndex } from "../../lib/map-index.ts";
 import type { PortSpec } from "../../model/spec/index.ts";
 import type { DiscoveryService, IpProtocol, PublishedRange } from "./discovery-table.ts";
 
@@ -29,6 +30,10 @@ export function listPublishedRanges({
     ...openings,
   ];
 }
+
+export const selectPublishers = filterIndex(
+  (service: DiscoveryService) => listPublishedRanges(service).length > 0,
+);
 
 /** Whether a published port maps to this container port. */
 export function isPublished(service: Published, protocol: IpProtocol, port: number): boolean {

@@ -4,10 +4,10 @@ import t from "tap";
 import { parseFirewallExceptions } from "../../../src/features/firewall/exceptions.ts";
 import { FirewallHook } from "../../../src/features/firewall/io/firewall-hook.ts";
 import { HostFirewall } from "../../../src/features/firewall/io/host-firewall.ts";
-import { parseSshPorts } from "../../../src/features/firewall/io/ssh-ports.ts";
 import { planOpenPorts, tcpPort } from "../../../src/features/firewall/open-ports.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
+import { parseSshListeners, toSshPorts } from "../../../src/node/ports/ssh-ports.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { put } from "../../model/state/states.ts";
@@ -50,8 +50,8 @@ LISTEN 0      128    [::1]:6010 [::]:* users:(("sshd",pid=9,fd=7))
 LISTEN 0      511    0.0.0.0:3000 0.0.0.0:* users:(("node",pid=8,fd=4))`;
   const settings = "port 22\nlistenaddress 10.0.0.1:2202\n";
   const units = "[::]:2203   ssh.socket  ssh.service\n0.0.0.0:111 rpcbind.socket rpcbind.service\n";
-  t.strictSame(parseSshPorts({ sockets, settings, units }), [2201, 2202, 2203]);
-  t.strictSame(parseSshPorts({ sockets: "", settings: "", units: "" }), [22]);
+  t.strictSame(toSshPorts(parseSshListeners({ sockets, settings, units })), [2201, 2202, 2203]);
+  t.strictSame(toSshPorts(parseSshListeners({ sockets: "", settings: "", units: "" })), [22]);
 });
 
 t.test("parseFirewallExceptions rejects an invalid port or source", async (t) => {

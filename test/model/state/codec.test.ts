@@ -262,6 +262,7 @@ t.test("a report with every field round-trips", async (t) => {
       }),
     ],
     eventsHead: 3,
+    sshPorts: [2200],
     portAddresses: { "10.0.0.5": true, "fd00::5": false },
     portProblems: [{ port: 80, ...uncoded("taken") }],
     warnings: [uncoded("The disk is full.")],

@@ -237,7 +237,13 @@ const script: Script = {
   delete_object: (state) => [
     { object: staging, basedOn: findObject(state, staging)?.version ?? 0, nowMs },
   ],
-  set_owners: () => [{ owners: [{ kind: "network", name: "edge", namespace }] }],
+  set_owners: () => [
+    { owners: [{ kind: "network", name: "edge", namespace }] },
+    {
+      owners: [{ kind: "port", name: "9100/tcp", namespace: null, isExplicit: true }],
+      restrictedNamespaces: [namespace],
+    },
+  ],
   release_owner: () => [{ resource: { kind: "network", name: "edge" } }],
   put_https: () => [{ shared: { issuer: "local" } }],
   put_hosts: () => [{ changes: [{ host: "all.test", seen: 0, record: { isRenewalAsked: true } }] }],

@@ -30,6 +30,8 @@ export const backupSchema = z.object({
   groups: z.array(volumeGroupSchema).optional(),
   /** Absent below cluster version 7. */
   owners: z.array(ownershipSchema).optional(),
+  /** Where deploy tokens or Git sources have published ports. Absent if nowhere. */
+  restrictedNamespaces: z.array(z.string()).optional(),
 });
 
 export type Backup = z.infer<typeof backupSchema>;

@@ -20,9 +20,10 @@ export const routes = {
     summary: "Assign resources to namespaces; a null namespace reserves one for admins",
     body: z.strictObject({
       owners: z
-        .array(resourceSchema.extend({ namespace: namespaceName.nullable() }).strict())
-        .min(1)
+        .array(ownershipSchema.extend({ namespace: namespaceName.nullable() }).strict())
         .max(1_000),
+      /** From a backup: the namespaces in which a deploy token or Git source has published ports. */
+      restrictedNamespaces: z.array(namespaceName).max(50_000).optional(),
     }),
     response: committedSchema,
   },

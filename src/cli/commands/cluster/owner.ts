@@ -1,6 +1,9 @@
 // Implements `skein owner`: lists, sets and releases the namespace that owns a shared resource.
 
+import { hasReason } from "../../../api/contract/problem.ts";
+import { codeOf } from "../../../lib/index.ts";
 import {
+  type Ownership,
   type Resource,
   resourceKey,
   resourceKinds,
@@ -20,22 +23,53 @@ export async function listOwners(session: Session): Promise<void> {
   show(session, owners, (rows) =>
     formatTable(
       ["KIND", "NAME", "OWNER", "USED BY"],
-      rows.map((row) => [
-        row.kind,
-        row.name,
-        row.namespace ?? "(admins)",
-        row.usedBy.join(",") || "-",
-      ]),
+      rows.map((row) => [row.kind, row.name, formatOwner(row), row.usedBy.join(",") || "-"]),
     ),
   );
+}
+
+function formatOwner({ namespace, isExplicit }: Ownership): string {
+  if (namespace === null) return isExplicit ? "(reserved)" : "(admins)";
+  return isExplicit ? `${namespace} (assigned)` : namespace;
 }
 
 /** `skein owner set KIND NAME NAMESPACE` */
 export async function setOwner(session: Session, args: readonly string[]): Promise<void> {
   const { client, signal } = session;
   const owner = { ...parseResource(args), namespace: validateNamespace(args[2] ?? "") };
-  await client.call("setOwners", { body: { owners: [owner] }, signal }).catch(rethrowAsOldDaemon);
+  const send = (record: Ownership) =>
+    client.call("setOwners", { body: { owners: [record] }, signal });
+  try {
+    await send(owner.kind === "port" ? { ...owner, isExplicit: true } : owner);
+  } catch (error) {
+    const isTooOld = hasReason(error, "unknown_field") || codeOf(error) === "conflict";
+    if (owner.kind !== "port" || !isTooOld) rethrowAsOldDaemon(error);
+    await send(owner).catch(rethrowAsOldDaemon);
+    session.note(
+      "warning: to take this port from a host's own program, run this again once every node runs 0.4.\n",
+    );
+  }
   show(session, owner, () => `${resourceKey(owner)} belongs to ${owner.namespace}\n`);
+}
+
+/** `skein owner reserve port PORT` */
+export async function reservePort(
+  session: Session,
+  [kind, name = ""]: readonly string[],
+): Promise<void> {
+  const { client, signal } = session;
+  if (kind !== "port")
+    throw new CliError(
+      "usage",
+      `Only ports can be reserved, not "${kind}". Write "port" before the number.`,
+    );
+  const owner = { kind, name, namespace: null, isExplicit: true } as const;
+  await client.call("setOwners", { body: { owners: [owner] }, signal }).catch(rethrowAsOldDaemon);
+  show(
+    session,
+    { reserved: { kind, name } },
+    () => `reserved port ${name}; a namespace that already publishes it keeps it\n`,
+  );
 }
 
 /** `skein owner release KIND NAME` */

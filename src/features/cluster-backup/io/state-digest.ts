@@ -33,5 +33,7 @@ export function digestState(state: ClusterState): string {
       );
   for (const { id, epoch } of groupsOf(state).values()) add(id, epoch);
   for (const { generation } of allAutomations(state)) add(generation);
+  for (const owner of state.owners?.values() ?? []) if (owner.isExplicit) add(owner);
+  for (const namespace of state.restrictedNamespaces ?? []) add(namespace);
   return add(...state.quotas).digest("base64url");
 }

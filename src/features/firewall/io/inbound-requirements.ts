@@ -1,9 +1,9 @@
 import type { FirewallPort } from "../../../api/contract/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { findSshListeners, toSshPorts } from "../../../node/ports/ssh-ports.ts";
 import { findBridges } from "../../../proxy/discovery/index.ts";
 import { readKernelRoutes } from "../../../proxy/discovery/io/local-range.ts";
 import { planOpenPorts, tcpPort } from "../open-ports.ts";
-import { findSshPorts } from "./ssh-ports.ts";
 
 type Context = Pick<NodeContext, "self" | "state" | "observations" | "settings">;
 
@@ -26,7 +26,7 @@ export class InboundRequirements {
 
   async ports(): Promise<readonly FirewallPort[]> {
     const { self, state, observations, settings } = this.#context;
-    this.#sshPorts ??= findSshPorts();
+    this.#sshPorts ??= findSshListeners().then(toSshPorts);
     const ssh = (await this.#sshPorts).map((port) => tcpPort(port, "ssh"));
     const inputs = { self, state: state.get(), observations: observations.get() };
     return [

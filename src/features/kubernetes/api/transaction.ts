@@ -4,6 +4,7 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import { backoffMs } from "../../../lib/async.ts";
 import { randomBelow } from "../../../lib/index.ts";
 import { admitAuthor } from "../../../model/state/admission/admit.ts";
+import { checkReservedPorts } from "../../../model/state/admission/reserved-ports.ts";
 import {
   apply,
   type Command,
@@ -76,6 +77,8 @@ export class Transaction implements RequestContext {
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
     const denial = admitAuthor(this.caller.author, command, view);
     if (denial !== undefined) return { kind: "rejected", ...denial };
+    const portRefusal = checkReservedPorts(command, view);
+    if (portRefusal !== undefined) return portRefusal;
     const { state, outcome } = apply(view.state, view.state.index + 1, command);
     this.view = { ...view, state };
     this.#operation.backend.onDryRun?.(state);

@@ -3,11 +3,11 @@
 import type { PortSpec } from "../service-spec.ts";
 import { formatBindAddress, formatPortRange, parseBindAddress } from "./port-address.ts";
 
-type Claimed = Pick<PortSpec, "published" | "protocol" | "address" | "count">;
-type Claim<Owner> = { readonly port: Claimed; readonly owner: Owner };
+export type PortClaim = Pick<PortSpec, "published" | "protocol" | "address" | "count">;
+type Claim<Owner> = { readonly port: PortClaim; readonly owner: Owner };
 
 /** Formats the ports claimed on a node: `8080/tcp`, `127.0.0.1:8080/tcp`, `10000-20000/udp`. */
-export function formatPortClaim({ published = 0, count, address, protocol }: Claimed): string {
+export function formatPortClaim({ published = 0, count, address, protocol }: PortClaim): string {
   return `${formatBindAddress(address, formatPortRange(published, count))}/${protocol}`;
 }
 
@@ -23,13 +23,66 @@ export function formatPortSpec(port: PortSpec): string {
   return `${formatBindAddress(address, formatRequestedPorts(port) ?? "")}:${formatPortRange(target, count)}/${protocol}`;
 }
 
-export function coversPort({ published, count = 1 }: Claimed, number: number): boolean {
+export function coversPort({ published, count = 1 }: PortClaim, number: number): boolean {
   return published !== undefined && published <= number && number < published + count;
+}
+
+/** Whether both cannot be bound at once. */
+export function portsConflict(a: PortClaim, b: PortClaim): boolean {
+  if (a.protocol !== b.protocol || a.published === undefined || b.published === undefined)
+    return false;
+  const shareAddress =
+    a.address === undefined || b.address === undefined || a.address === b.address;
+  return shareAddress && (coversPort(a, b.published) || coversPort(b, a.published));
+}
+
+export function conflictsWithAny(port: PortClaim, others: readonly PortClaim[]): boolean {
+  return others.some((other) => portsConflict(port, other));
+}
+
+/** Whether `outer` includes a single port, on all of that port's addresses. */
+export function containsPort(outer: PortClaim, single: PortClaim): boolean {
+  return (
+    portsConflict(outer, single) &&
+    (outer.address === undefined || outer.address === single.address)
+  );
+}
+
+/** The single ports of `requested` that conflict with `other`. */
+export function listSharedPorts(requested: PortClaim, other: PortClaim) {
+  if (!portsConflict(requested, other)) return [];
+  const { protocol, address } = requested;
+  const endOf = ({ published = 0, count = 1 }: PortClaim) => published + count;
+  const first = Math.max(requested.published ?? 0, other.published ?? 0);
+  const length = Math.min(endOf(requested), endOf(other)) - first;
+  return Array.from({ length }, (_, i) => ({
+    protocol,
+    published: first + i,
+    ...(address && { address }),
+  }));
+}
+
+/** All ports that the engine may pick for a port in mode `host`. */
+export function toWidestClaim({ among, ...port }: PortSpec): PortClaim {
+  return among ? { ...port, published: among.first, count: among.last - among.first + 1 } : port;
+}
+
+type PortRange = NonNullable<PortSpec["among"]>;
+
+/** The parts of a range that remain without some of its ports. */
+export function splitRange(range: PortRange, excluded: readonly number[]): readonly PortRange[] {
+  const parts: PortRange[] = [];
+  let { first } = range;
+  for (const end of [...excluded.toSorted((a, b) => a - b), range.last + 1]) {
+    if (first < end) parts.push({ first, last: end - 1 });
+    first = end + 1;
+  }
+  return parts;
 }
 
 /** Whether this is the node's ingress HTTP port, which its proxy binds in either mode. */
 export function isHttpPort(
-  { published, protocol }: Claimed,
+  { published, protocol }: PortClaim,
   httpPort: number | undefined,
 ): boolean {
   return protocol === "tcp" && published !== undefined && published === httpPort;
@@ -40,7 +93,7 @@ export class PortClaims<Owner> {
   readonly #single = new Map<number, Claim<Owner>[]>();
   readonly #ranges: Claim<Owner>[] = [];
 
-  add(port: Claimed, owner: Owner): void {
+  add(port: PortClaim, owner: Owner): void {
     const claim = { port, owner };
     if (port.published === undefined) return;
     if (port.count !== undefined) this.#ranges.push(claim);
@@ -49,18 +102,13 @@ export class PortClaims<Owner> {
   }
 
   /** Returns the owners of the claims that conflict with a port. */
-  findConflicts(requested: Claimed): readonly Owner[] {
-    const { published, count, protocol, address } = requested;
+  findConflicts(requested: PortClaim): readonly Owner[] {
+    const { published, count } = requested;
     if (published === undefined) return [];
     const candidates =
       count === undefined ? this.#single.get(published) : [...this.#single.values()].flat();
     return [...(candidates ?? []), ...this.#ranges]
-      .filter(
-        ({ port }) =>
-          port.protocol === protocol &&
-          (port.address === undefined || address === undefined || port.address === address) &&
-          (coversPort(port, published) || coversPort(requested, port.published ?? 0)),
-      )
+      .filter(({ port }) => portsConflict(port, requested))
       .map(({ owner }) => owner);
   }
 }

@@ -26,6 +26,7 @@ import {
   forbidden,
   policies,
 } from "./policies.ts";
+import { type Resource, resourceKey } from "./resource.ts";
 import { type Ownable, Tenant } from "./tenant.ts";
 
 /**
@@ -95,7 +96,7 @@ export function admit(
         checkStorage(tenant, name),
       );
     case "release_owner":
-      return checkOwner(tenant, command.resource);
+      return checkOwner(tenant, command.resource) ?? checkReservationKept(state, command.resource);
     case "reset_storage":
     case "adopt_storage":
       return checkStorage(tenant, command.name);
@@ -243,6 +244,15 @@ export function checkValueChange(tenant: Tenant, value: StoredValueName): Denial
       const spec = value.kind === "login" ? undefined : state.services.get(service)?.spec;
       return spec && checkPrivileges(`change what ${service} reads`, findPrivilegedSettings(spec));
     })
+  );
+}
+
+function checkReservationKept({ owners }: ClusterState, resource: Resource) {
+  const record = owners?.get(resourceKey(resource));
+  if (!record?.isExplicit || record.namespace !== null) return undefined;
+  return forbidden(
+    `Only an admin may release the reserved ${resourceKey(resource)}.`,
+    "Use an admin token.",
   );
 }
 

@@ -1,4 +1,4 @@
-import { coversPort } from "../../spec/index.ts";
+import { portsConflict } from "../../spec/network/port-claims.ts";
 import type { Resource } from "./resource.ts";
 
 /** Whether using one resource would take data or traffic from the other. */
@@ -45,8 +45,5 @@ function toWildcard(host: string): string {
 
 function portsOverlap(left: string, right: string): boolean {
   const [a, b] = [parsePort(left), parsePort(right)];
-  if (a === undefined || b === undefined || a.protocol !== b.protocol) return false;
-  const shareAddress =
-    a.address === undefined || b.address === undefined || a.address === b.address;
-  return shareAddress && (coversPort(a, b.published) || coversPort(b, a.published));
+  return a !== undefined && b !== undefined && portsConflict(a, b);
 }

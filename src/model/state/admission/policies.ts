@@ -11,6 +11,7 @@ import {
 import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import { networksOf } from "../../spec/network/network-names.ts";
 import { parseBindAddress } from "../../spec/network/port-address.ts";
+import { listSharedPorts } from "../../spec/network/port-claims.ts";
 import { resolveTemplatedName, sampleName } from "../../spec/templates/resolve-name.ts";
 import { serviceKeyOf } from "../cluster-state.ts";
 import { isInRange, parseCidr } from "../network/address-range.ts";
@@ -18,6 +19,7 @@ import { sameValue } from "../same-value.ts";
 import { findPriority } from "../scheduling/priority-classes.ts";
 import { overlaps } from "./overlap.ts";
 import { specsOf } from "./owners.ts";
+import { formatPortRefusal, listReservations, reservedByAdmin } from "./port-owners.ts";
 import type { Ownership } from "./resource.ts";
 import { boundPorts, hostVolumesOf, type ResourceUse, resourceUses } from "./resource-uses.ts";
 import type { Tenant } from "./tenant.ts";
@@ -145,6 +147,19 @@ function checkOwnership({ tenant, spec }: Review): Denial | undefined {
   const { kind, name, access } = use;
   const deny = (rest: string) => forbidden(tenant.describeLimit(rest));
   if (kind === "port") {
+    const [reserved] = listReservations(tenant.state)
+      .filter((reservation) => overlaps(use, reservation))
+      .flatMap((reservation) =>
+        boundPorts(spec).flatMap((port) => listSharedPorts(port, reservation)),
+      );
+    if (reserved !== undefined) {
+      const request = {
+        subject: `Service ${serviceKeyOf(spec)}`,
+        namespace: spec.namespace,
+        port: reserved,
+      };
+      return { code: "port_taken", message: formatPortRefusal(request, reservedByAdmin) };
+    }
     const message = `Service ${serviceKeyOf(spec)} cannot have the published port ${name}: another namespace has it. Publish another port, or ask an admin to release it.`;
     return { code: "port_taken", message };
   }

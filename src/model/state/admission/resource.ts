@@ -17,7 +17,14 @@ export const resourceKinds = [
 export type Resource = { readonly kind: (typeof resourceKinds)[number]; readonly name: string };
 
 /** A null namespace reserves the resource for admins, who may share it. */
-export type Ownership = Resource & { readonly namespace: string | null };
+export type Ownership = Resource & {
+  readonly namespace: string | null;
+  /**
+   * An admin has set this port's owner, which lasts until it is released. The namespace may take the
+   * port from the host. Without a namespace, not even an admin's service gets it.
+   */
+  readonly isExplicit?: true | undefined;
+};
 
 /** By {@link resourceKey}, oldest first. */
 export type Owners = ReadonlyMap<string, Ownership>;

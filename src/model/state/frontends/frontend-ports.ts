@@ -3,6 +3,7 @@
 import { hash32 } from "../../../lib/text-hash.ts";
 import { PortClaims } from "../../spec/index.ts";
 import { parsePort } from "../admission/overlap.ts";
+import { isPortAssigned } from "../admission/port-owners.ts";
 import { boundPorts } from "../admission/resource-uses.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { splitAddress } from "../node-routes.ts";
@@ -19,13 +20,19 @@ export type PortHolder = { readonly description: string; readonly namespace: str
 
 type FindPortHolder = (published: number, protocol: Protocol) => PortHolder | undefined;
 
+const reservationText = "a reservation (see: skein owner ls)";
+/** A port that an admin assigns is exempt from a reserved range around it. */
+const hostReservation: PortHolder = { description: reservationText, namespace: null };
+
 /** Returns a lookup of what keeps a frontend from publishing a port. */
 export function createPortLookup(state: ClusterState, self: ObjectName): FindPortHolder {
   let claims: PortClaims<PortHolder | undefined> | undefined;
   return (published, protocol) => {
     claims ??= collectClaims(state, self);
     const holders = claims.findConflicts({ published, protocol });
-    return holders.includes(undefined) ? undefined : holders[0];
+    if (holders.includes(undefined)) return undefined;
+    const isAssigned = isPortAssigned(state, self.namespace, { published, protocol });
+    return holders.find((holder) => !(isAssigned && holder === hostReservation));
   };
 }
 
@@ -50,7 +57,11 @@ function collectClaims(state: ClusterState, self: ObjectName) {
   // A namespace that is down finds its ports free when it returns.
   for (const { kind, name, namespace } of state.owners?.values() ?? []) {
     const port = kind === "port" && namespace !== self.namespace && parsePort(name);
-    if (port) claims.add(port, { description: "a reservation (see: skein owner ls)", namespace });
+    if (port)
+      claims.add(
+        port,
+        namespace === null ? hostReservation : { description: reservationText, namespace },
+      );
   }
   return claims;
 }

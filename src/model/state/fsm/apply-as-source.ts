@@ -7,7 +7,7 @@ import { type ApplyResult, rejected } from "../apply-result.ts";
 import { grantOfSource, type SourceAuthority } from "../authority.ts";
 import { findAutomation } from "../automation/records.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { apply } from "./apply.ts";
+import { applyRestricted } from "./apply.ts";
 import type { Command } from "./command.ts";
 
 export function applyAsSource(
@@ -24,7 +24,7 @@ export function applyAsSource(
   }
   const denial = admit(new Tenant(grantOfSource(source), before), command);
   if (denial !== undefined) return rejected({ ...before, index }, denial.code, denial.message);
-  const { state, outcome } = apply(before, index, command);
+  const { state, outcome } = applyRestricted(before, index, command);
   const services = editMap(state.services);
   for (const { key, after } of diffMaps(before.services, state.services)) {
     if (after?.revisions?.at(-1)?.index !== index) continue;

@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
+import { withoutRestrictedNamespace } from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { findAutomation } from "../automation/records.ts";
 import type { ClusterState } from "../cluster-state.ts";
@@ -31,7 +32,8 @@ export function removeNamespace(
   }
   const quotas = new Map(state.quotas);
   quotas.delete(namespace);
-  return accepted({ ...withoutServices(withoutSource(state, namespace), keys), quotas });
+  const emptied = withoutServices(withoutSource(state, namespace), keys);
+  return accepted({ ...withoutRestrictedNamespace(emptied, namespace), quotas });
 }
 
 export function isNamespaceUnused(state: ClusterState, namespace: string): boolean {

@@ -2,6 +2,10 @@
 
 import type { NodeId } from "../../../lib/index.ts";
 import { editMap, withEntry } from "../../../lib/persistent-map.ts";
+import {
+  listRestrictedNamespaces,
+  withRestrictedNamespaces,
+} from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { findNodeHook } from "../automation/added-nodes.ts";
 import {
@@ -43,8 +47,9 @@ export function raiseClusterVersion(
   { rules }: CommandOf<"raise_rules">,
 ): ApplyResult {
   const enablesHttps = clusterVersionOf(state) < httpsMinVersion && rules >= httpsMinVersion;
+  const raised = { ...(enablesHttps ? recordPlainHosts(state) : state), rules };
   return rules > clusterVersionOf(state)
-    ? accepted({ ...(enablesHttps ? recordPlainHosts(state) : state), rules })
+    ? accepted(withRestrictedNamespaces(raised, listRestrictedNamespaces(state)))
     : rejected(
         state,
         "conflict",

@@ -21,6 +21,7 @@ import {
   type Resource,
   resourceKey,
 } from "../admission/resource.ts";
+import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, compareText, serviceKeyOf } from "../cluster-state.ts";
 import { recordsOf } from "../objects/stored-object.ts";
@@ -47,7 +48,8 @@ export function setOwners(state: ClusterState, command: CommandOf<"set_owners">)
     const record = kind === "volume" && state.storage?.get(name);
     return record && namespace !== null ? [[name, { ...record, namespace }] as const] : [];
   });
-  return accepted(withRecords({ ...state, owners }, volumes));
+  const next = withRecords({ ...state, owners }, volumes);
+  return accepted(withRestrictedNamespaces(next, command.restrictedNamespaces ?? []));
 }
 
 export function releaseOwner(
@@ -192,8 +194,8 @@ function movedAddresses(
   return changed.flatMap(({ previous, user }) => {
     const [was, is] = [addressesOf(previous), addressesOf(user)];
     return [...was.symmetricDifference(is)].filter((key) => {
-      const owner = state.owners?.get(key)?.namespace;
-      if (owner === undefined || isUsedBy(state, key, owner)) return false;
+      const { namespace: owner, isExplicit } = state.owners?.get(key) ?? {};
+      if (owner === undefined || isExplicit || isUsedBy(state, key, owner)) return false;
       return was.has(key) ? owner === user.namespace : !isUsedBy(before, key, user.namespace);
     });
   });
@@ -209,7 +211,10 @@ function evictUnused(owners: Owners, state: ClusterState): Owners {
   const draft = editMap(owners);
   const unused = owners
     .entries()
-    .filter(([key, record]) => !usersOf(state).has(key) && !holdsData(state, record));
+    .filter(
+      ([key, record]) =>
+        !record.isExplicit && !usersOf(state).has(key) && !holdsData(state, record),
+    );
   for (const [key] of unused.take(Math.max(0, owners.size - maxOwners))) draft.delete(key);
   return draft.finish();
 }

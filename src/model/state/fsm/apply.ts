@@ -1,6 +1,8 @@
 import { assertNever } from "../../../lib/index.ts";
 import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { admitToken } from "../admission/admit.ts";
+import { checkReservedPorts, listPortRequests } from "../admission/reserved-ports.ts";
+import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
@@ -43,7 +45,7 @@ import { putValue, reconcileStoredValues, removeValue } from "./apply-stored-val
 import { updateTasks } from "./apply-tasks.ts";
 import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
-import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
+import { clusterVersionOf, reservedPortsMinVersion, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { pruneTemplates } from "./prune-templates.ts";
 
@@ -54,6 +56,10 @@ import { pruneTemplates } from "./prune-templates.ts";
  * between releases.
  */
 export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
+  const portRefusal =
+    clusterVersionOf(before) >= reservedPortsMinVersion &&
+    checkReservedPorts(command, { state: before });
+  if (portRefusal) return { state: { ...before, index }, outcome: portRefusal };
   const result = reconcileGroups(before, command, applyCommand({ ...before, index }, command));
   const applied = reconcileAlerts(before, command, reconcileObjects(before, result));
   const cause = toServiceCommand(command);
@@ -201,13 +207,25 @@ export function applyAuthorized(
     const denial =
       clusterVersionOf(before) >= storageMinVersion &&
       admitToken(authority?.tokenId, command, { state: before });
-    return denial
-      ? rejected({ ...before, index }, denial.code, denial.message)
-      : apply(before, index, command);
+    if (denial) return rejected({ ...before, index }, denial.code, denial.message);
+    const isRestricted = authority && before.tokens.get(authority.tokenId)?.role === "deploy";
+    return isRestricted ? applyRestricted(before, index, command) : apply(before, index, command);
   }
   const { summary, mayBeAdmin } = refusal;
   const message = mayBeAdmin ? `${summary} ${legacyAdminRemedy}` : summary;
   return rejected({ ...before, index }, "token_invalid", message);
+}
+
+/** Like {@link apply}, for an admitted command of a deploy token or Git source. */
+export function applyRestricted(
+  before: ClusterState,
+  index: number,
+  command: Command,
+): ApplyResult {
+  const { state, outcome } = apply(before, index, command);
+  if (outcome.kind === "rejected") return { state, outcome };
+  const publishers = listPortRequests(before, command).map(({ namespace }) => namespace);
+  return { state: withRestrictedNamespaces(state, publishers), outcome };
 }
 
 /** Rejects an entry that cannot be decoded, identically on every node. */

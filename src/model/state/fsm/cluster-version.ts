@@ -50,6 +50,8 @@ export const acksMinVersion = 7;
 export const lastReplicaMinVersion = 8;
 /** The state holds API objects, and tasks can run in sandboxes. */
 export const objectsMinVersion = 7;
+/** Ports can be reserved and assigned, and restricted namespaces are recorded. */
+export const reservedPortsMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -209,6 +211,14 @@ const versionGates: readonly {
     rules: storageMinVersion,
     name: "Recorded ownership",
     appliesTo: ({ kind }) => kind === "set_owners" || kind === "release_owner",
+  },
+  {
+    rules: reservedPortsMinVersion,
+    name: "Reserving or assigning a host's port",
+    appliesTo: (command) =>
+      command.kind === "set_owners" &&
+      (command.restrictedNamespaces !== undefined ||
+        command.owners.some(({ isExplicit }) => isExplicit)),
   },
   {
     rules: objectsMinVersion,

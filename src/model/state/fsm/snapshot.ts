@@ -57,6 +57,7 @@ type StoredState = {
   readonly values?: Entries<StoredValues>;
   readonly https?: Omit<HttpsState, "hosts"> & { readonly hosts: Entries<HttpsState["hosts"]> };
   readonly owners?: readonly Ownership[];
+  readonly restrictedNamespaces?: readonly string[];
   readonly objects?: readonly StoredObject[];
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
@@ -92,6 +93,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     }),
     ...(state.values && { values: [...state.values] }),
     ...(state.https && { https: { ...state.https, hosts: [...state.https.hosts] } }),
+    ...(state.restrictedNamespaces && { restrictedNamespaces: state.restrictedNamespaces }),
     ...(state.owners && { owners: [...state.owners.values()] }),
     ...(state.objects && { objects: [...state.objects.values()] }),
     ...(digest === undefined ? {} : { digest }),
@@ -142,6 +144,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.clusterBackup && { clusterBackup: stored.clusterBackup }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === clusterVersionOf({}) ? {} : { rules }),
+    ...(stored.restrictedNamespaces && { restrictedNamespaces: stored.restrictedNamespaces }),
     ...(stored.owners && {
       owners: persistentMap(stored.owners.map((each) => [resourceKey(each), each])),
     }),

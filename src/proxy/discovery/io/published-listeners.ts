@@ -2,10 +2,9 @@
 
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import { filterIndex } from "../../../lib/map-index.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
-import type { DiscoveryService, PublishedRange } from "../discovery-table.ts";
-import { listPublishedRanges } from "../published-ranges.ts";
+import type { PublishedRange } from "../discovery-table.ts";
+import { listPublishedRanges, selectPublishers } from "../published-ranges.ts";
 import { compareServices, type ServiceDirectory } from "../service-directory.ts";
 import {
   PortRangeListener,
@@ -67,10 +66,6 @@ export class PublishedListeners implements Disposable {
   }
 }
 
-const publishers = filterIndex(
-  (service: DiscoveryService) => listPublishedRanges(service).length > 0,
-);
-
 function planBindings(
   { table }: ServiceDirectory,
   listenHost: string | undefined,
@@ -88,17 +83,19 @@ function planBindings(
       return addresses;
     return [listenHost ?? (addresses.includes("::1") ? "::" : "0.0.0.0")];
   };
-  return [...publishers(table.services).values()].sort(compareServices).flatMap((service) =>
-    listPublishedRanges(service).flatMap((whole) =>
-      splitAtListenerPorts(whole).flatMap((part) =>
-        chooseHosts(whole, part).map((host) => ({
-          ...part,
-          host,
-          service: service.key,
-          to: service.address,
-        })),
+  return [...selectPublishers(table.services).values()].sort(compareServices).flatMap((service) =>
+    listPublishedRanges(service)
+      .filter(({ isWithheld }) => !isWithheld)
+      .flatMap((whole) =>
+        splitAtListenerPorts(whole).flatMap((part) =>
+          chooseHosts(whole, part).map((host) => ({
+            ...part,
+            host,
+            service: service.key,
+            to: service.address,
+          })),
+        ),
       ),
-    ),
   );
 }
 

@@ -223,7 +223,7 @@ function describeBindError(
         `${subject}, wanted by ${use}, is taken by another process`,
         {
           service,
-          remedy: "Stop that process or choose another port.",
+          remedy: "Stop that process only if the host can do without it, or choose another port.",
         },
       );
     case "EACCES":

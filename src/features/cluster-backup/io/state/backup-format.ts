@@ -21,9 +21,9 @@ import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 
 /**
  * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
- * protected volumes and automation records.
+ * protected volumes and automation records; 5 reserved and assigned ports, and restricted namespaces.
  */
-const newestFormat = 4;
+const newestFormat = 5;
 /** Far larger than the backup of any real cluster. */
 export const maxFileBytes = 256 * 1024 * 1024;
 
@@ -50,6 +50,7 @@ const contentSchema = savedValuesSchema.extend({
   automations: z.array(automationSchema).optional(),
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
+  restrictedNamespaces: z.array(z.string()).optional(),
 });
 
 /** The restorable content of a backup. */
@@ -65,23 +66,30 @@ export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
   return removedAtEnd === undefined && template.startsAttached === undefined;
 }
 
+type CompleteBackup = Backup &
+  SavedValues &
+  SavedBlobs &
+  SavedObjects &
+  Pick<BackupContent, "offSite" | "automations">;
+
+/** The oldest format that fits, so that older versions can restore the file. */
+function chooseFormat(backup: CompleteBackup): number {
+  const { services, values, objects, groups, offSite, automations, owners } = backup;
+  if (backup.restrictedNamespaces || owners?.some(({ isExplicit }) => isExplicit)) return 5;
+  if (
+    (objects ?? groups ?? offSite ?? automations) !== undefined ||
+    services.some(hasProtectedVolume)
+  )
+    return 4;
+  return values === undefined && findNewerSetting(services) === undefined ? 2 : 3;
+}
+
 /** Serializes a backup and appends its checksum. */
-export function serializeBackup(
-  backup: Backup &
-    SavedValues &
-    SavedBlobs &
-    SavedObjects &
-    Pick<BackupContent, "offSite" | "automations">,
-): string {
+export function serializeBackup(backup: CompleteBackup): string {
   const { clusterId, index, takenAt, services, maxVoters, quotas, offSite, automations } = backup;
   const { values, lock, pieces, https, owners, storage, groups, objects, objectBlobs } = backup;
-  // Use the oldest format that fits, so that older versions can restore the file.
-  const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
-  const needsFormat4 =
-    (objects ?? groups ?? offSite ?? automations) !== undefined ||
-    services.some(hasProtectedVolume);
   const header = {
-    skeinBackup: needsFormat4 ? newestFormat : fitsFormat2 ? 2 : 3,
+    skeinBackup: chooseFormat(backup),
     clusterId,
     index,
     takenAt,
@@ -96,6 +104,7 @@ export function serializeBackup(
     pieces,
     https,
     owners,
+    restrictedNamespaces: backup.restrictedNamespaces,
     storage,
     groups,
     objects,
