@@ -14,6 +14,7 @@ import { emptyTable } from "../../../src/proxy/table/indexed-table.ts";
 import { listTablePorts } from "../../../src/proxy/table/table-ports.ts";
 import { port, put } from "../../api/server/admission/fixture.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
 
 const options = { signal: new AbortController().signal };
 const tcp = (published: number): HostPort => ({ protocol: "tcp", published });
@@ -126,7 +127,7 @@ t.test(
   async (t) => {
     const node = new TestNode(t, [tcp(9100), tcp(9200)]).apply(addToken);
     node.listeners = [tcp(9100)];
-    t.match((await node.route()).messages, [/skein owner set port 9100\/tcp shop$/]);
+    matchWhole(t, (await node.route()).messages, [/skein owner set port 9100\/tcp shop$/]);
     node.apply({ kind: "revoke_token", tokenId: "ci" }).reboot();
     t.strictSame((await node.route()).ports, ["9200/tcp"]);
     await t.rejects(node.startContainer(tcp(9100)), { code: "port_in_use" }, "nor in mode host");
@@ -169,7 +170,7 @@ t.test("of UDP ports and ranges, only the taken ports close, and only on this no
 t.test("an SSH port stays closed while its server is down", async (t) => {
   const node = new TestNode(t, [tcp(2200)]);
   node.ssh = [tcp(2200)];
-  t.match((await node.route()).messages, [/2200\/tcp.* is the host's SSH port/]);
+  matchWhole(t, (await node.route()).messages, [/2200\/tcp.* is the host's SSH port/]);
   node.ssh = [];
   t.strictSame((await node.route()).ports, []);
   await t.rejects(node.startContainer(tcp(2200)), { message: /SSH port/ });
@@ -199,7 +200,7 @@ t.test("while SSH holds an assigned port, the remedy is to move it", async (t) =
   node.listeners = [tcp(22)];
   node.assign("22/tcp");
   await t.rejects(node.startContainer(tcp(22)), { message: /move SSH/ });
-  t.match(await node.route(), { ports: ["22/tcp"], messages: [/move SSH/] });
+  matchWhole(t, await node.route(), { ports: ["22/tcp"], messages: [/move SSH/] });
 });
 
 t.test("a range in mode host omits a port that another process has held", async (t) => {
