@@ -5,6 +5,7 @@ import { opendir } from "node:fs/promises";
 import { type Abortable, abortOnDispose, assert, messageOf, whenCell } from "../../../lib/index.ts";
 import { type VolumeBackup, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import { type ClusterState, locationsOfVolume } from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { refuseForeignUser } from "../../volumes/io/find-volumes.ts";
 import type { Batch } from "../batches.ts";
 import { BackupError } from "../errors.ts";
@@ -58,9 +59,21 @@ export async function backUpBatch(
     for (const volume of volumes) failures.set(volume, error);
   }
   options.signal.throwIfAborted();
-  for (const [volume, error] of failures) await reportFailure(deps, volume, error, options);
+  for (const [volume, error] of failures) {
+    if (!wasInterrupted(deps, volume)) await reportFailure(deps, volume, error, options);
+  }
   const [first] = failures;
   if (first) throw new BackupError("conflict", describeFailure(deps, ...first));
+}
+
+/**
+ * Whether an operation on the volume's pool, such as a move, has taken the data from this node. The
+ * backup is then still due, and the next primary takes it.
+ */
+function wasInterrupted({ state, self }: BackupDeps, volume: string): boolean {
+  const group = groupOfVolume(state.get(), volume);
+  if (group === undefined) return false;
+  return group.primary !== self || group.operation?.phase === "stopping";
 }
 
 export async function reportFailure(
