@@ -34,6 +34,24 @@ testParity([
   heldUpdate("an update to a missing image", { image: "missing:1" }, "image_unavailable"),
   heldUpdate("an update that fits no node", { cpus: 500 }, "no_place"),
   {
+    situation: "the alert of a held update lasts while the old replica waits for its node",
+    run: async (web) => {
+      const { cluster, key: service } = web;
+      const alerts = new AlertHarness(cluster);
+      await web.deploy({ volume: "data" });
+      await web.submit({ cpus: 500 });
+      alerts.record(40);
+      const [held] = alerts.query();
+      for (const { id: taskId, nodeId } of web.serving()) {
+        cluster.submit({ kind: "cordon_node", nodeId, isCordoned: true });
+        cluster.submit({ kind: "stop_task", service, taskId, nowMs: cluster.now });
+      }
+      alerts.record(5);
+      return alerts.query().some(({ id }) => id === held?.id);
+    },
+    expected: true,
+  },
+  {
     situation: "an update whose replicas never become ready raises an alert",
     run: async (web) => {
       await web.deploy({ replicas: 2 });

@@ -8,8 +8,9 @@ import {
 } from "../../api/views/protected-volumes.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
+import { memberStatus } from "../../model/state/index.ts";
 import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
-import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
+import { daemonRestartMs, isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import { groupForVolume, groupOfVolume } from "../../model/state/replication/groups.ts";
 import { poolStatusOf } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
@@ -92,8 +93,10 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
   if (sinceMs === undefined && !isCertain) return [];
   const fault = findPrimaryFault(context, group) ?? "its primary has failed";
   const { outlook, remedy, actions = [] } = adviseFailover(context, subject);
+  const mayBeRestarting = memberStatus(context.observations, group.primary) === "left";
   const alert = {
     ...volumeWarning(view, "primary_down"),
+    delayMs: mayBeRestarting && !isCertain ? daemonRestartMs : 0,
     recovery: { volume: view.name },
     sinceMs,
     cause: `The data of ${names} is unavailable: ${fault}, and ${outlook}.`,

@@ -65,7 +65,9 @@ function awaitsUpdate(subject: EvaluatedService, { recovery }: OpenAlert): boole
     ({ task }) =>
       shouldRun(task) && areRevisionsEquivalent(service, task.revision, service.revision),
   );
-  return isUpdating(subject) && !hasNewTask;
+  // The old task may be missing too, as while its volume moves.
+  const needsTasks = isJobMode(service.spec.mode) ? isUpdating(subject) : subject.slotCount > 0;
+  return needsTasks && !hasNewTask;
 }
 
 function hasTaskRecovered(

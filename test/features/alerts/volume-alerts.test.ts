@@ -210,3 +210,10 @@ t.test("backup alerts: each problem raises one, unless backups are paused", asyn
   t.strictSame(reasons({}, { ...late, state }), []);
   t.strictSame(reasons({}, { state: { ...state, clusterBackup: {} } }), ["cluster_backup_off"]);
 });
+
+t.test("the data does not count as unavailable while its primary's daemon restarts", async (t) => {
+  const cluster = new OperatedCluster().protect();
+  cluster.setStatus(n1, "left");
+  t.strictSame(reasonsOf(cluster, { nowMs: 5_000 }), ["node_lost"]);
+  t.strictSame(reasonsOf(cluster, { nowMs: 20_000 }), ["node_lost", "primary_down"]);
+});

@@ -3,14 +3,12 @@
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import { fenceNoticeMs } from "../../../model/spec/index.ts";
 import { memberStatus } from "../../../model/state/index.ts";
+import { daemonRestartMs } from "../../../model/state/replication/failover-rules.ts";
 import type {
   OperationRequest,
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
 import type { PlanInput } from "./plan-input.ts";
-
-/** A daemon that has shut down is usually being restarted, and its containers keep running. */
-const restartMs = 15_000;
 
 /** A retry of a conversion or a move may stop the tasks again. */
 const retries = { initialMs: 10_000, maxMs: 1_800_000 };
@@ -19,7 +17,7 @@ const failoverRetries = { initialMs: 1_000, maxMs: 30_000 };
 export function isDown({ observations, hasLasted }: PlanInput, node: NodeId): boolean {
   const status = memberStatus(observations, node);
   if (status !== "failed" && status !== "left") return false;
-  return hasLasted(`${node} is down`, status === "left" ? restartMs : fenceNoticeMs);
+  return hasLasted(`${node} is down`, status === "left" ? daemonRestartMs : fenceNoticeMs);
 }
 
 /** False during the backoff after a failed operation of this kind. */
