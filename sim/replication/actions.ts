@@ -1,6 +1,7 @@
 // The operator's commands and the faults of the replication simulation.
 
 import { refOf } from "../../src/features/replication/replicator/rules.ts";
+import { tasksOnNode } from "../../src/model/state/index.ts";
 import { updateGroup } from "../../src/model/state/replication/group-commands.ts";
 import { isReachable, type StorageHost } from "../storage/cluster.ts";
 import type { ReplicationScenario } from "./scenario.ts";
@@ -76,6 +77,15 @@ export const commands = {
     const set = (eligibility: "drain" | "active") =>
       scenario.cluster.commit({ kind: "set_eligibility", nodeId, eligibility });
     return set("drain") && later(scenario, () => set("active"));
+  },
+  "kubectl drain"(scenario, { id: nodeId }) {
+    const { cluster, context } = scenario;
+    const set = (isCordoned: boolean) =>
+      cluster.commit({ kind: "cordon_node", nodeId, isCordoned });
+    if (!set(true)) return false;
+    for (const { service, id: taskId } of tasksOnNode(cluster.state, nodeId))
+      cluster.commit({ kind: "stop_task", service, taskId, ready: [], nowMs: context.now });
+    return later(scenario, () => set(false));
   },
   // While a volume has yet to join the group, the command refuses to leave it behind.
   failover: (scenario) =>
