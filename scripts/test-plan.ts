@@ -13,7 +13,7 @@ const modes = ["isolated", "alone", "shared"] as const;
 const knownTags: readonly string[] = [...tiers, ...modes];
 
 /** Timeouts for a hanging job, far above what any takes on a busy host. */
-const timeoutSeconds = { fast: 600, ci: 900, full: 2_400, long: 2_400 } as const;
+const timeoutSeconds = { fast: 600, ci: 900, full: 2_400, long: 7_200 } as const;
 
 /** The tier that `--tier` and `--long` ask for. */
 export function chooseTier(flags: { readonly tier: string; readonly long: boolean }): Tier {

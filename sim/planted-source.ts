@@ -1,5 +1,4 @@
 import { registerHooks } from "node:module";
-import { fileURLToPath } from "node:url";
 
 /** A deliberate bug for mutation testing: a text replacement in a production source file. */
 export type SourceEdit = {
@@ -85,14 +84,15 @@ const loadEdited: Parameters<typeof registerHooks>[0]["load"] = (url, context, n
   const { pathname, searchParams } = new URL(url);
   const mutation = planted.get(searchParams.get(marker) ?? "");
   if (mutation === undefined || !pathname.endsWith(`/src/${mutation.edit.file}`)) return loaded;
-  const { edit } = mutation;
-  const source = String(loaded.source);
-  const parts = source.split(edit.find);
-  if (parts.length !== 2) {
-    throw new Error(
-      `${fileURLToPath(url)} has ${parts.length - 1} matches instead of one for: ${edit.find}`,
-    );
-  }
+  const source = applyEdit(String(loaded.source), mutation.edit);
   mutation.isPlanted = true;
-  return { ...loaded, source: parts.join(edit.replace) };
+  return { ...loaded, source };
 };
+
+/** @throws if the text does not occur exactly once. */
+export function applyEdit(source: string, { file, find, replace }: SourceEdit): string {
+  const parts = source.split(find);
+  if (parts.length !== 2)
+    throw new Error(`src/${file} has ${parts.length - 1} matches instead of one for: ${find}`);
+  return parts.join(replace);
+}

@@ -65,11 +65,16 @@ export class KubeCluster {
       const views = await Promise.all(numbers.map((number) => watch.seesAllReady(number)));
       return views.every(Boolean) && (count < 3 || (await watch.voters(1)) >= 3);
     });
-    writeFileSync(cluster.kubeconfig, await cluster.skein("kubeconfig"), { mode: 0o600 });
-    // Test hosts share /dev/shm with the real host.
-    for (const { id } of await watch.nodes(1))
-      t.teardown(() => rmSync(podFilesPath(id), { recursive: true, force: true }));
+    await cluster.connect(t);
     return cluster;
+  }
+
+  /** Writes the kubeconfig, once the nodes are ready. */
+  async connect(t: Test): Promise<void> {
+    writeFileSync(this.kubeconfig, await this.skein("kubeconfig"), { mode: 0o600 });
+    // Test hosts share /dev/shm with the real host.
+    for (const { id } of await this.watch.nodes(1))
+      t.teardown(() => rmSync(podFilesPath(id), { recursive: true, force: true }));
   }
 
   /** Runs the CLI on the first target, and returns its output. Throws if it fails. */

@@ -3,23 +3,21 @@
 
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { openSession, postgresEnd, postgresFrame, postgresGreeting } from "./sql-session.mjs";
 
 const [client, intervalMs] = process.argv.slice(2).map(Number);
-
-function frame(type, body) {
-  const length = Buffer.alloc(4);
-  length.writeInt32BE(body.length + 4);
-  return Buffer.concat([Buffer.from(type), length, Buffer.from(body)]);
-}
 
 // Both respond with their container's hostname, which is the node's name.
 const protocols = {
   postgres: {
     port: 5432,
-    greeting: frame("", "\0\x03\0\0user\0postgres\0\0"),
+    greeting: postgresGreeting,
     insert: (id) =>
-      frame("Q", `insert into commits values (${id}) returning pg_read_file('/etc/hostname')\0`),
-    end: "Z\0\0\0\x05I",
+      postgresFrame(
+        "Q",
+        `insert into commits values (${id}) returning pg_read_file('/etc/hostname')\0`,
+      ),
+    end: postgresEnd,
     acknowledgement: /m(\d+)\n.*INSERT 0 1.Z/s,
   },
   sqlite: {
@@ -34,17 +32,7 @@ const protocols = {
 
 async function commitRows(database, socket) {
   const { greeting, insert, end, acknowledgement } = protocols[database];
-  const chunks = socket.setEncoding("latin1")[Symbol.asyncIterator]();
-  const request = async (message) => {
-    socket.write(message);
-    let response = "";
-    while (!response.endsWith(end)) {
-      const { value, done } = await chunks.next();
-      if (done) throw new Error("closed");
-      response += value;
-    }
-    return response;
-  };
+  const request = openSession(socket, end);
   await request(greeting);
   for (;;) {
     const sentMs = Date.now();

@@ -28,6 +28,10 @@ type Options = {
   readonly usesHostDisk?: boolean;
   /** This host accepts no connections at all. */
   readonly dialOutOnly?: number;
+  /** Besides the cluster port. */
+  readonly openPorts?: readonly number[];
+  /** The program that the hosts run. */
+  readonly skein?: string;
 };
 
 /** Its nodes are m1, m2 and m3. `SKEIN_LOGS=DIRECTORY` keeps their daemons' logs. */
@@ -50,10 +54,10 @@ export class StorageCluster {
 
   /** Starts a cluster that is torn down with the test. */
   static async start(t: TestScope, options: Options = {}): Promise<StorageCluster> {
-    const hosts = await TestHosts.start(
-      numbers.length,
-      options.usesHostDisk ? {} : { diskSize: options.diskSize ?? "12G" },
-    );
+    const hosts = await TestHosts.start(numbers.length, {
+      ...(options.skein && { skein: options.skein }),
+      ...(!options.usesHostDisk && { diskSize: options.diskSize ?? "12G" }),
+    });
     t.teardown(async () => {
       await using _hosts = hosts;
       const logs = process.env["SKEIN_LOGS"];
@@ -142,6 +146,7 @@ export class StorageCluster {
   }
 
   #closePorts(number: number): void {
-    denyAllBut(this.hosts, number, number === this.#options.dialOutOnly ? [] : [7946]);
+    const { dialOutOnly, openPorts = [] } = this.#options;
+    denyAllBut(this.hosts, number, number === dialOutOnly ? [] : [7946, ...openPorts]);
   }
 }

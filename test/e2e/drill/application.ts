@@ -1,0 +1,153 @@
+// One installation of the application: its operations, and what its users should see after them.
+
+import { isAbout, type Workload } from "./checker.ts";
+import { type Cost, costs } from "./costs.ts";
+import type { Deployer } from "./deployers.ts";
+import { coversAllNodes, type Observer } from "./observer.ts";
+import {
+  type Component,
+  type Format,
+  initialReplicas,
+  type Mistake,
+  type Release,
+} from "./release.ts";
+
+/** The alerts that report a mistake, besides that of an automatic rollback. */
+const alertReasons: Record<Mistake, readonly string[]> = {
+  "missing image": ["image_unavailable"],
+  "too large": ["no_place"],
+  "never ready": ["unhealthy", "not_listening", "start_slow", "update_stalled"],
+  "missing secret": ["start_failed", "dependency"],
+  "failing job": ["job_failed"],
+};
+
+/** A mistake that was accepted. It stays through other operations, until the next deploy. */
+type Breakage = {
+  readonly workload: Workload;
+  readonly endMayAlert: () => void;
+  endMustAlert?: () => void;
+};
+
+export class Application {
+  readonly format: Format;
+  readonly #deployer: Deployer;
+  readonly #observer: Observer;
+  #lastVersion = 1;
+  #replicas = initialReplicas;
+  /** The release that must serve. */
+  #working: Release = { web: { number: 1 }, db: { number: 1 }, cron: { number: 1 } };
+  #previous: { readonly release: Release; readonly component: Component } | undefined;
+  #breakage: Breakage | undefined;
+
+  constructor(format: Format, deployer: Deployer, observer: Observer) {
+    this.format = format;
+    this.#deployer = deployer;
+    this.#observer = observer;
+  }
+
+  get broken(): Workload | undefined {
+    return this.#breakage?.workload;
+  }
+
+  async install(): Promise<void> {
+    await this.#deployer.deploy(this.#working, this.#replicas);
+  }
+
+  async scale(replicas: number): Promise<void> {
+    this.#replicas = replicas;
+    await this.#deployer.scale(replicas);
+  }
+
+  /** `step` is disposed when the cluster has settled. */
+  async update(step: DisposableStack, component: Component): Promise<void> {
+    if (component === "db") this.#allow(step, costs["replacing a database"]);
+    this.#endBreakage(step);
+    this.#previous = { release: this.#working, component };
+    this.#working = this.#nextRelease(component);
+    await this.#deployer.deploy(this.#working, this.#replicas);
+  }
+
+  /** The mistake must be refused, or reported by every node. */
+  async updateBadly(step: DisposableStack, component: Component, mistake: Mistake): Promise<void> {
+    const stopsDatabase = component === "db" && mistake === "never ready";
+    if (stopsDatabase) this.#allow(step, costs["a database that never becomes ready"]);
+    const workload = { format: this.format, component };
+    const endMayAlert = this.#observer.begin({ kind: "may alert", workload, fromMs: Date.now() });
+    this.#breakage?.endMustAlert?.();
+    const release = this.#nextRelease(component, mistake);
+    if (await this.#deployer.deploy(release, this.#replicas)) {
+      this.#endBreakage(step);
+      this.#breakage = { workload, endMayAlert };
+      await this.#whenReported(workload, mistake);
+    } else {
+      endMayAlert();
+    }
+    this.#requireAlert();
+    if (stopsDatabase) await this.rollBack(step);
+  }
+
+  /** Takes back the mistake if there is one, and otherwise the last good update, if any. */
+  async rollBack(step: DisposableStack): Promise<void> {
+    const target = this.broken ? { ...this.broken, release: this.#working } : this.#previous;
+    if (target === undefined) return;
+    if (target.release.db !== this.#working.db) this.#allow(step, costs["replacing a database"]);
+    this.#endBreakage(step);
+    this.#previous = undefined;
+    this.#working = target.release;
+    await this.#deployer.rollBack(target.release, target.component, this.#replicas);
+  }
+
+  /** Says how the last responses differ from what was declared, if they do. */
+  findDifference(): string | undefined {
+    const { web, db } = this.#working;
+    const isOwn = ({ format }: { format: Format }) => format === this.format;
+    const requests = this.#observer.recent("request").filter(isOwn);
+    const commits = this.#observer.recent("commit").filter(isOwn);
+    const wrong =
+      requests.find(({ version }) => version !== web.number) ??
+      commits.find(({ version }) => version !== db.number);
+    if (wrong) return `expected web ${web.number} and db ${db.number}: ${JSON.stringify(wrong)}`;
+    if (!coversAllNodes(requests) || !coversAllNodes(commits))
+      return `${this.format} does not respond through every node`;
+    const serving = new Set(requests.map(({ replica }) => replica)).size;
+    if (serving === this.#replicas) return undefined;
+    return `${serving} of ${this.#replicas} web replicas of ${this.format} serve`;
+  }
+
+  #nextRelease(component: Component, mistake?: Mistake): Release {
+    this.#lastVersion += 1;
+    return { ...this.#working, [component]: { number: this.#lastVersion, mistake } };
+  }
+
+  #allow(step: DisposableStack, cost: Cost): void {
+    const databases = [this.format];
+    step.defer(this.#observer.begin({ kind: "cost", cost, databases, fromMs: Date.now() }));
+  }
+
+  async #whenReported(workload: Workload, mistake: Mistake): Promise<void> {
+    const reasons = [...alertReasons[mistake], "update_rolled_back"];
+    await this.#observer.until(() => {
+      const views = this.#observer.recent("alerts");
+      const isReported = views.every(({ alerts }) =>
+        alerts.some((alert) => isAbout(workload, alert) && reasons.includes(alert.reason)),
+      );
+      if (isReported && coversAllNodes(views)) return undefined;
+      return `not every node reports "${mistake}" of ${this.format}/${workload.component}`;
+    });
+  }
+
+  #requireAlert(): void {
+    if (this.#breakage === undefined) return;
+    const { workload } = this.#breakage;
+    const period = { kind: "must alert", workload, fromMs: Date.now() } as const;
+    this.#breakage.endMustAlert = this.#observer.begin(period);
+  }
+
+  /** Its alert may end from now on, and must have ended with the step. */
+  #endBreakage(step: DisposableStack): void {
+    if (this.#breakage === undefined) return;
+    this.#breakage.endMustAlert?.();
+    step.defer(this.#breakage.endMayAlert);
+    this.#breakage = undefined;
+  }
+}

@@ -1,0 +1,70 @@
+import t from "tap";
+import { Checker, type Observation, type Period } from "./checker.ts";
+import { costs } from "./costs.ts";
+
+const helm = { format: "helm", via: "m1" } as const;
+const workload = { format: "helm", component: "web" } as const;
+const alert = { reason: "no_place", object: "service/helm/web", namespace: "helm", cause: "" };
+
+/** Returns the first violation. */
+function judge(periods: readonly Period[], ...observations: readonly Observation[]) {
+  const checker = new Checker(0, (ms) => ms);
+  checker.periods.push(...periods);
+  return observations.map((seen) => checker.check(seen)).find(Boolean);
+}
+
+const drain: Period = {
+  kind: "cost",
+  cost: costs["draining a node"],
+  databases: ["helm"],
+  fromMs: 0,
+};
+
+t.test("no operation excuses a failed request", async (t) => {
+  t.match(judge([drain], { kind: "request", ...helm, atMs: 1, error: "503" }), /request.*503/);
+});
+
+t.test(
+  "a database may pause only for an operation that affects it, and not for long",
+  async (t) => {
+    const failure = { kind: "commit", ...helm, atMs: 5_000, error: "closed" } as const;
+    t.equal(judge([drain], failure), undefined);
+    t.match(judge([drain], { ...failure, format: "compose" }), /a commit to compose/);
+    t.match(judge([{ ...drain, untilMs: 4_000 }], failure), /a commit to helm/);
+    t.match(judge([drain], { ...failure, atMs: 100_000 }), /failed for 100000 ms/);
+  },
+);
+
+t.test("a row must be there once it is acknowledged", async (t) => {
+  const commit = { kind: "commit", ...helm, atMs: 1, row: { id: 7, atMs: 3 } } as const;
+  const rows = (atMs: number, ids: number[]) =>
+    ({ kind: "rows", ...helm, atMs, ids: new Set(ids) }) as const;
+  t.equal(judge([drain], commit, rows(2, []), rows(4, [7])), undefined);
+  t.match(judge([drain], commit, rows(4, [])), /lost 1 acknowledged/);
+});
+
+t.test("an alert needs a cause, and a reported mistake keeps its alert", async (t) => {
+  const broken: Period[] = [
+    { kind: "may alert", workload, fromMs: 0 },
+    { kind: "must alert", workload, fromMs: 0 },
+  ];
+  const view = { kind: "alerts", via: "m1", atMs: 1, alerts: [alert] } as const;
+  t.equal(judge(broken, view), undefined);
+  t.match(judge([drain], view), /m1 has the alert no_place/);
+  t.match(judge(broken, { ...view, alerts: [] }), /m1 has no alert/);
+  t.match(judge(broken, { kind: "notifications", atMs: 60_000, alerts: [] }), /receiver has no/);
+});
+
+t.test("copies and backups stay as declared", async (t) => {
+  const backup = { repository: "", lastAt: new Date(0).toISOString(), isOverdue: false };
+  const volume = { state: "protected", desiredCopies: 2, copiesInSync: 2, backup };
+  const view = (changes: object, atMs = 1): Observation => {
+    const volumes = ["compose", "helm"].map((namespace) => ({ ...volume, namespace, ...changes }));
+    return { kind: "volumes", via: "m1", atMs, volumes };
+  };
+  t.equal(judge([drain], view({ copiesInSync: 1 })), undefined);
+  t.match(judge([], view({ copiesInSync: 1 })), /1 of 2 copies/);
+  t.match(judge([drain], view({ desiredCopies: 1 })), /lost its declared/);
+  t.match(judge([drain], view({ backup: undefined })), /lost its declared/);
+  t.match(judge([drain], view({}, 600_000)), /no backup for/);
+});

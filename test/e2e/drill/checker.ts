@@ -1,0 +1,143 @@
+// Judges what users see. It knows what was declared and what the running operations may cost, and
+// nothing about tasks, leaders or the log.
+
+import type { AlertView } from "../../../src/api/contract/observability/alerts.ts";
+import type { ProtectedVolumeView } from "../../../src/api/contract/storage/replication.ts";
+import type { Cost } from "./costs.ts";
+import { type Component, declaredCopies, type Format, formats } from "./release.ts";
+
+export type Alert = Pick<AlertView, "reason" | "object" | "namespace" | "cause">;
+type Volume = Pick<
+  ProtectedVolumeView,
+  "namespace" | "state" | "desiredCopies" | "copiesInSync" | "backup"
+>;
+/** `atMs` is when its commit was acknowledged. */
+type Row = { id: number; atMs: number };
+type Attempt = { format: Format; via: string; version?: number; error?: string };
+
+/** `atMs` is when a request, commit or query of rows began, and when the others were seen. */
+export type Observation = { atMs: number } & (
+  | (Attempt & { kind: "request"; replica?: string })
+  | (Attempt & { kind: "commit"; row?: Row })
+  | { kind: "alerts"; via: string; alerts: readonly Alert[] }
+  | { kind: "notifications"; alerts: readonly Alert[] }
+  | { kind: "volumes"; via: string; volumes: readonly Volume[] }
+  | { kind: "rows"; format: Format; ids: ReadonlySet<number> }
+);
+
+export type Observed<Kind> = Extract<Observation, { kind: Kind }>;
+export type Workload = { readonly format: Format; readonly component: Component };
+
+/** A period in which a rule is relaxed or added. It lasts until `untilMs` is set. */
+export type Period = { readonly fromMs: number; untilMs?: number } & (
+  | { readonly kind: "cost"; readonly cost: Cost; readonly databases: readonly Format[] }
+  /** The workload has a mistake, so its alerts are justified. */
+  | { readonly kind: "may alert"; readonly workload: Workload }
+  /** The mistake has been reported, and nobody has begun to correct it. */
+  | { readonly kind: "must alert"; readonly workload: Workload }
+);
+
+/** Backups are due every minute. One may be cut short by an operation, and is retried in another. */
+const maxBackupAgeMs = 240_000;
+const notificationDelayMs = 45_000;
+
+export function isAbout({ format, component }: Workload, alert: Alert): boolean {
+  return alert.object === `service/${format}/${component}`;
+}
+
+export class Checker {
+  readonly periods: Period[] = [];
+  readonly #startedAtMs: number;
+  readonly #scaleLimit: (ms: number) => number;
+  readonly #acknowledged: Record<Format, Row[]> = { compose: [], helm: [] };
+  /** When each client last committed, by format and node. */
+  readonly #lastCommitMs = new Map<string, number>();
+  readonly totals = { requests: 0, commits: 0, longestPauseMs: 0 };
+
+  constructor(startedAtMs: number, scaleLimit: (ms: number) => number) {
+    this.#startedAtMs = startedAtMs;
+    this.#scaleLimit = scaleLimit;
+  }
+
+  /** Returns the violation that an observation shows, if any. */
+  check(seen: Observation): string | undefined {
+    if (seen.atMs < this.#startedAtMs) return undefined;
+    switch (seen.kind) {
+      case "request":
+        this.totals.requests += 1;
+        if (seen.error === undefined) return undefined;
+        return `a request to ${seen.format} through ${seen.via} failed: ${seen.error}`;
+      case "commit":
+        return this.#checkCommit(seen);
+      case "rows":
+        return this.#checkRows(seen);
+      case "alerts":
+        return this.#findMissingAlert(seen, seen.via, 0) ?? this.#findFalseAlert(seen);
+      case "notifications":
+        return this.#findMissingAlert(seen, "the receiver", notificationDelayMs);
+      case "volumes":
+        return formats.map((format) => this.#checkProtection(seen, format)).find(Boolean);
+    }
+  }
+
+  #active<Kind extends Period["kind"]>(kind: Kind, atMs: number) {
+    return this.periods.filter(
+      (period): period is Extract<Period, { kind: Kind }> =>
+        period.kind === kind && period.fromMs <= atMs && atMs < (period.untilMs ?? Infinity),
+    );
+  }
+
+  #checkCommit({ format, via, atMs, row, error }: Observed<"commit">): string | undefined {
+    const client = `${format} through ${via}`;
+    const pauseMs = atMs - (this.#lastCommitMs.get(client) ?? this.#startedAtMs);
+    this.totals.longestPauseMs = Math.max(this.totals.longestPauseMs, pauseMs);
+    if (row !== undefined) {
+      this.totals.commits += 1;
+      this.#lastCommitMs.set(client, atMs);
+      this.#acknowledged[format].push(row);
+      return undefined;
+    }
+    const limitMs = this.#active("cost", atMs)
+      .filter(({ databases }) => databases.includes(format))
+      .reduce((sum, { cost }) => sum + (cost.databasePauseMs ?? 0), 0);
+    if (limitMs === 0) return `a commit to ${client} failed: ${error}`;
+    if (pauseMs <= this.#scaleLimit(limitMs)) return undefined;
+    return `commits to ${client} have failed for ${pauseMs} ms: ${error}`;
+  }
+
+  /** A commit that was still in flight when the rows were read is left to the next reading. */
+  #checkRows({ format, atMs, ids }: Observed<"rows">): string | undefined {
+    const lost = this.#acknowledged[format].filter((row) => row.atMs < atMs && !ids.has(row.id));
+    if (lost.length === 0) return undefined;
+    return `${format} has lost ${lost.length} acknowledged rows, from id ${lost[0]?.id}`;
+  }
+
+  #findMissingAlert(seen: Observed<"alerts" | "notifications">, where: string, delayMs: number) {
+    const missing = this.#active("must alert", seen.atMs)
+      .filter(({ fromMs }) => seen.atMs >= fromMs + delayMs)
+      .find(({ workload }) => !seen.alerts.some((alert) => isAbout(workload, alert)))?.workload;
+    return missing && `${where} has no alert for the broken ${missing.format}/${missing.component}`;
+  }
+
+  #findFalseAlert({ via, atMs, alerts }: Observed<"alerts">): string | undefined {
+    const reasons = this.#active("cost", atMs).flatMap(({ cost }) => cost.alerts ?? []);
+    const broken = this.#active("may alert", atMs).map(({ workload }) => workload);
+    const alert = alerts
+      .filter(({ reason }) => !reasons.includes(reason))
+      .find((alert) => !broken.some((workload) => isAbout(workload, alert)));
+    return alert && `${via} has the alert ${alert.reason} for ${alert.object}: ${alert.cause}`;
+  }
+
+  #checkProtection({ via, atMs, volumes }: Observed<"volumes">, format: Format) {
+    const subject = `according to ${via}, the volume of ${format}`;
+    const volume = volumes.find(({ namespace }) => namespace === format);
+    if (volume?.desiredCopies !== declaredCopies || volume.backup === undefined)
+      return `${subject} has lost its declared copies or backups`;
+    const mayDegrade = this.#active("cost", atMs).some(({ cost }) => cost.degradesCopies);
+    if (volume.copiesInSync < declaredCopies && !mayDegrade)
+      return `${subject} has ${volume.copiesInSync} of ${declaredCopies} copies in sync`;
+    const { lastAt } = volume.backup;
+    const ageMs = atMs - (lastAt === null ? this.#startedAtMs : Date.parse(lastAt));
+    return ageMs > maxBackupAgeMs ? `${subject} has had no backup for ${ageMs} ms` : undefined;
+  }
+}

@@ -1,0 +1,65 @@
+// Three Docker nodes, with an S3 server, kubectl and Helm on a host outside the cluster.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Test } from "tap";
+import { s3Unavailable, startS3 } from "../../features/backups/servers.ts";
+import { KubeCluster, kubeClusterUnavailable, outputOf } from "../kubernetes/cluster.ts";
+import { numbers, StorageCluster, skip as storageUnavailable } from "../replication/cluster.ts";
+import { collect, neighbour } from "../test-hosts.ts";
+import { addresses, everyMinute, type Format, formats } from "./release.ts";
+
+/** Why this host cannot run the drill, or false. */
+export const skip: string | false =
+  storageUnavailable || kubeClusterUnavailable("helm") || s3Unavailable;
+
+export class DrillCluster {
+  readonly storage: StorageCluster;
+  readonly #kube: KubeCluster;
+  readonly #bucket: string;
+
+  constructor(storage: StorageCluster, kube: KubeCluster, bucket: string) {
+    this.storage = storage;
+    this.#kube = kube;
+    this.#bucket = bucket;
+  }
+
+  /** Starts a cluster of the program `skein`. It is torn down with the test. */
+  static async start(t: Test, skein: string): Promise<DrillCluster> {
+    const openPorts = [80, 443, ...formats.map((format) => addresses[format].databasePort)];
+    const storage = await StorageCluster.start(t, { skein, openPorts, usesHostDisk: true });
+    const kube = new KubeCluster(t, storage.hosts, numbers);
+    await kube.connect(t);
+    const wrapper = storage.hosts.wrapperFor(neighbour.number);
+    const s3 = await startS3(t, { host: neighbour.address, wrapper });
+    for (const name of [...formats, "cluster"]) {
+      const file = join(storage.directory, `${name}.env`);
+      writeFileSync(file, s3.secret.replace("RESTIC_PASSWORD=", `$&${name}-`));
+      await storage.skein(`secret set ${name}-backup ${file}`);
+    }
+    const bucket = `${s3.address}/backups`;
+    await storage.skein(`backup --to ${bucket}/cluster --secret cluster-backup`);
+    return new DrillCluster(storage, kube, bucket);
+  }
+
+  backupOf(format: Format) {
+    return { to: `${this.#bucket}/${format}`, secret: `${format}-backup`, cron: everyMinute };
+  }
+
+  /** `words` is split at spaces. */
+  kubectl(words: string): Promise<string> {
+    return this.#run("kubectl", `--context=${this.#context}`, ...words.split(" "));
+  }
+
+  helm(...args: readonly string[]): Promise<string> {
+    return this.#run("helm", `--kube-context=${this.#context}`, ...args);
+  }
+
+  get #context(): string {
+    return `skein-m${this.storage.target}`;
+  }
+
+  async #run(...argv: readonly string[]): Promise<string> {
+    return outputOf(argv, await collect(this.#kube.open(...argv)));
+  }
+}

@@ -1,0 +1,143 @@
+// The commands that a user of each format types.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { outputOf } from "../kubernetes/cluster.ts";
+import type { DrillCluster } from "./cluster.ts";
+import {
+  addresses,
+  type Component,
+  type Container,
+  components,
+  containersOf,
+  declaredCopies,
+  everyMinute,
+  type Release,
+} from "./release.ts";
+
+/** No method waits for the rollout. */
+export interface Deployer {
+  /** Resolves with false if a release with a mistake is refused, so that nothing has changed. */
+  deploy(release: Release, replicas: number): Promise<boolean>;
+  /** Returns to an earlier release, which differs from the current one in `component`. */
+  rollBack(release: Release, component: Component, replicas: number): Promise<void>;
+  scale(replicas: number): Promise<void>;
+}
+
+export class ComposeDeployer implements Deployer {
+  readonly #cluster: DrillCluster;
+
+  constructor(cluster: DrillCluster) {
+    this.#cluster = cluster;
+  }
+
+  async deploy(release: Release, replicas: number): Promise<boolean> {
+    const { storage } = this.#cluster;
+    const file = join(storage.directory, "compose.yaml");
+    writeFileSync(join(storage.directory, "password"), "unused");
+    writeFileSync(file, JSON.stringify(this.#project(release, replicas)));
+    const result = await storage.trySkein(`up --detach -f ${file}`);
+    const hasMistake = components.some((component) => release[component].mistake);
+    if (hasMistake && result.status !== 0 && result.stderr.includes("typo")) return false;
+    outputOf(["up"], result);
+    return true;
+  }
+
+  async rollBack(release: Release, component: Component, replicas: number): Promise<void> {
+    const { storage } = this.#cluster;
+    const alerts = await storage.api().call("listAttention", new AbortController());
+    const isUndone = alerts.some(
+      ({ object, reason }) =>
+        object === `service/compose/${component}` && reason === "update_rolled_back",
+    );
+    // After an automatic rollback, only the file is left to correct.
+    if (isUndone) await this.deploy(release, replicas);
+    else await storage.skein(`rollback --detach compose/${component}`);
+  }
+
+  async scale(replicas: number): Promise<void> {
+    await this.#cluster.storage.skein(`scale --detach compose/web=${replicas}`);
+  }
+
+  #project(release: Release, replicas: number) {
+    const { web, db, cron } = containersOf(release);
+    const { host, databasePort } = addresses.compose;
+    const backup = this.#cluster.backupOf("compose");
+    const check = { interval: "1s", timeout: "5s", start_period: "10s", start_interval: "1s" };
+    const service = ({ image, command, cpus, secret }: Container, deploy = {}) => ({
+      image,
+      command,
+      secrets: [secret],
+      deploy: { resources: { reservations: { cpus } }, ...deploy },
+    });
+    return {
+      name: "compose",
+      services: {
+        web: {
+          ...service(web, { replicas }),
+          "x-ingress": [`${host}:80`],
+          "x-healthcheck": { http: ":80/ready", ...check },
+        },
+        db: {
+          ...service(db),
+          ports: [`${databasePort}:5432`],
+          volumes: ["data:/pg"],
+          "x-healthcheck": { tcp: ":5432", ...check },
+        },
+        cron: {
+          ...service(cron, { restart_policy: { max_attempts: 1 } }),
+          "x-schedule": { cron: everyMinute },
+        },
+      },
+      volumes: { data: { "x-copies": declaredCopies, "x-backup": backup } },
+      secrets: {
+        password: { file: "./password" },
+        typo: { external: true },
+        [backup.secret]: { external: true },
+      },
+    };
+  }
+}
+
+export class HelmDeployer implements Deployer {
+  readonly #cluster: DrillCluster;
+  readonly #databaseKind: string;
+  /** What `helm history` would list. */
+  readonly #history: Release[] = [];
+
+  constructor(cluster: DrillCluster, databaseKind: string) {
+    this.#cluster = cluster;
+    this.#databaseKind = databaseKind;
+  }
+
+  async deploy(release: Release, replicas: number): Promise<boolean> {
+    const values = {
+      ...containersOf(release),
+      ...addresses.helm,
+      databaseKind: this.#databaseKind,
+      copies: declaredCopies,
+      backup: this.#cluster.backupOf("helm"),
+      schedule: everyMinute,
+    };
+    const file = join(this.#cluster.storage.directory, "values.json");
+    writeFileSync(file, JSON.stringify(values));
+    const chart = join(import.meta.dirname, "chart");
+    await this.#helm("upgrade", "--install", "--create-namespace", "shop", chart, "-f", file);
+    this.#history.push(release);
+    if (this.#history.length === 1) await this.scale(replicas);
+    return true;
+  }
+
+  async rollBack(release: Release): Promise<void> {
+    await this.#helm("rollback", "shop", String(this.#history.lastIndexOf(release) + 1));
+    this.#history.push(release);
+  }
+
+  async scale(replicas: number): Promise<void> {
+    await this.#cluster.kubectl(`scale -n helm deployment/web --replicas=${replicas}`);
+  }
+
+  #helm(...args: readonly string[]): Promise<string> {
+    return this.#cluster.helm(...args, "--namespace=helm", "--history-max=0");
+  }
+}

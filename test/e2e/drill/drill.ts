@@ -1,0 +1,208 @@
+// Runs a plan of routine operations on a cluster whose applications are in use.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Test } from "tap";
+import { skein } from "../../../scripts/run.ts";
+import { messageOf, raceAbort } from "../../../src/lib/index.ts";
+import { outputOf } from "../kubernetes/cluster.ts";
+import { Application } from "./application.ts";
+import { isAbout } from "./checker.ts";
+import { DrillCluster } from "./cluster.ts";
+import { costs } from "./costs.ts";
+import { ComposeDeployer, HelmDeployer } from "./deployers.ts";
+import { coversAllNodes, Observer, receiver } from "./observer.ts";
+import { describeStep, type Operation, type Plan, type Step } from "./plan.ts";
+import { type Format, formats } from "./release.ts";
+
+const drainTimeout = "5m";
+
+/**
+ * Resolves with the report of the first violation, or with undefined if there is none. It throws if
+ * the cluster cannot be set up.
+ */
+export async function runDrill(t: Test, plan: Plan, program = skein): Promise<string | undefined> {
+  const cluster = await DrillCluster.start(t, program);
+  using observer = new Observer(cluster.storage);
+  const drill = new Drill(cluster, observer, plan);
+  const begun: string[] = [];
+  const run = async (title: string, work: () => Promise<void>) => {
+    begun.push(`${new Date().toISOString()} ${title}`);
+    t.comment(begun.at(-1));
+    await raceAbort(work(), observer.signal);
+    observer.signal.throwIfAborted();
+  };
+  try {
+    await run("install", () => drill.install());
+    for (const step of plan.steps) await run(describeStep(step), () => drill.runStep(step));
+    await run("correct all mistakes", () => drill.finish());
+    t.comment(JSON.stringify(observer.checker.totals));
+    return undefined;
+  } catch (error) {
+    observer.fail(error);
+    for (const words of ["status", "ps --all", "volume ls", "events --since 3m"])
+      t.comment((await cluster.storage.trySkein(words)).stdout);
+    const report = [messageOf(observer.signal.reason), plan.name, ...begun].join("\n");
+    t.comment(report);
+    return report;
+  }
+}
+
+class Drill {
+  readonly #cluster: DrillCluster;
+  readonly #observer: Observer;
+  readonly #applications: Record<Format, Application>;
+
+  constructor(cluster: DrillCluster, observer: Observer, { databaseKind }: Plan) {
+    this.#cluster = cluster;
+    this.#observer = observer;
+    this.#applications = {
+      compose: new Application("compose", new ComposeDeployer(cluster), observer),
+      helm: new Application("helm", new HelmDeployer(cluster, databaseKind), observer),
+    };
+  }
+
+  async install(): Promise<void> {
+    await this.#cluster.storage.skein(`notify add ops http://${receiver.host}:${receiver.port}/`);
+    for (const format of formats) await this.#applications[format].install();
+    await this.#settle();
+    this.#observer.startChecking();
+  }
+
+  /** What an operation may cost ends when the cluster has settled after its step. */
+  async runStep(operations: Step): Promise<void> {
+    using step = new DisposableStack();
+    const { avoided } = this.#cluster.storage;
+    // Nobody sends commands to a daemon that they are restarting.
+    for (const operation of operations)
+      if (operation.kind === "daemon restart") avoided.add(operation.node);
+    step.defer(() => avoided.clear());
+    await Promise.all(
+      operations.map(async (operation) => {
+        await sleep(operation.delayMs ?? 0, undefined, { signal: this.#observer.signal });
+        await this.#run(step, operation);
+      }),
+    );
+    await this.#settle();
+    for (const format of formats) {
+      const atMs = Date.now();
+      const rows = await this.#query(format, "select id from commits");
+      const ids = new Set(rows.split("\n").map(Number));
+      this.#observer.record({ kind: "rows", format, atMs, ids });
+    }
+  }
+
+  /** Afterwards jobs and backups must still run, and every notification must be resolved. */
+  async finish(): Promise<void> {
+    const from = new Date().toISOString();
+    const broken = formats.filter((format) => this.#applications[format].broken);
+    await this.runStep(broken.map((format) => ({ kind: "rollback", format })));
+    await this.#observer.until(async () => {
+      // A notification does not say whether a node's warning is only that of a slow disk.
+      const firing = this.#observer
+        .recent("notifications")
+        .flatMap(({ alerts }) => alerts)
+        .find(({ reason }) => reason !== "node_warning");
+      if (firing) return `the notification ${firing.reason} for ${firing.object} is not resolved`;
+      for (const format of formats) {
+        const lastBackup = this.#volumeOf(format)?.backup?.lastAt ?? "";
+        if (lastBackup < from) return `${format} has no new backup`;
+        const runs = await this.#query(format, `select count(*) from runs where at > '${from}'`);
+        if (runs === "0") return `the cron job of ${format} has not run again`;
+      }
+      return undefined;
+    });
+  }
+
+  async #run(step: DisposableStack, operation: Operation): Promise<void> {
+    const { storage } = this.#cluster;
+    switch (operation.kind) {
+      case "update": {
+        const { format, component, mistake } = operation;
+        if (mistake) return await this.#applications[format].updateBadly(step, component, mistake);
+        return await this.#applications[format].update(step, component);
+      }
+      case "rollback":
+        return await this.#applications[operation.format].rollBack(step);
+      case "scale":
+        return await this.#applications[operation.format].scale(operation.replicas);
+      case "skein node drain":
+        return await this.#drain(step, operation.node, {
+          drain: (name) => storage.skein(`node drain ${name} --wait ${drainTimeout}`),
+          resume: (name) => storage.skein(`node resume ${name}`),
+        });
+      case "kubectl drain":
+        return await this.#drain(step, operation.node, {
+          drain: (name) => this.#cluster.kubectl(`drain ${name} --timeout=${drainTimeout}`),
+          resume: (name) => this.#cluster.kubectl(`uncordon ${name}`),
+        });
+      case "daemon restart":
+        return await this.#restartDaemon(step, operation.node);
+    }
+  }
+
+  async #drain(
+    step: DisposableStack,
+    node: number,
+    commands: Record<"drain" | "resume", (name: string) => Promise<string>>,
+  ): Promise<void> {
+    const name = `m${node}`;
+    const { storage } = this.#cluster;
+    const volumes = await storage.api().call("listProtectedVolumes", this.#observer);
+    const databases = formats.filter((format) =>
+      volumes.some(({ namespace, primary }) => namespace === format && primary === name),
+    );
+    const cost = costs["draining a node"];
+    step.defer(this.#observer.begin({ kind: "cost", cost, databases, fromMs: Date.now() }));
+    await commands.drain(name);
+    // Everything must serve without the node, before it returns.
+    await this.#observer.until(() => this.#findDifference());
+    await commands.resume(name);
+  }
+
+  async #restartDaemon(step: DisposableStack, node: number): Promise<void> {
+    const { storage } = this.#cluster;
+    const cost = costs["restarting a daemon"];
+    step.defer(this.#observer.begin({ kind: "cost", cost, databases: [], fromMs: Date.now() }));
+    this.#observer.restarting.add(node);
+    await storage.hosts.signalDaemon(node, "SIGTERM");
+    await storage.startDaemon(node);
+    this.#observer.restarting.delete(node);
+  }
+
+  async #settle(): Promise<void> {
+    await this.#observer.until(
+      () => this.#findDifference() ?? this.#findUnprotectedVolume() ?? this.#findStaleAlert(),
+    );
+  }
+
+  #findDifference(): string | undefined {
+    return formats.map((format) => this.#applications[format].findDifference()).find(Boolean);
+  }
+
+  #findUnprotectedVolume(): string | undefined {
+    const views = this.#observer.recent("volumes");
+    if (!coversAllNodes(views)) return "not every daemon responds";
+    const volume = views.flatMap((view) => view.volumes).find(({ state }) => state !== "protected");
+    return volume && `the volume of ${volume.namespace} is ${volume.state}`;
+  }
+
+  #findStaleAlert(): string | undefined {
+    const broken = formats.flatMap((format) => this.#applications[format].broken ?? []);
+    const stale = this.#observer
+      .recent("alerts")
+      .flatMap(({ alerts }) => alerts)
+      .find((alert) => !broken.some((workload) => isAbout(workload, alert)));
+    return stale && `the alert ${stale.reason} for ${stale.object} remains: ${stale.cause}`;
+  }
+
+  #volumeOf(format: Format) {
+    const volumes = this.#observer.recent("volumes").at(-1)?.volumes;
+    return volumes?.find(({ namespace }) => namespace === format);
+  }
+
+  async #query(format: Format, sql: string): Promise<string> {
+    const { hosts, target } = this.#cluster.storage;
+    const args = ["exec", `${format}/db`, "psql", "-XAtc", sql];
+    return outputOf(args, await hosts.skein(target, ...args));
+  }
+}

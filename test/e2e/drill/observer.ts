@@ -1,0 +1,120 @@
+// Collects what users see, passes it to the checker, and lets operations wait for it.
+
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { allowedMs } from "../cluster-observer.ts";
+import { numbers, type StorageCluster } from "../replication/cluster.ts";
+import { neighbour } from "../test-hosts.ts";
+import { Checker, type Observation, type Observed, type Period } from "./checker.ts";
+import { addresses } from "./release.ts";
+
+export const receiver = { host: neighbour.address, port: 9093 };
+
+/** All nodes share one disk, so this warning is true whenever it appears. */
+const slowDiskWarning = ":a-write-to-the-replicated-log";
+const pollMs = 1_000;
+const queryTimeoutMs = 15_000;
+const waitTimeoutMs = 150_000;
+/** Long enough for every replica to get a request. */
+const recentMs = 3_000;
+
+export class Observer implements Disposable {
+  /** Ignores everything until {@link startChecking}. */
+  checker = new Checker(Infinity, allowedMs);
+  /** The nodes whose API may be unavailable. */
+  readonly restarting = new Set<number>();
+  readonly #cluster: StorageCluster;
+  readonly #users;
+  /** Aborted with the first violation. */
+  readonly #end = new AbortController();
+  #recent: Observation[] = [];
+
+  constructor(cluster: StorageCluster) {
+    this.#cluster = cluster;
+    const { hosts } = cluster;
+    const job = { nodes: numbers.map((node) => hosts.address(node)), addresses, receiver };
+    const program = join(import.meta.dirname, "users.mjs");
+    this.#users = hosts.open(neighbour.number, [process.execPath, program, JSON.stringify(job)]);
+    this.#users.stderr.pipe(process.stderr);
+    this.#users.on("exit", () => this.fail(new Error("the users' process has exited")));
+    createInterface(this.#users.stdout).on("line", (line) => this.record(JSON.parse(line)));
+    for (const node of numbers) void this.#poll(node);
+  }
+
+  get signal(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  fail(error: unknown): void {
+    this.#end.abort(error);
+  }
+
+  startChecking(): void {
+    this.checker = new Checker(Date.now(), allowedMs);
+  }
+
+  /** Begins a period of the checker, and returns the function that ends it. */
+  begin(period: Period): () => void {
+    this.checker.periods.push(period);
+    return () => {
+      period.untilMs ??= Date.now();
+    };
+  }
+
+  record(seen: Observation): void {
+    this.#recent = [...this.#recent.filter(({ atMs }) => atMs > Date.now() - recentMs), seen];
+    const violation = this.checker.check(seen);
+    if (violation) this.fail(new Error(`${new Date(seen.atMs).toISOString()}: ${violation}`));
+  }
+
+  /** The observations of the last seconds. */
+  recent<Kind extends Observation["kind"]>(kind: Kind): Observed<Kind>[] {
+    return this.#recent.filter((seen): seen is Observed<Kind> => seen.kind === kind);
+  }
+
+  /**
+   * Waits until `findProblem` returns nothing. It is first called when all recent observations are
+   * newer than the command that has just run.
+   */
+  async until(findProblem: () => Promise<string | undefined> | string | undefined): Promise<void> {
+    const fromMs = Date.now();
+    for (let delayMs = recentMs; ; delayMs = pollMs) {
+      await sleep(delayMs, undefined, { signal: this.signal });
+      const problem = await findProblem();
+      if (problem === undefined) return;
+      const waitedMs = Date.now() - fromMs;
+      if (waitedMs > allowedMs(waitTimeoutMs)) throw new Error(`after ${waitedMs} ms, ${problem}`);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#end.abort();
+    this.#users.stdin.end();
+  }
+
+  async #poll(node: number): Promise<void> {
+    const api = this.#cluster.api(node);
+    const via = `m${node}`;
+    while (!this.signal.aborted) {
+      const wasRestarting = this.restarting.has(node);
+      const signal = AbortSignal.timeout(queryTimeoutMs);
+      try {
+        const listed = await api.call("listAttention", { signal });
+        const alerts = listed.filter(({ id }) => !id.includes(slowDiskWarning));
+        this.record({ kind: "alerts", via, atMs: Date.now(), alerts });
+        const volumes = await api.call("listProtectedVolumes", { signal });
+        this.record({ kind: "volumes", via, atMs: Date.now(), volumes });
+      } catch (error) {
+        if (!wasRestarting && !this.restarting.has(node))
+          this.fail(new Error(`the API of ${via} failed: ${error}`));
+      }
+      await sleep(pollMs);
+    }
+  }
+}
+
+/** Whether there is an observation through each node. */
+export function coversAllNodes(observations: readonly { via: string }[]): boolean {
+  return new Set(observations.map(({ via }) => via)).size === numbers.length;
+}

@@ -1,0 +1,123 @@
+// Turns a seed into routine operations.
+
+import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { numbers } from "../replication/cluster.ts";
+import {
+  type Component,
+  type Format,
+  formats,
+  initialReplicas,
+  type Mistake,
+  mistakes,
+} from "./release.ts";
+
+export type Operation =
+  | { kind: "update"; format: Format; component: Component; mistake?: Mistake }
+  | { kind: "rollback"; format: Format }
+  | { kind: "scale"; format: Format; replicas: number }
+  | { kind: "skein node drain" | "kubectl drain" | "daemon restart"; node: number };
+
+/** The operations of a step overlap. Each starts `delayMs` after the step. */
+export type Step = readonly (Operation & { delayMs?: number })[];
+
+export type Plan = {
+  /** Says how to repeat it. */
+  readonly name: string;
+  readonly databaseKind: "Deployment" | "StatefulSet";
+  readonly steps: readonly Step[];
+};
+
+/** The runs of each tier. */
+export const standardRuns = {
+  full: { seeds: [1], operations: 8 },
+  long: { seeds: [1, 2, 3, 4, 5], operations: 25 },
+};
+
+const overlapChance = 0.5;
+const maxDelayMs = 4_000;
+
+/** A plan draws from these without replacement, so that a few seeds cover all of them. */
+export function listOperations(): Operation[] {
+  const operations: Operation[] = [];
+  for (const format of formats) {
+    for (const component of ["web", "db"] as const) {
+      operations.push({ kind: "update", format, component });
+      for (const mistake of mistakes)
+        operations.push({ kind: "update", format, component, mistake });
+    }
+    operations.push({ kind: "update", format, component: "cron", mistake: "failing job" });
+    for (const replicas of [2, 4, 5]) {
+      operations.push({ kind: "scale", format, replicas }, { kind: "rollback", format });
+    }
+  }
+  for (const node of numbers) {
+    for (const kind of ["skein node drain", "kubectl drain", "daemon restart"] as const)
+      operations.push({ kind, node });
+  }
+  return operations;
+}
+
+/** Operations on the same subject do not overlap: Helm refuses that, and three nodes spare one. */
+function subjectOf(operation: Operation): string {
+  if ("format" in operation) return operation.format;
+  return operation.kind === "daemon restart" ? "daemons" : "drains";
+}
+
+/** Whether an operation would change something after the earlier ones. */
+function hasEffect(operation: Operation, earlier: readonly Operation[]): boolean {
+  const related = earlier.filter((other) => subjectOf(other) === subjectOf(operation));
+  if (operation.kind === "scale") {
+    const replicas = related.findLast((other) => other.kind === "scale")?.replicas;
+    return operation.replicas !== (replicas ?? initialReplicas);
+  }
+  if (operation.kind !== "rollback") return true;
+  return related.findLast(({ kind }) => kind !== "scale")?.kind === "update";
+}
+
+/** A shorter plan of the same seed is the start of a longer one. */
+export function planDrill(seed: number, count: number): Plan {
+  const random = seededRandom(seed);
+  const steps: Step[number][][] = [];
+  const remaining: Operation[] = [];
+  while (steps.flat().length < count) {
+    const choices = remaining.filter((operation) => hasEffect(operation, steps.flat()));
+    const operation = choices[randomBelow(random, choices.length)];
+    if (operation === undefined) {
+      remaining.push(...listOperations());
+      continue;
+    }
+    remaining.splice(remaining.indexOf(operation), 1);
+    const last = steps.at(-1);
+    const mayOverlap = last?.every((other) => subjectOf(other) !== subjectOf(operation));
+    if (last && mayOverlap && random.next() < overlapChance)
+      last.push({ ...operation, delayMs: randomBelow(random, maxDelayMs) });
+    else steps.push([operation]);
+  }
+  return {
+    name: `SKEIN_SEEDS=${seed} SKEIN_OPERATIONS=${count}`,
+    databaseKind: seed % 2 === 1 ? "Deployment" : "StatefulSet",
+    steps,
+  };
+}
+
+export function describeOperation(operation: Operation): string {
+  switch (operation.kind) {
+    case "update":
+      return `update ${operation.format}/${operation.component} (${operation.mistake ?? "good"})`;
+    case "rollback":
+      return `roll back ${operation.format}`;
+    case "scale":
+      return `scale ${operation.format}/web to ${operation.replicas}`;
+    default:
+      return `${operation.kind} m${operation.node}`;
+  }
+}
+
+export function describeStep(step: Step): string {
+  return step
+    .map(({ delayMs, ...operation }) => {
+      const start = delayMs === undefined ? "" : `after ${delayMs} ms: `;
+      return start + describeOperation(operation);
+    })
+    .join("; ");
+}

@@ -1,0 +1,64 @@
+// The application of the drill, independent of its format: web replicas, PostgreSQL and a cron job.
+
+import { databaseImage } from "../replication/cluster.ts";
+
+/** Each format runs in a namespace of the same name. */
+export const formats = ["compose", "helm"] as const;
+export const components = ["web", "db", "cron"] as const;
+export const mistakes = ["missing image", "too large", "never ready", "missing secret"] as const;
+
+export type Format = (typeof formats)[number];
+export type Component = (typeof components)[number];
+export type Mistake = (typeof mistakes)[number] | "failing job";
+
+export type Version = { readonly number: number; readonly mistake?: Mistake };
+export type Release = Readonly<Record<Component, Version>>;
+
+export const addresses = {
+  compose: { host: "compose.test", databasePort: 5432 },
+  helm: { host: "helm.test", databasePort: 5433 },
+} as const;
+
+export const initialReplicas = 3;
+export const declaredCopies = 2;
+/** The schedule of the cron job and of the backups. */
+export const everyMinute = "* * * * *";
+
+function scriptOf(component: Component, { number, mistake }: Version): string {
+  const neverReady = mistake === "never ready";
+  switch (component) {
+    case "web":
+      return `${neverReady ? "" : `echo ${number} \`hostname\` >/www/index.html; echo >/www/ready`}
+        trap exit TERM; httpd -f -h /www & wait # ${number}`;
+    case "db":
+      return `echo ${number} >/version; PGPORT=${neverReady ? 1234 : 5432} exec serve-postgres`;
+    case "cron":
+      if (mistake === "failing job") return `exit 1 # ${number}`;
+      // It outwaits a pause of the database, which an operation may be allowed to cause.
+      return `trap 'exit 1' INT TERM
+        until PGCONNECT_TIMEOUT=3 psql -h db -c 'create table if not exists runs (at timestamptz);
+          insert into runs values (now())'; do sleep 2; done # ${number}`;
+  }
+}
+
+function containerOf(component: Component, version: Version) {
+  const { mistake } = version;
+  const image = component === "web" ? "skein-test/web:1" : databaseImage;
+  return {
+    // The registry is on the node's own loopback address, where nothing listens.
+    image: mistake === "missing image" ? `localhost:5000/typo:${version.number}` : image,
+    command: ["sh", "-c", scriptOf(component, version)],
+    cpus: mistake === "too large" ? "500" : "0.05",
+    secret: mistake === "missing secret" ? "typo" : "password",
+  };
+}
+
+export type Container = ReturnType<typeof containerOf>;
+
+export function containersOf(release: Release): Record<Component, Container> {
+  return {
+    web: containerOf("web", release.web),
+    db: containerOf("db", release.db),
+    cron: containerOf("cron", release.cron),
+  };
+}
