@@ -1,8 +1,10 @@
 // The registry of simulations, with their planted bugs and statistics.
 
+import { runFailoverSimulation } from "./cluster/failover.ts";
 import { runNotificationSimulation } from "./cluster/notifications.ts";
 import { runObjectSimulation } from "./cluster/objects.ts";
 import { plantedClusterBugs } from "./cluster/planted-bugs.ts";
+import { plantedFailoverBugs } from "./cluster/planted-failover-bugs.ts";
 import { plantedNotificationBugs } from "./cluster/planted-notification-bugs.ts";
 import { plantedObjectBugs } from "./cluster/planted-object-bugs.ts";
 import { runClusterSimulation } from "./cluster/world.ts";
@@ -228,6 +230,23 @@ const replication: Simulation = {
   },
 };
 
+const failoverWorlds = new MutatedWorlds<typeof import("./cluster/failover.ts")>({
+  url: new URL("./cluster/failover.ts", import.meta.url),
+  bugs: plantedFailoverBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const failover: Simulation = {
+  name: "failover",
+  summary: "whole nodes with a replicated volume, whose primary is cut off, hangs or crashes",
+  bugs: plantedFailoverBugs,
+  prepare: (bug) => failoverWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runFailoverSimulation } : await failoverWorlds.load(bug);
+    return await world.runFailoverSimulation({ seed, ...(print && { print }) });
+  },
+};
+
 export const simulations: readonly Simulation[] = [
   raft,
   gossip,
@@ -237,6 +256,7 @@ export const simulations: readonly Simulation[] = [
   runner,
   storage,
   replication,
+  failover,
 ];
 
 export function findByName<Value extends { readonly name: string }>(

@@ -7,6 +7,7 @@ import {
   startAgent,
   startImagePrefetch,
 } from "../../src/agent/index.ts";
+import type { ContainerRuntime } from "../../src/agent/runtime/index.ts";
 import {
   type ChangeOutcome,
   ChangeQueue,
@@ -16,6 +17,7 @@ import {
   isQueueableCommand,
   type QueuedChange,
 } from "../../src/features/offline-queue/index.ts";
+import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
 import { type Gossip, startGossip } from "../../src/gossip/index.ts";
 import { Cell, type Logger, type NodeId, type ReadableCell } from "../../src/lib/index.ts";
 import type { NodeWarning } from "../../src/model/reasons/schemas.ts";
@@ -34,7 +36,8 @@ import { createLagCheck, trackLogHead } from "../../src/node/consensus/log-head.
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
-import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
+import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
+import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { decodeObservations, supportsGossipDeltas } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
@@ -47,12 +50,22 @@ import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
 import { simSigner } from "../gossip/signer.ts";
 import type { MemoryDisk } from "../memory-disk.ts";
+import type { DaemonVolumes, VolumeNode } from "../storage/daemon-volumes.ts";
 import type { SimClusterContext } from "./context.ts";
 import type { SimEngine } from "./engine.ts";
 import { decodeOnce } from "./report-cache.ts";
 import type { SimProxy } from "./sim-proxy.ts";
 
 export const clusterId = "sim";
+
+/** Adds volumes and their replication to a starting daemon. */
+export type StartStorage = (
+  node: VolumeNode & {
+    readonly runtime: ContainerRuntime;
+    readonly raft: RaftRunner;
+    readonly fence: FenceWatch;
+  },
+) => Promise<DaemonVolumes & { readonly replicator: Replicator }>;
 
 /** The parts of a host that its daemon uses. */
 type DaemonHost = {
@@ -63,6 +76,7 @@ type DaemonHost = {
   readonly proxy: SimProxy;
   readonly watchdog: WatchdogClient;
   readonly maxClusterVersion: number;
+  readonly startStorage: StartStorage | undefined;
   /** Registers a callback for when this daemon process ends. */
   onEnd(run: () => void): void;
 };
@@ -79,6 +93,7 @@ export type SimDaemon = {
   readonly isSettled: ReadableCell<boolean>;
   readonly scheduler: SchedulerLoop;
   readonly agent: Agent;
+  readonly replicator: Replicator | undefined;
   /** Submits a change as the API does: without a quorum it may be queued. */
   change(command: Command, author: string): Promise<ChangeOutcome>;
   /** The changes queued on this node. */
@@ -198,16 +213,25 @@ export async function startSimDaemon(
     host.engine.isListening(port)
       ? { kind: "passed" }
       : { kind: "failed", message: "The port is not open yet." };
+  const storage = await host.startStorage?.({
+    ...node,
+    observations,
+    isSettled,
+    submit,
+    catchUp: barrier,
+    runtime,
+    raft,
+    fence,
+  });
+  const run = runWithLease(runtime, fence);
   const agent = await startAgent({
     self,
     clusterId,
     state,
     saveState: () => raft.saveApplied(),
     runtime,
-    run: async (request, options) => {
-      await fence.confirmLease(request.taskId, options);
-      return await runtime.run(request, options);
-    },
+    run: async (request, options) =>
+      await run(storage ? await storage.prestart(request, options) : request, options),
     probes: { http: () => never(), tcp },
     isSettled,
     drained: (task) => draining.drained.get().has(task.id),
@@ -223,7 +247,7 @@ export async function startSimDaemon(
     ...routes,
     deliverAcks,
     digest,
-    volumes: new Cell([]),
+    volumes: storage?.volumes.probes ?? new Cell([]),
     usage: new Cell(undefined),
   });
   const isAnyNodeLagging = createLagCheck({ state, observations, isLeader });
@@ -239,6 +263,7 @@ export async function startSimDaemon(
       httpPort: 80,
     },
     state,
+    ...(storage && { replication: storage.replicator.report }),
     statuses: agent.statuses,
     hasListed: agent.hasListed,
     routesIndex: routes.routesIndex,
@@ -268,6 +293,7 @@ export async function startSimDaemon(
     isSettled,
     scheduler,
     agent,
+    replicator: storage?.replicator,
     change: (command, author) =>
       isQueueableCommand(command)
         ? changeSubmitter.submit(command, { author, mayQueue: true, signal })

@@ -1,5 +1,6 @@
 // A simulated container engine with fault injection.
 
+import type { ContainerRunOptions } from "../../src/agent/runtime/container-runtime.ts";
 import { RuntimeError } from "../../src/agent/runtime/errors.ts";
 import {
   type Container,
@@ -71,6 +72,8 @@ export class SimEngine {
   /** The engine has failed permanently. */
   isGone = false;
   watch: EngineObserver | undefined;
+  /** Replaces the behaviour that the template of a container describes. */
+  program: ((process: MemoryProcess) => void) | undefined;
   readonly #queue: EventQueue;
   readonly #random: Random;
   readonly #runtime: MemoryRuntime;
@@ -97,7 +100,7 @@ export class SimEngine {
       clock,
       info: { cpuMillis: options.cpuMillis, memoryBytes: 8 * 2 ** 30 },
       startDelayMs: () => 1 + randomBelow(this.#random, this.faults.maxStartMs),
-      program: (process) => this.#runProgram(process),
+      program: (process) => (this.program ? this.program(process) : this.#runProgram(process)),
       exec: ({ name }) => {
         const isHealthy = this.isHealthy(name);
         return { exitCode: isHealthy ? 0 : 1, output: isHealthy ? "" : "unhealthy" };
@@ -255,11 +258,9 @@ class EngineClient implements ContainerRuntime {
     images.add(image);
   }
 
-  async run(
-    request: ContainerRequest,
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<string> {
+  async run(request: ContainerRequest, { signal, mayStart }: ContainerRunOptions): Promise<string> {
     await this.#injectFault(signal);
+    await mayStart?.();
     const { faults, memory } = this.#engine;
     const ended = request.reuseId === undefined ? undefined : memory.find(request.reuseId);
     // A container that has started in the meantime is only renamed.

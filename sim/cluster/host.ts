@@ -2,12 +2,12 @@
 
 import { type NodeId, nodeId, type Random } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
-import { type WatchdogClient } from "../../src/node/fencing/watchdog.ts";
+import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { startSimWatchdog } from "../watchdog.ts";
 import type { SimClusterContext } from "./context.ts";
-import { clusterId, type SimDaemon, startSimDaemon } from "./daemon.ts";
+import { clusterId, type SimDaemon, type StartStorage, startSimDaemon } from "./daemon.ts";
 import { noEngineFaults, SimEngine } from "./engine.ts";
 import { SimProxy } from "./sim-proxy.ts";
 
@@ -32,6 +32,7 @@ export class SimHost {
   watchdog: WatchdogClient;
   process: SimProcess;
   daemon: SimDaemon | undefined;
+  startStorage: StartStorage | undefined;
   state: "running" | "crashed" | "powered_off" = "crashed";
   /** The time of the last fault of any kind. */
   disturbedAtMs = 0;

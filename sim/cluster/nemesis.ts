@@ -42,6 +42,20 @@ export class ClusterNemesis {
     });
   }
 
+  /** Takes one host away from the others for a while, in a random way. */
+  isolate(host: SimHost): void {
+    this.faultCount += 1;
+    const others = this.#cluster.hosts.filter((each) => each !== host);
+    this.#pick([
+      () => this.#cut([host], others, true),
+      () => this.#cut([host], others, false),
+      () => this.#cut(others, [host], false),
+      () => this.#pause(host),
+      () => this.#crashTemporarily(host, false),
+      () => this.#crashTemporarily(host, true),
+    ])?.();
+  }
+
   /** Stops injecting faults and heals them. The cluster must now recover. */
   end(): void {
     this.#isOver = true;

@@ -4,10 +4,11 @@ import { nodeId } from "../../src/lib/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { MemoryPoolStore } from "../../test/features/replication/memory-pool.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
-import type { StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
-import type { Attachment } from "../storage/engine.ts";
+import type { Attachment, StorageEngine } from "../storage/engine.ts";
 import { startSimWatchdog } from "../watchdog.ts";
+
+export type EngineHost = { readonly name: string; readonly engine: StorageEngine };
 
 /** A host's pools, the contents of its plain volumes, and its watchdog. */
 export class PoolHost {
@@ -15,10 +16,10 @@ export class PoolHost {
   /** Its pools refuse all changes by the daemon, as when the disk is full. */
   isFailing = false;
   readonly #context: StorageContext;
-  readonly #host: StorageHost;
+  readonly #host: EngineHost;
   #boot: { readonly process: SimProcess; readonly watchdog: WatchdogClient } | undefined;
 
-  constructor(context: StorageContext, host: StorageHost) {
+  constructor(context: StorageContext, host: EngineHost) {
     this.#context = context;
     this.#host = host;
     this.store = new MemoryPoolStore(host.name);
@@ -30,7 +31,7 @@ export class PoolHost {
   }
 
   /** Hands the pools to a new daemon. Each change takes time, so a crash can fall between any two. */
-  connect(daemon: SimProcess) {
+  connect(daemon: SimProcess): MemoryPoolStore {
     const context = this.#context;
     this.store.beforeChange = async (method, options) => {
       if (!daemon.isUp) await never();
@@ -38,8 +39,12 @@ export class PoolHost {
       if (this.isFailing) throw new Error("The disk reports an error.");
       context.trace.line(() => `${this.#host.name} pool: ${method}`);
     };
+    return this.store;
+  }
+
+  ensureWatchdog(): WatchdogClient {
     this.#boot ??= this.#startWatchdog();
-    return { store: this.store, watchdog: this.#boot.watchdog };
+    return this.#boot.watchdog;
   }
 
   powerOff(): void {

@@ -1,8 +1,6 @@
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-// Loaded ahead of its dynamic import, which would otherwise take real time.
-import "../../src/features/volumes/io/pools/start-pooled-storage.ts";
 import { findPromotable } from "../../src/features/replication/replicator/rules.ts";
 import { storageMinVersion } from "../../src/model/state/index.ts";
 import { isPrimaryLost } from "../../src/model/state/replication/failover-rules.ts";
@@ -45,8 +43,7 @@ export async function runReplicationWorld(
 
 function tick(scenario: ReplicationScenario): void {
   scenario.cluster.tick();
-  const writers = Map.groupBy(scenario.isIdle ? [] : scenario.running, ({ request }) => request);
-  for (const mounts of writers.values()) scenario.onWrite(mounts);
+  scenario.write();
   scenario.context.after(1_000, () => tick(scenario));
 }
 
@@ -73,9 +70,9 @@ async function act(scenario: ReplicationScenario): Promise<void> {
 
 /** The database has to run again with all its copies. Only lost data may need the operator. */
 async function recover(scenario: ReplicationScenario): Promise<void> {
-  const { context, cluster, oracle } = scenario;
+  const { context, cluster } = scenario;
   scenario.isIdle = true;
-  for (const endMs = context.now + recoveryMs; !isHealthy(scenario); await context.advance(5_000)) {
+  for (const endMs = context.now + recoveryMs; !scenario.isHealthy; await context.advance(5_000)) {
     const { group } = scenario;
     if (context.now > endMs) {
       const pending = [...(cluster.leader?.scheduler?.explanations.get().values() ?? [])];
@@ -89,24 +86,5 @@ async function recover(scenario: ReplicationScenario): Promise<void> {
     failOver(scenario, true);
   }
   await context.advance(10_000);
-  oracle.checkDiverged(cluster.hosts.map(({ name }) => scenario.poolsOf(name)));
-}
-
-function isHealthy(scenario: ReplicationScenario): boolean {
-  const { group, file, oracle, running } = scenario;
-  if (running.length !== file.volumes.length) return false;
-  if (group === undefined) return file.count === 0;
-  const current = group.inSync.filter((node) => {
-    const pool = scenario.poolOn(scenario.hostOf(node));
-    const snapshot = findPromotable(pool?.snapshots() ?? [], group);
-    return (
-      snapshot &&
-      file.volumes.every(
-        (name) => String(pool?.read(name, snapshot)) === String(oracle.expected(name)),
-      )
-    );
-  });
-  const wanted = Math.max(0, file.count - 1);
-  const isAtRest = group.operation === undefined && group.retired.length === 0;
-  return isAtRest && current.length === wanted && group.standbys.length === wanted;
+  scenario.checkDiverged();
 }

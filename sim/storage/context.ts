@@ -18,14 +18,15 @@ export const maxDelayMs = 2_000;
 
 /** The time, randomness, trace and counters of one run. */
 export class StorageContext {
-  readonly time = new VirtualTime();
+  readonly time: VirtualTime;
   readonly random: Random;
   readonly trace: Trace;
   readonly counts: Record<string, number> = {};
   readonly #slowRate: number;
   #serial = 0;
 
-  constructor({ seed, print }: StorageRunOptions) {
+  constructor({ seed, print }: StorageRunOptions, time = new VirtualTime()) {
+    this.time = time;
     this.random = seededRandom(seed);
     this.trace = new Trace({ now: () => this.now, ...(print && { print }) });
     this.#slowRate = this.pickOne([0, 0.1, 0.5]);

@@ -41,6 +41,8 @@ type Options = {
   readonly host: string;
   readonly fileServer: Disk;
   readonly observer: EngineObserver;
+  /** The containers of another simulated engine, which must start them with `runProgram`. */
+  readonly backend?: MemoryHost;
 };
 
 /** A container engine whose containers write to their mounts when they start and when they stop. */
@@ -57,11 +59,13 @@ export class StorageEngine {
     this.#context = context;
     this.#options = options;
     this.disk = new Disk(context, options.host);
-    this.backend = new MemoryHost({
-      clock: context.newProcess(nodeId(options.host)).clock,
-      startDelayMs: () => context.pickOne([0, 0, 300]),
-      program: (process) => this.#run(process),
-    });
+    this.backend =
+      options.backend ??
+      new MemoryHost({
+        clock: context.newProcess(nodeId(options.host)).clock,
+        startDelayMs: () => context.pickOne([0, 0, 300]),
+        program: (process) => this.runProgram(process),
+      });
   }
 
   /** The mounts of running containers. A sandbox only holds its volumes. */
@@ -84,7 +88,7 @@ export class StorageEngine {
     clusterId: string,
   ): ContainerRuntime & { readonly volumes: VolumeStore } {
     const runtime = new MemoryRuntime({ host: this.backend, nodeId: daemon.id, clusterId });
-    return Object.assign(runtime, { volumes: this.#volumeStore(daemon, clusterId) });
+    return Object.assign(runtime, { volumes: this.volumeStore(daemon, clusterId) });
   }
 
   #all(): readonly Attachment[] {
@@ -95,7 +99,7 @@ export class StorageEngine {
     return this.backend.find(containerId)?.state.kind === "running";
   }
 
-  #run({ containerId, request, onSignal, exit }: MemoryProcess): void {
+  runProgram({ containerId, request, onSignal, exit }: MemoryProcess): void {
     const context = this.#context;
     const { host, observer } = this.#options;
     this.#attachments.delete(containerId);
@@ -145,7 +149,7 @@ export class StorageEngine {
     });
   }
 
-  #volumeStore(daemon: SimProcess, clusterId: string): VolumeStore {
+  volumeStore(daemon: SimProcess, clusterId: string): VolumeStore {
     const { disk } = this;
     const context = this.#context;
     /** Some calls are slow, and those of a daemon that has crashed never arrive. */

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
+import { plantedFailoverBugs } from "../../sim/cluster/planted-failover-bugs.ts";
 import { plantedNotificationBugs } from "../../sim/cluster/planted-notification-bugs.ts";
 import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
@@ -15,6 +16,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedClusterBugs,
     ...plantedObjectBugs,
     ...plantedNotificationBugs,
+    ...plantedFailoverBugs,
     ...plantedRunnerBugs,
     ...plantedStorageBugs,
     ...plantedReplicationBugs,
