@@ -4,8 +4,5 @@ import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts"
 
 t.test("the log format page names the newest cluster version", async (t) => {
   const page = readFileSync(new URL("../../docs/reference/log-format.md", import.meta.url), "utf8");
-  t.equal(
-    /until all nodes run version \S+, then (\d+)\./.exec(page)?.[1],
-    String(maxClusterVersion),
-  );
+  t.equal(/, and (\d+) in \S+ It rises/.exec(page)?.[1], String(maxClusterVersion));
 });

@@ -38,7 +38,7 @@ export function startLogCluster(t: Test) {
   const hub = createMemoryNetwork();
   const root = shortDirectory(t);
   const ending = new AbortController();
-  const { signal } = ending;
+  const signal: AbortSignal = ending.signal;
   t.teardown(() => ending.abort());
 
   function startNode(name: string) {
