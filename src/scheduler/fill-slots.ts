@@ -3,6 +3,7 @@
 import type { ServiceKey, TaskId } from "../lib/index.ts";
 import { reservationOf } from "../model/spec/index.ts";
 import { hasStableNames } from "../model/spec/pods/pod-update.ts";
+import { atRevision } from "../model/state/at-revision.ts";
 import {
   activeRolloutSpec,
   getsTraffic,
@@ -31,7 +32,7 @@ import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
 import { chooseFallback } from "./rollout/fallback.ts";
 import { mayStopFirst } from "./rollout/stop-first.ts";
 import { requiresStopFirst } from "./rollout/update-order.ts";
-import { atRevision, findLastOccupant } from "./rollout/working-revision.ts";
+import { findLastOccupant } from "./rollout/working-revision.ts";
 import { isUpToDate } from "./scheduler-view.ts";
 import { buildRequest, newestRevision, placeSlot, type TargetRevision } from "./slot-request.ts";
 import { isDisplaced, type LeavingCause, type SlotState } from "./slots.ts";

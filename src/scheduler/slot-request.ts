@@ -2,13 +2,13 @@
 
 import type { TaskId } from "../lib/index.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
+import { atRevision } from "../model/state/at-revision.ts";
 import type { Service, Task } from "../model/state/index.ts";
 import { countPlacementFailures } from "./failures.ts";
 import { type Placement, placeTask } from "./placement/placement.ts";
 import type { PlacementRequest } from "./placement/placement-request.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { findLastVolumeHolder } from "./rollout/update-order.ts";
-import { atRevision } from "./rollout/working-revision.ts";
 import type { SlotState } from "./slots.ts";
 import { wasStoppedFirst } from "./stop-reasons.ts";
 

@@ -3,7 +3,7 @@ import { simulateGroups } from "../../src/features/replication/what-if/simulate-
 import { KubeHarness } from "../features/kubernetes/harness.ts";
 import { storageClass } from "../features/kubernetes/storage/manifests.ts";
 import { firstServing, unstartable } from "./operations.ts";
-import { type Row, testParity } from "./table.ts";
+import { type Difference, type Row, testParity } from "./table.ts";
 import { Workload } from "./workload.ts";
 
 const replicatedByDefault = {
@@ -28,8 +28,22 @@ function runWithGroups(web: Workload): number {
   return fewest;
 }
 
+const mistypedPlacement = {
+  deploy: { placement: { constraints: ["node.labels.disk == typo"] } },
+  pod: { nodeSelector: { disk: "typo" } },
+};
+const faults = { ...unstartable, "a mistyped node label": mistypedPlacement };
+
+function staysBehind(operation: string): Difference {
+  return {
+    expected: operation === "move" ? [{ revision: 1, hasMoved: false }] : [],
+    reason: "placement is no part of a revision, so it binds the working one too",
+    doc: "docs/how-to/update-a-service.md#roll-back",
+  };
+}
+
 testParity(
-  Object.entries(unstartable).flatMap(([fault, change]) =>
+  Object.entries(faults).flatMap(([fault, change]) =>
     ["move", "failover"].map(
       (operation): Row => ({
         situation: `a replica keeps its revision in a ${operation} while ${fault} holds its update`,
@@ -49,6 +63,7 @@ testParity(
             .map((task) => ({ revision: task.revision, hasMoved: task.nodeId !== nodeId }));
         },
         expected: [{ revision: 1, hasMoved: true }],
+        differences: change === mistypedPlacement ? { Compose: staysBehind(operation) } : {},
       }),
     ),
   ),

@@ -5,6 +5,7 @@ import { encodeRunFailure, stopPrefixes } from "../../model/reasons/legacy/state
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
 import { hasStableNames, runsAtMostOnce } from "../../model/spec/pods/pod-update.ts";
+import { atRevision } from "../../model/state/at-revision.ts";
 import {
   countResults,
   findUnmetConstraint,
@@ -19,7 +20,6 @@ import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
-import { atRevision } from "../rollout/working-revision.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { deleteExpiredRuns, findExceededLimit } from "./batch.ts";
 import { startDueRuns } from "./job-schedule.ts";

@@ -2,6 +2,7 @@
 
 import { type NodeId, taskId } from "../../lib/index.ts";
 import { withoutKey } from "../../lib/persistent-map.ts";
+import { atRevisionOfSlot } from "../../model/state/at-revision.ts";
 import { templateResources } from "../../model/state/held-resources.ts";
 import { memberStatus, tasksOf, tasksWithVolumes, templateOf } from "../../model/state/index.ts";
 import { usersOfGroup } from "../../model/state/replication/desired-groups.ts";
@@ -14,7 +15,6 @@ import {
   poolStatusOf,
 } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
-import { atRevision } from "../rollout/working-revision.ts";
 import {
   defaultSchedulerSettings,
   SchedulerView,
@@ -99,12 +99,8 @@ function findRefusal(cluster: Cluster, group: VolumeGroup, id: NodeId): string |
   const { mounts } = usersOfGroup(cluster.state, group);
   const replicas = new Map(mounts.map((mount) => [`${mount.service}#${mount.slot}`, mount]));
   for (const [name, { service: key, slot }] of replicas) {
-    const newest = state.services.get(key);
-    if (newest?.spec.mode.kind !== "replicated") continue;
-    // A held update must not block the move of the task that it has yet to replace.
-    const inSlot = tasksOf(cluster.state, key).filter((task) => task.slot === slot && !task.held);
-    const current = inSlot.find(({ desired }) => desired === "running") ?? inSlot[0];
-    const service = atRevision(newest, current?.revision);
+    const service = atRevisionOfSlot(cluster.state, { service: key, slot });
+    if (service?.spec.mode.kind !== "replicated") continue;
     const { spec, revision } = service;
     const { template } = spec;
     const others = tasksOf(state, key).filter(

@@ -3,6 +3,7 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import { rolloutLimits } from "../../model/spec/pods/pod-update.ts";
+import { atRevision } from "../../model/state/at-revision.ts";
 import { desiredReplicas, type Service, sameValue, type Task } from "../../model/state/index.ts";
 import { explainDependency, explainUnconfirmedStop } from "../explain/pending.ts";
 import { hasFailedToServe } from "../failures.ts";
@@ -19,7 +20,7 @@ import {
 } from "./pod-slots.ts";
 import { awaitsFirstAttempt, stopExcessTask } from "./scale-down.ts";
 import { mayStopFirst } from "./stop-first.ts";
-import { atRevision, isRestored } from "./working-revision.ts";
+import { isRestored } from "./working-revision.ts";
 
 export function planOrdinals(
   draft: PlanDraft,

@@ -3,6 +3,7 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import { hasStableNames, rolloutLimits } from "../../model/spec/pods/pod-update.ts";
+import { atRevision } from "../../model/state/at-revision.ts";
 import { type Service, serviceKeyOf, type Task } from "../../model/state/index.ts";
 import { explainWaitingForStop, type PendingReplica } from "../explain/pending.ts";
 import { hasFailedToServe } from "../failures.ts";
@@ -16,7 +17,6 @@ import { planOrdinals } from "./ordinals.ts";
 import { isAvailable, keepFilled, outdatedPod, stopForUpdate } from "./pod-slots.ts";
 import { stopRedundantTasks } from "./rollout.ts";
 import { findStopBlocker, mayStopFirst } from "./stop-first.ts";
-import { atRevision } from "./working-revision.ts";
 
 export function planPods(draft: PlanDraft, key: ServiceKey, newest: Service): void {
   if (newest.pausedAtRevision === 0) return;

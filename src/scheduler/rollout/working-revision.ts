@@ -13,13 +13,6 @@ import { isUpToDate } from "../scheduler-view.ts";
 import type { SlotState } from "../slots.ts";
 import { wasDisrupted, wasScaledDown, wasUpdated } from "../stop-reasons.ts";
 
-/** The service as if an earlier revision were its newest. */
-export function atRevision(service: Service, revision = service.revision): Service {
-  const template = service.templates.get(revision);
-  if (template === undefined || revision === service.revision) return service;
-  return { ...service, revision, spec: { ...service.spec, template } };
-}
-
 /**
  * The oldest outdated revision that serves, or else the last that is known to have. Undefined
  * unless a rollout is unfinished.

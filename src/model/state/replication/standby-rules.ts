@@ -4,9 +4,10 @@ import type { NodeId } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
+import { atRevisionOfSlot } from "../at-revision.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { describeUnmetConstraint, findUnmetConstraint } from "../constraints.ts";
-import { type Observations } from "../observations.ts";
+import type { Observations } from "../observations.ts";
 import { selectableLabels } from "../scheduling/node-labels.ts";
 import { describeData, findLocation, isSharedWith } from "../volumes/storage.ts";
 import type { StorageMount } from "../volumes/storage-mounts.ts";
@@ -59,8 +60,9 @@ export function placementProblem(
   if (node === undefined) return "it was removed";
   if (node.eligibility !== "active") return "it is draining";
   const known = { node, report: observations.reports.get(id) };
-  const { services, mounts } = usersOfGroup(state, group);
-  const unmet = services.map((spec) => findUnmetConstraint(spec, known)).find(Boolean);
+  const { mounts } = usersOfGroup(state, group);
+  const services = mounts.flatMap((mount) => atRevisionOfSlot(state, mount) ?? []);
+  const unmet = services.map(({ spec }) => findUnmetConstraint(spec, known)).find(Boolean);
   if (unmet !== undefined) return describeUnmetConstraint(unmet, known);
   const isOutside = ({ binding }: StorageMount) =>
     binding?.volume.record.nodes?.every((each) => !matchesSelector(each, selectableLabels(known)));
