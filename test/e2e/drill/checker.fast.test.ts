@@ -8,7 +8,7 @@ const alert = { reason: "no_place", object: "service/helm/web", namespace: "helm
 
 /** Returns the first violation. */
 function judge(periods: readonly Period[], ...observations: readonly Observation[]) {
-  const checker = new Checker(0, (ms) => ms);
+  const checker = new Checker(0);
   checker.periods.push(...periods);
   return observations.map((seen) => checker.check(seen)).find(Boolean);
 }

@@ -48,15 +48,13 @@ export function isAbout({ format, component }: Workload, alert: Alert): boolean 
 export class Checker {
   readonly periods: Period[] = [];
   readonly #startedAtMs: number;
-  readonly #scaleLimit: (ms: number) => number;
   readonly #acknowledged: Record<Format, Row[]> = { compose: [], helm: [] };
   /** When each client last committed, by format and node. */
   readonly #lastCommitMs = new Map<string, number>();
   readonly totals = { requests: 0, commits: 0, longestPauseMs: 0 };
 
-  constructor(startedAtMs: number, scaleLimit: (ms: number) => number) {
+  constructor(startedAtMs: number) {
     this.#startedAtMs = startedAtMs;
-    this.#scaleLimit = scaleLimit;
   }
 
   /** Returns the violation that an observation shows, if any. */
@@ -101,7 +99,7 @@ export class Checker {
       .filter(({ databases }) => databases.includes(format))
       .reduce((sum, { cost }) => sum + (cost.databasePauseMs ?? 0), 0);
     if (limitMs === 0) return `a commit to ${client} failed: ${error}`;
-    if (pauseMs <= this.#scaleLimit(limitMs)) return undefined;
+    if (pauseMs <= limitMs) return undefined;
     return `commits to ${client} have failed for ${pauseMs} ms: ${error}`;
   }
 

@@ -2,7 +2,7 @@
 // operation may fail a web request, lose an acknowledged row or end a backup.
 
 export type Cost = {
-  /** How long an affected database may refuse commits. It is scaled by the load of this host. */
+  /** How long an affected database may refuse commits. */
   readonly databasePauseMs?: number;
   /** Whether a volume may have too few copies in sync. */
   readonly degradesCopies?: boolean;

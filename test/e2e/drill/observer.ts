@@ -21,7 +21,7 @@ const recentMs = 3_000;
 
 export class Observer implements Disposable {
   /** Ignores everything until {@link startChecking}. */
-  checker = new Checker(Infinity, allowedMs);
+  checker = new Checker(Infinity);
   /** The nodes whose API may be unavailable. */
   readonly restarting = new Set<number>();
   readonly #cluster: StorageCluster;
@@ -51,7 +51,7 @@ export class Observer implements Disposable {
   }
 
   startChecking(): void {
-    this.checker = new Checker(Date.now(), allowedMs);
+    this.checker = new Checker(Date.now());
   }
 
   /** Begins a period of the checker, and returns the function that ends it. */

@@ -29,7 +29,7 @@ export type Plan = {
 
 /** The runs of each tier. */
 export const standardRuns = {
-  full: { seeds: [1], operations: 8 },
+  full: { seeds: [5], operations: 10 },
   long: { seeds: [1, 2, 3, 4, 5], operations: 25 },
 };
 
