@@ -54,9 +54,10 @@ export function createHostPortPrestart(
     if (longest !== undefined) return { ...port, among: longest };
     const { cause, remedy } = explainClosedPort(guard.facts, namespace, first);
     const summary = `Port ${formatPortClaim(first)} ${cause}`;
+    const inUse = ports.filter((number) => foreign.some(({ published }) => published === number));
     throw new RuntimeError("port_in_use", `${summary}. ${remedy}`, {
       reason: "port_in_use",
-      details: { ports, summary, remedy },
+      details: { ports: inUse, summary, remedy },
     });
   }
 

@@ -43,7 +43,9 @@ export async function probePublishedPorts(
   const report = node && observations.reports.get(node.id);
   const host = node && splitAddress(node.address)?.host;
   if (!node || !report || !host || report.isDialOutOnly) return undefined;
-  const hasIngress = [...listAllRules(state)].length > 0;
+  const ingressPorts = [...listAllRules(state)].flatMap(({ rule }) =>
+    rule.https?.mode === "off" ? report.httpPort : [report.httpPort, report.httpsPort],
+  );
   const published = listAllPublishedPorts(state)
     .flatMap(({ key, port }) => {
       const service = state.services.get(key);
@@ -52,9 +54,7 @@ export async function probePublishedPorts(
     })
     .filter(({ protocol, address = host }) => protocol === "tcp" && address === host)
     .flatMap(({ published: first, count = 1 }) => (first ? [first, first + count - 1] : []));
-  const ports = [
-    ...new Set([...(hasIngress ? [report.httpPort, report.httpsPort] : []), ...published]),
-  ]
+  const ports = [...new Set([...ingressPorts, ...published])]
     .flatMap((port) => port || [])
     // A port that the node could not bind has its own finding.
     .filter((port) => !report.portProblems?.some((problem) => problem.port === port))

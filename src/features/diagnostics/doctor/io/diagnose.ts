@@ -332,7 +332,10 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   for (const message of result.portProblems) {
     const what = `${name} cannot serve a port: ${message}`;
     findings.push(
-      problem(what, "The node retries every second, and serves the port once it is available."),
+      problem(
+        what,
+        "Unless the port is left to the host, the node retries every second, and serves it once it is available.",
+      ),
     );
   }
   for (const [i, message] of result.warnings.entries()) {
