@@ -26,6 +26,7 @@ import {
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
+import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
 import {
   type DiscoveryService,
   findDestination,
@@ -97,13 +98,13 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
   const planBackend = createBackendPlanner(inputs, key, service);
   const ports = spec.ports
     .filter(isRoutedPort)
-    .map((port) => planPortRoute(port, planBackend(port.target, port.isSticky && "address")));
+    .map((port) => planPortRoute(port, planBackend(port.target, port.isSticky && "address", port)));
   const hostRoutes = spec.ingress.map((rule) => {
     const { host, path, port, options } = rule;
     return {
       host,
       path,
-      backend: planBackend(port, options?.isSticky && "cookie"),
+      backend: planBackend(port, options?.isSticky && "cookie", rule),
       ...(hasNoTls(state, service, rule, httpsPort) && { hasNoTls: true }),
       ...(options && { options }),
       ...(nowMs !== undefined &&
@@ -114,12 +115,21 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
 }
 
 /** Returns a function that plans the backend of one of a service's container ports. */
-export function createBackendPlanner(inputs: RoutingInputs, key: ServiceKey, { spec }: Service) {
+export function createBackendPlanner(inputs: RoutingInputs, key: ServiceKey, service: Service) {
+  const hasReplacedTargets = service.revisions?.some(({ replacedTargets }) => replacedTargets);
+  const leadsTo = (entry: EntryPoint, { taskId, target }: Endpoint) => {
+    const task = inputs.state.tasks.get(taskId);
+    return task !== undefined && target === targetOfTask(service, entry, task);
+  };
   let byTarget: ReturnType<typeof groupCandidatesByTarget> | undefined;
-  return (target: number, affinity: Balancing["affinity"]): Backend => {
+  return (target: number, affinity: Balancing["affinity"], entry?: EntryPoint): Backend => {
     byTarget ??= groupCandidatesByTarget(inputs, key);
-    const endpoints = selectEndpoints(byTarget.get(target) ?? []);
-    const protocol = usesH2c(spec, target) && { isH2c: true };
+    const candidates =
+      entry && hasReplacedTargets
+        ? [...byTarget.values()].flat().filter(({ endpoint }) => leadsTo(entry, endpoint))
+        : byTarget.get(target);
+    const endpoints = selectEndpoints(candidates ?? []);
+    const protocol = usesH2c(service.spec, target) && { isH2c: true };
     return withBalancing({ service: key, ...protocol, endpoints }, inputs, affinity);
   };
 }

@@ -27,6 +27,7 @@ import {
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import { type EntryPoint, targetOfTask } from "../../model/state/network/port-targets.ts";
 import { describeObject, type ObjectName } from "../../model/state/objects/stored-object.ts";
 import { findDeniedDirection, ingressProxies } from "../../model/state/policies/evaluate-policy.ts";
 import { resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
@@ -70,17 +71,19 @@ export function forwardsRequests(options: RouteTarget["options"] = {}): boolean 
   return !options.isInMaintenance && !options.redirect && !options.redirectParts;
 }
 
-/** Diagnoses the port of a Compose service to which a route leads. */
+/** Diagnoses a Compose service's own route, or the port to which a route record leads. */
 export function diagnoseServicePort(
   cluster: Cluster,
   service: Service,
-  port: number,
+  route: EntryPoint | number,
 ): BackendStatus {
+  const portOf = (task: Task) =>
+    typeof route === "number" ? route : targetOfTask(service, route, task);
   const key = serviceKeyOf(service.spec);
   return diagnoseMembers(cluster, {
     name: `the service ${key}`,
     services: [service],
-    members: listDesiredTasks(cluster.state, service).map((task) => ({ task, port })),
+    members: listDesiredTasks(cluster.state, service).map((task) => ({ task, port: portOf(task) })),
     portSetting: "the route's port",
   });
 }

@@ -102,7 +102,7 @@ function* listComposeRoutes(context: AlertContext): Iterable<Entrance> {
   for (const [key, service] of context.state.services) {
     for (const rule of service.spec.ingress) {
       if (!forwardsRequests(rule.options)) continue;
-      const status = diagnoseServicePort(context, service, rule.port);
+      const status = diagnoseServicePort(context, service, rule);
       yield { subject: serviceSubject(key, "no_backend"), status, rule };
     }
   }

@@ -275,7 +275,8 @@ function explainRoute(facts: ClusterFacts, route: ListedRoute, target: string, u
 function diagnoseRoute(facts: ClusterFacts, route: ListedRoute): BackendStatus {
   const cluster = { ...facts, nowMs: facts.nowMs ?? 0 };
   const service = facts.state.services.get(route.backend.service);
-  if (service !== undefined) return diagnoseServicePort(cluster, service, route.value.port);
+  if (service !== undefined)
+    return diagnoseServicePort(cluster, service, { ...route, port: route.value.port });
   const rule = activeRules(facts.state).get(hostRouteName(route));
   const backend = rule?.targets[route.targetIndex ?? 0]?.backend;
   if (rule && backend) return diagnoseRouteBackend(cluster, rule.object, backend).status;

@@ -60,6 +60,8 @@ export type RevisionRecord = {
   readonly source?: number;
   /** The commit from which the namespace's Git source deployed it. */
   readonly commit?: string;
+  /** The container ports that published ports and routes led to until then, where it changed them. */
+  readonly replacedTargets?: Readonly<Record<string, number>>;
   /** The rollout failed, so the revision is never a default rollback target. */
   readonly hasFailed?: true;
   /** The revision was superseded before it had a task, so it is never a default rollback target. */

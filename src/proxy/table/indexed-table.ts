@@ -202,7 +202,8 @@ export function findFallbackEndpoints(
   },
 ): readonly Endpoint[] {
   const backends = requested.service === undefined ? [] : listBackends(table, requested.service);
-  const matches = ({ endpoints: [first] }: Backend) => first?.target === requested.target;
+  const matches = (backend: Backend) =>
+    backend.endpoints.some(({ target }) => target === requested.target);
   const endpoints = backends.find(matches)?.endpoints ?? [];
   if (endpoints.some(({ taskId }) => taskId === requested.taskId)) return [];
   const local = endpoints.filter(({ via }) => via.kind === "local");

@@ -9,6 +9,7 @@ import {
   type Service,
   serviceKeyOf,
 } from "../cluster-state.ts";
+import { noteReplacedTargets, withTargetsOf } from "../network/port-targets.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
@@ -79,14 +80,16 @@ export function addRevision(
     ...before
   } = service;
   const restart = record.cause === "restart" ? { restartedAtRevision: revision } : {};
+  const spec = record.source === undefined ? service.spec : withTargetsOf(service, record.source);
+  const entry = { revision, ...record, ...noteReplacedTargets(service.spec, spec) };
   const next: Service = {
     ...before,
     ...restart,
-    spec: { ...service.spec, template },
+    spec: { ...spec, template },
     revision,
     version: record.index,
     templates: withEntry(service.templates, revision, template),
-    revisions: [...(service.revisions ?? []), { revision, ...record }].slice(-maxRevisionRecords),
+    revisions: [...(service.revisions ?? []), entry].slice(-maxRevisionRecords),
   };
   return holdTraffic(service, carryOverReplicas(service, next));
 }

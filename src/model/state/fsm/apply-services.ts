@@ -14,6 +14,7 @@ import {
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
+import { noteReplacedTargets } from "../network/port-targets.ts";
 import {
   checkFrontendPorts,
   findRecordConflict,
@@ -30,7 +31,7 @@ import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
-import { clusterVersionOf } from "./cluster-version.ts";
+import { clusterVersionOf, portTargetsMinVersion } from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 export function putServices(
@@ -127,7 +128,9 @@ export function applySpec(
   if (sameValue(before.spec.template, spec.template) && !needsNewRun(before, spec)) {
     return holdTraffic(before, changed);
   }
-  const record = { index, atMs: nowMs, cause: "submitted" } as const;
+  const targets =
+    clusterVersionOf(state) >= portTargetsMinVersion && noteReplacedTargets(before.spec, spec);
+  const record = { index, atMs: nowMs, cause: "submitted", ...targets } as const;
   const { revisions } = markOutgoingRevision(state, before);
   const withHistory = { ...changed, ...(revisions && { revisions }) };
   return { ...addRevision(withHistory, spec.template, record), rollout: "normal" };

@@ -46,6 +46,8 @@ export const acmeExtensionsMinVersion = 7;
 export const alertsMinVersion = 8;
 /** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
 export const acksMinVersion = 7;
+/** The history notes changes of the container ports behind published ports and routes. */
+export const portTargetsMinVersion = 8;
 /** An eviction spares the last serving replica of a Compose service. */
 export const lastReplicaMinVersion = 8;
 /** The state holds API objects, and tasks can run in sandboxes. */
