@@ -23,7 +23,7 @@ import type { Command } from "./command.ts";
  * 5: default rollbacks skip revisions that never ran or whose job failed.
  * 6: the same if no earlier revision had run.
  * 7: storage records, recorded ownership and the new settings of release 0.3.
- * 8: release 0.4.
+ * 8: alert records, reserved ports, and container ports in the history; release 0.4.
  */
 export const maxClusterVersion = 8;
 /** Services have addresses from this cluster version on. */
