@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { allowedMs } from "../cluster-observer.ts";
 import { numbers, type StorageCluster } from "../replication/cluster.ts";
 import { neighbour } from "../test-hosts.ts";
 import { Checker, type Observation, type Observed, type Period } from "./checker.ts";
@@ -15,7 +14,7 @@ export const receiver = { host: neighbour.address, port: 9093 };
 const slowDiskWarning = ":a-write-to-the-replicated-log";
 const pollMs = 1_000;
 const queryTimeoutMs = 15_000;
-const waitTimeoutMs = 150_000;
+const waitTimeoutMs = 180_000;
 /** Long enough for every replica to get a request. */
 const recentMs = 3_000;
 
@@ -84,7 +83,7 @@ export class Observer implements Disposable {
       const problem = await findProblem();
       if (problem === undefined) return;
       const waitedMs = Date.now() - fromMs;
-      if (waitedMs > allowedMs(waitTimeoutMs)) throw new Error(`after ${waitedMs} ms, ${problem}`);
+      if (waitedMs > waitTimeoutMs) throw new Error(`after ${waitedMs} ms, ${problem}`);
     }
   }
 

@@ -231,7 +231,7 @@ const otherFields = {
   "names a node": /\.(?:node|kill|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
   "is content, or its digest": /\.(?:digests?|diffId|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,
-  "is a time or a search text": /query\.(?:since|until|at|match)$/,
+  "is a time or a search text": /query\.(?:since|removedSince|until|at|match)$/,
 };
 
 const requests = await Promise.all(
