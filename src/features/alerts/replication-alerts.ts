@@ -8,7 +8,7 @@ import {
 } from "../../api/views/protected-volumes.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
-import { memberStatus } from "../../model/state/index.ts";
+import { availabilityOf } from "../../model/state/index.ts";
 import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
 import { daemonRestartMs, isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import { groupForVolume, groupOfVolume } from "../../model/state/replication/groups.ts";
@@ -93,7 +93,8 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
   if (sinceMs === undefined && !isCertain) return [];
   const fault = findPrimaryFault(context, group) ?? "its primary has failed";
   const { outlook, remedy, actions = [] } = adviseFailover(context, subject);
-  const mayBeRestarting = memberStatus(context.observations, group.primary) === "left";
+  const mayBeRestarting =
+    availabilityOf(context.observations.members.get(group.primary)) === "ended";
   const alert = {
     ...volumeWarning(view, "primary_down"),
     delayMs: mayBeRestarting && !isCertain ? daemonRestartMs : 0,

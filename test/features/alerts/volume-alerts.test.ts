@@ -213,7 +213,7 @@ t.test("backup alerts: each problem raises one, unless backups are paused", asyn
 
 t.test("the data does not count as unavailable while its primary's daemon restarts", async (t) => {
   const cluster = new OperatedCluster().protect();
-  cluster.setStatus(n1, "left");
+  cluster.observations.members.set(n1, { status: "failed", isGone: true, sinceMs: 0 });
   t.strictSame(reasonsOf(cluster, { nowMs: 5_000 }), ["node_lost"]);
   t.strictSame(reasonsOf(cluster, { nowMs: 20_000 }), ["node_lost", "primary_down"]);
 });

@@ -2,7 +2,7 @@
 
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import { fenceNoticeMs } from "../../../model/spec/index.ts";
-import { memberStatus } from "../../../model/state/index.ts";
+import { availabilityOf, memberStatus } from "../../../model/state/index.ts";
 import { daemonRestartMs } from "../../../model/state/replication/failover-rules.ts";
 import type {
   OperationRequest,
@@ -17,7 +17,8 @@ const failoverRetries = { initialMs: 1_000, maxMs: 30_000 };
 export function isDown({ observations, hasLasted }: PlanInput, node: NodeId): boolean {
   const status = memberStatus(observations, node);
   if (status !== "failed" && status !== "left") return false;
-  return hasLasted(`${node} is down`, status === "left" ? daemonRestartMs : fenceNoticeMs);
+  const mayBeRestarting = availabilityOf(observations.members.get(node)) === "ended";
+  return hasLasted(`${node} is down`, mayBeRestarting ? daemonRestartMs : fenceNoticeMs);
 }
 
 /** False during the backoff after a failed operation of this kind. */
@@ -26,7 +27,11 @@ export function mayRetry(
   { outcome }: VolumeGroup,
   kind: OperationRequest["kind"],
 ): boolean {
-  if (outcome?.error === undefined || outcome.request.kind !== kind) return true;
+  if (outcome?.error === undefined) return true;
+  const failed = outcome.request.kind;
+  // Otherwise a conversion and a drain's move that both fail would take turns without a pause.
+  const followsDrain = kind === "convert" && failed === "move" && outcome.isAutomatic;
+  if (failed !== kind && !followsDrain) return true;
   const delayMs = backoffMs(outcome.failures - 1, kind === "failover" ? failoverRetries : retries);
   return hasLasted(`operation ${outcome.id} has failed`, delayMs);
 }

@@ -8,7 +8,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { locationOn } from "./groups.ts";
 import type { VolumeGroup } from "./volume-group.ts";
 
-/** A daemon that has shut down is usually being restarted, and its containers keep running. */
+/** A daemon that has exited is usually being restarted, and its containers keep running. */
 export const daemonRestartMs = 15_000;
 
 /** With fewer voters, a lease would stop the tasks whenever one other node is down. */
