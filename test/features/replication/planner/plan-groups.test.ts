@@ -137,14 +137,37 @@ t.test(
   },
 );
 
+t.test("a primary whose daemon has exited gets time to restart", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.observations.members.set(n1, { status: "failed", isGone: true, sinceMs: 0 });
+  cluster.plan(14_000);
+  t.equal(cluster.group.operation, undefined);
+  cluster.plan(15_000);
+  t.equal(cluster.group.operation?.request.kind, "failover");
+});
+
+t.test("a conversion and a move that both fail back off", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.deploy(database({}, ["data", "wal"]));
+  cluster.commit(updateTasks({ create: [{ ...writer, id: taskId("successor"), revision: 2 }] }));
+  cluster.commit({ kind: "set_eligibility", nodeId: n1, eligibility: "drain" });
+  for (const kind of ["convert", "move"]) {
+    cluster.plan();
+    t.equal(cluster.group.operation?.request.kind, kind);
+    cluster.step("abort", { error: "The pool is broken." });
+  }
+  cluster.plan();
+  t.equal(cluster.group.operation, undefined);
+});
+
 t.test("a cordoned primary moves only once a replica needs a new task", async (t) => {
   const cluster = new PlannedCluster().protect();
   cluster.commit({ kind: "cordon_node", nodeId: n1, isCordoned: true });
   cluster.plan(hour);
   t.equal(cluster.group.operation, undefined, "the task still runs");
 
-  const { service, id: taskId } = writer;
-  cluster.commit({ kind: "stop_task", service, taskId, ready: [], nowMs: 0 });
+  const { service, id } = writer;
+  cluster.commit({ kind: "stop_task", service, taskId: id, ready: [], nowMs: 0 });
   cluster.plan();
   t.strictSame(cluster.group.operation?.request, { kind: "move", to: n2 }, "after an eviction");
 
