@@ -32,6 +32,7 @@ import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
 import type { TokenClock } from "./pki/token-clock.ts";
 import type { Settings } from "./settings.ts";
+import type { HostShutdown } from "./shutdown/host-shutdown.ts";
 
 export type DaemonOptions = {
   readonly settings: Settings;
@@ -77,6 +78,7 @@ export type LocalContext = DaemonOptions & {
   readonly removedBy: Cell<string | undefined>;
   /** True once the whole daemon has started. */
   readonly hasStarted: Cell<boolean>;
+  readonly shutdown: HostShutdown;
   readonly clock: Clock;
   readonly random: Random;
   /** Owns everything that the daemon starts, and stops it in reverse order. */

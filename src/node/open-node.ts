@@ -10,6 +10,7 @@ import { assertNotRemoved } from "./identity/removal.ts";
 import { ensureSecureDirectory } from "./identity/secure-directory.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
+import { HostShutdown } from "./shutdown/host-shutdown.ts";
 
 /** Loads the node's identity and credentials from disk. A new node creates or joins a cluster. */
 export async function openNode(
@@ -46,6 +47,7 @@ export async function openNode(
     state: store.state,
     removedBy: new Cell<string | undefined>(undefined),
     hasStarted: new Cell(false),
+    shutdown: new HostShutdown(),
     clock,
     random,
     resources,

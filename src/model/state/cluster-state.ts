@@ -21,6 +21,13 @@ import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
 
+type NodeShutdown = {
+  /** Tasks and primaries move first. Then the rest stops, and the phase stays until the return. */
+  readonly phase: "moving" | "stopping";
+  /** When it began, on the node's wall clock. Identifies the shutdown. */
+  readonly sinceMs: number;
+};
+
 /** A cluster member. Its liveness and capacity are observed state, and not stored here. */
 export type ClusterNode = {
   readonly id: NodeId;
@@ -37,6 +44,8 @@ export type ClusterNode = {
   readonly eligibility: "active" | "drain";
   /** It keeps its tasks, but gets no new ones except those of global services. */
   readonly isCordoned?: true;
+  /** Its host is rebooting or powering off. Independent of an operator's drain and cordon. */
+  readonly shutdown?: NodeShutdown;
   /** The node hook's request whose token it joined with. Only such nodes are removed when idle. */
   readonly requestId?: string;
   readonly admittedAtMs: number;

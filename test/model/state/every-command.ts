@@ -306,6 +306,11 @@ const script: Script = {
   delete_run: () => [{ service: job, run: 1, nowMs }],
   stop_task: () => [{ service: web, taskId: outdated.id, ready: [], graceMs: 1_000, nowMs }],
   cordon_node: () => [{ nodeId: second, isCordoned: true }],
+  announce_shutdown: () => [
+    { nodeId: second, phase: "moving", sinceMs: nowMs },
+    { nodeId: second, phase: "stopping", sinceMs: nowMs },
+  ],
+  end_shutdown: () => [{ nodeId: second, sinceMs: nowMs, cause: "returned" }],
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],
   claim_storage: () => [{ taskId: writer.id, claims: [{ name: volume, hasData: true }] }],

@@ -101,13 +101,14 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
  * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
  */
 function mergeRejoinedNode(node: ClusterNode, existing: ClusterNode): ClusterNode {
-  const { eligibility, admittedAtMs, isCordoned, requestId } = existing;
+  const { eligibility, admittedAtMs, isCordoned, requestId, shutdown } = existing;
   const merged = {
     ...node,
     eligibility,
     admittedAtMs,
     ...(isCordoned && { isCordoned }),
     ...(requestId && { requestId }),
+    ...(shutdown && { shutdown }),
   };
   if (existing.assignedLabels === undefined) return merged;
   // Drop the removal markers of labels that the daemon no longer sets.
@@ -161,6 +162,31 @@ export function cordonNode(
     return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
   const { isCordoned: _before, ...rest } = node;
   const changed = { ...rest, ...(isCordoned && { isCordoned }) };
+  return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
+}
+
+export function announceShutdown(
+  state: ClusterState,
+  { nodeId, phase, sinceMs }: CommandOf<"announce_shutdown">,
+): ApplyResult {
+  const node = state.nodes.get(nodeId);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
+  // A delayed proposal must not send traffic to tasks that are stopping.
+  if (node.shutdown?.sinceMs === sinceMs && node.shutdown.phase === "stopping")
+    return accepted(state);
+  const changed = { ...node, shutdown: { phase, sinceMs } };
+  return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
+}
+
+export function endShutdown(
+  state: ClusterState,
+  { nodeId, sinceMs }: CommandOf<"end_shutdown">,
+): ApplyResult {
+  const node = state.nodes.get(nodeId);
+  if (node?.shutdown?.sinceMs !== sinceMs)
+    return rejected(state, "stale", `That shutdown of node ${nodeId} has already ended.`);
+  const { shutdown: _ended, ...changed } = node;
   return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
 }
 

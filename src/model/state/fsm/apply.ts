@@ -22,8 +22,10 @@ import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
   admitNode,
+  announceShutdown,
   bootstrap,
   cordonNode,
+  endShutdown,
   labelNode,
   putToken,
   raiseClusterVersion,
@@ -110,6 +112,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return setEligibility(state, command);
     case "cordon_node":
       return cordonNode(state, command);
+    case "announce_shutdown":
+      return announceShutdown(state, command);
+    case "end_shutdown":
+      return endShutdown(state, command);
     case "label_node":
       return labelNode(state, command);
     case "remove_node":

@@ -71,6 +71,8 @@ export const retentionMinVersion = 8;
 export const namedSourcesMinVersion = 8;
 /** A pooled volume can declare its size, and leave its pool. */
 export const poolControlMinVersion = 8;
+/** Nodes announce the shutdown of their hosts. */
+export const shutdownMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -322,6 +324,11 @@ const versionGates: readonly {
     rules: objectsMinVersion,
     name: "Cordoning a node",
     appliesTo: ({ kind }) => kind === "cordon_node",
+  },
+  {
+    rules: shutdownMinVersion,
+    name: "A planned shutdown",
+    appliesTo: ({ kind }) => kind === "announce_shutdown" || kind === "end_shutdown",
   },
   {
     rules: objectsMinVersion,

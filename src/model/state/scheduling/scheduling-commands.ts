@@ -1,10 +1,24 @@
-// Schemas of the commands that cordon a node, stop one task and delete one job run.
+// Schemas of the commands that cordon or shut down a node, stop one task and delete one job run.
 
 import { z } from "zod";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
 
 export const schedulingCommandSchemas = [
   z.object({ kind: z.literal("cordon_node"), nodeId: nodeIdSchema, isCordoned: z.boolean() }),
+  /** A node announces the shutdown of its host, or the next phase of it. */
+  z.object({
+    kind: z.literal("announce_shutdown"),
+    nodeId: nodeIdSchema,
+    phase: z.enum(["moving", "stopping"]),
+    sinceMs: z.number(),
+  }),
+  /** Ends the shutdown that began at `sinceMs`: the node has returned, or is overdue. */
+  z.object({
+    kind: z.literal("end_shutdown"),
+    nodeId: nodeIdSchema,
+    sinceMs: z.number(),
+    cause: z.enum(["returned", "expired"]),
+  }),
   /** Stops a task, which the scheduler then replaces. A bare pod's object is deleted instead. */
   z.object({
     kind: z.literal("stop_task"),
