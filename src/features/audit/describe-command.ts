@@ -174,6 +174,8 @@ function describeClusterCommand(
     case "recover":
     case "note_deed":
     case "record_alerts":
+    case "announce_shutdown":
+    case "end_shutdown":
     case "bootstrap":
     case "raise_rules":
     case "admit_node":
