@@ -10,6 +10,7 @@ import { findMissingKubePackages, helm3Prefix, installCondaPackages } from "./ku
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
+import { buildVmImage, canBuildVmImage, vmImageDirectory } from "./vm/image.ts";
 
 /**
  * `npm run setup:test`: lists the Debian packages, engines and Kubernetes programs that a tier
@@ -68,6 +69,8 @@ try {
   const conda = [...kubernetes, ...helm3, ...backups, ...delivery];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
+  const lacksVmImage = tier === "long" && canBuildVmImage && !existsSync(vmImageDirectory);
+  if (lacksVmImage) console.log(`Virtual machine image to build: ${vmImageDirectory}`);
   if (values.yes) {
     if (missing.length > 0) await install(missing);
     for (const engine of engines) await unpackEngine(engine);
@@ -75,7 +78,8 @@ try {
     if (helm3.length > 0) await installCondaPackages(helm3, helm3Prefix);
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
-  } else if (missing.length + engines.length + conda.length > 0) {
+    if (lacksVmImage) await buildVmImage();
+  } else if (lacksVmImage || missing.length + engines.length + conda.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
   }
 } catch (error) {

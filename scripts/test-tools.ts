@@ -40,6 +40,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
   long: {
     "apache2-utils": "/usr/bin/htpasswd",
     "bind9-dnsutils": "/usr/bin/dig",
+    e2fsprogs: "/sbin/mke2fs",
     fish: "/usr/bin/fish",
     gnupg: "/usr/bin/gpg-agent",
     "golang-go": "/usr/bin/go",
@@ -51,6 +52,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     "openssh-client": "/usr/bin/ssh",
     postgresql: "/usr/bin/pg_ctlcluster",
     "postgresql-client": "/usr/bin/psql",
+    "qemu-system-x86": "/usr/bin/qemu-system-x86_64",
     ufw: "/usr/sbin/ufw",
     zsh: "/usr/bin/zsh",
   },

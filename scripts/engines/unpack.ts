@@ -51,7 +51,7 @@ async function download(packages: readonly string[], directory: string): Promise
 }
 
 /** Returns the Debian mirror that this host uses. */
-async function findMirror(): Promise<string> {
+export async function findMirror(): Promise<string> {
   const { stdout } = await execute("apt-get", ["update", "--print-uris"]);
   return /^'(\S+\/debian)\/dists\//m.exec(stdout)?.[1] ?? "http://deb.debian.org/debian";
 }
