@@ -6,6 +6,7 @@ import { programPath } from "../features/upgrade/io/package.ts";
 import { execProgram } from "../features/upgrade/io/select-version.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
+import { exposeChildrenToOomKiller, shieldFromOomKiller } from "../lib/io/oom-score.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
 import type { DaemonOptions } from "../node/context.ts";
@@ -23,6 +24,8 @@ export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "verificat
  * containers and the proxy running, for a restart or an upgrade; SIGINT stops the proxy too.
  */
 export async function runDaemon(settings: Settings, launched: LaunchInfo): Promise<number> {
+  shieldFromOomKiller();
+  using _children = exposeChildrenToOomKiller();
   const daemonLog = new DaemonLog(settings.logLevel);
   const logger = createDaemonLogger({
     daemonLog,

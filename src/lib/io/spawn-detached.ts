@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, ftruncateSync, openSync } from "node:fs";
+import { inheritOomScore } from "./oom-score.ts";
 
 /** A larger log is truncated when the next process starts. */
 const logMaxBytes = 16 * 1024 * 1024;
@@ -19,12 +20,14 @@ export async function spawnDetached(
   const log = openSync(logPath, "a", 0o600);
   try {
     if (fstatSync(log).size > logMaxBytes) ftruncateSync(log);
-    const child = spawn(program, args, {
-      detached: true,
-      stdio: ["ignore", log, log, "ipc"],
-      // The daemon limits malloc to one arena, on which the child's threads would contend.
-      env: { ...process.env, MALLOC_ARENA_MAX: undefined },
-    });
+    const child = inheritOomScore(() =>
+      spawn(program, args, {
+        detached: true,
+        stdio: ["ignore", log, log, "ipc"],
+        // The daemon limits malloc to one arena, on which the child's threads would contend.
+        env: { ...process.env, MALLOC_ARENA_MAX: undefined },
+      }),
+    );
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     child.once("spawn", resolve);
     child.once("error", reject);

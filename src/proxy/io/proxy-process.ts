@@ -5,6 +5,7 @@ import { pino } from "pino";
 import { type Logger, messageOf } from "../../lib/index.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
 import { LogLevelSwitch } from "../../lib/io/log-level.ts";
+import { shieldFromOomKiller } from "../../lib/io/oom-score.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { systemRandom } from "../../lib/io/system.ts";
@@ -39,6 +40,8 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
   const levels = new LogLevelSwitch("info");
   const log = levels.wrap(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
   ignoreReloadSignals(log);
+  // After a hot restart it has the score of its predecessor, which may have had no shield.
+  shieldFromOomKiller();
   using _shells = keepToolShells();
   const inherited = isSuccessor() ? new Map() : await inheritPorts();
   await using proxy = await startProxyServer({ socketPath, logger: log, levels, inherited });
