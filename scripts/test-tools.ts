@@ -45,6 +45,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     gnupg: "/usr/bin/gpg-agent",
     "golang-go": "/usr/bin/go",
     haproxy: "/usr/sbin/haproxy",
+    "dpkg-dev": "/usr/bin/dpkg-scanpackages",
     mmdebstrap: "/usr/bin/mmdebstrap",
     "mosquitto-clients": "/usr/bin/mosquitto_sub",
     nginx: "/usr/sbin/nginx",

@@ -1,20 +1,33 @@
 // Debian test hosts: containers that boot systemd and run their own Docker engine.
 
 import { execFile } from "node:child_process";
-import { randomUUID } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
 import { root } from "../../scripts/run.ts";
+import { buildImage } from "./images/build.ts";
 
-const basePackages =
-  "systemd-sysv,dbus,docker.io,libatomic1,sudo,nftables,iproute2,procps,curl,busybox-static";
+const basePackages = "systemd-sysv,dbus,docker.io,sudo,iproute2,procps,curl,busybox-static";
 const variants = {
-  npm: { image: "skein-test/debian:1", packages: `${basePackages},nodejs,npm` },
-  server: { image: "skein-test/debian-server:1", packages: `${basePackages},openssh-server` },
+  npm: { image: "skein-test/debian:2", packages: `${basePackages},libatomic1,nftables,nodejs,npm` },
+  server: { image: "skein-test/debian-server:2", packages: `${basePackages},openssh-server` },
 };
+/** What `apt-get install` finds on a host, which has no internet access. */
+const offlinePackages = "btrfs-progs git keepalived libatomic1 nftables restic";
+
+/** An mmdebstrap hook that replaces the package sources of the system in $1 with a folder. */
+const createRepository = `set -e
+  mkdir -p "$1/srv/packages/partial" && cd "$1/srv/packages"
+  APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only \\
+    -oDir::Cache::archives="$PWD" ${offlinePackages}
+  for file in *.deb; do mv "$file" "\${file%%_*}.deb"; done
+  dpkg-scanpackages . >Packages
+  echo 'deb [trusted=yes] file:/srv/packages ./' >"$1/etc/apt/sources.list"`;
+
 /** These units would configure the kernel and terminals, which belong to the real host. */
 const masked =
   "systemd-sysctl systemd-binfmt systemd-modules-load systemd-remount-fs systemd-pstore systemd-random-seed getty.target fstrim.timer proc-sys-fs-binfmt_misc.automount";
@@ -25,10 +38,20 @@ const boot = `
   printf '[Manager]\\nDefaultEnvironment=SKEIN_ISSUER=local\\n' >/etc/systemd/system.conf.d/test.conf
   for own in $(findmnt -Rlno TARGET /sys/fs/cgroup); do mount -o remount,bind,rw $own; done
   mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net
+  # Pools need loop devices. The kernel detaches them when the host's mounts are gone.
+  mknod /dev/loop-control c 10 237
+  for minor in $(seq 0 63); do mknod /dev/loop$minor b 7 $minor; done
+  block=/sys/devices/virtual/block
+  mount --bind $block $block && mount -o remount,rw $block
+  # The kernel's boot ID would stay the same across reboots.
+  cat /proc/sys/kernel/random/uuid >/run/boot_id
+  mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+  [ -e /etc/machine-id.own ] || tr -d - </run/boot_id | tee /etc/machine-id >/etc/machine-id.own
   mount --make-rshared /
   exec /sbin/init`;
 
 const provision = `
+  apt-get update
   useradd --create-home ann && useradd --create-home bob
   echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
   echo offline=true >/root/.npmrc
@@ -48,9 +71,13 @@ export class DebianHosts implements AsyncDisposable {
   readonly #network = `skein-debian-${randomUUID().slice(0, 8)}`;
   readonly #resources = new AsyncDisposableStack();
   readonly #variant: keyof typeof variants;
+  readonly #subnet = `10.${randomInt(100, 200)}.${randomInt(256)}`;
+  #nextHostNumber = 11;
   #ready: Promise<string | undefined> | undefined;
+  /** An address on the hosts' network that none of them has. */
+  readonly spareAddress = `${this.#subnet}.200`;
 
-  /** A `server` has sshd, and neither Node nor npm. */
+  /** A `server` has sshd, and neither Node, npm, libatomic1 nor nftables. */
   constructor(variant: keyof typeof variants = "npm") {
     this.#variant = variant;
   }
@@ -63,10 +90,14 @@ export class DebianHosts implements AsyncDisposable {
     this.#ready ??= this.#prepare();
     const cache = await this.#ready;
     const name = `${this.#network}-${hostname}`;
+    const address = this.#allocateAddress();
     await run(
       ...["docker", "create", "--name", name, "--hostname", hostname, "--network", this.#network],
       ...["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"].map((capability) => `--cap-add=${capability}`),
       ...["seccomp", "apparmor"].map((profile) => `--security-opt=${profile}=unconfined`),
+      ...["b 7:* rwm", "c 10:237 rwm"].map((devices) => `--device-cgroup-rule=${devices}`),
+      // Without CAP_SYS_BOOT, systemd exits at the end of a shutdown, and Docker starts it again.
+      ...["--restart=unless-stopped", `--ip=${address}`],
       ...["--cgroupns=private", "--env=container=docker"],
       ...["--tmpfs=/run:exec,mode=755", "--volume=/var/lib/docker", "--stop-signal=RTMIN+3"],
       ...[variants[this.#variant].image, "sh", "-ec", boot],
@@ -74,11 +105,25 @@ export class DebianHosts implements AsyncDisposable {
     this.#resources.defer(
       async () => void (await run("docker", "rm", "--force", "--volumes", name)),
     );
-    const host = new DebianHost(name);
+    const host = new DebianHost(name, address);
     if (cache !== undefined) await host.copy(cache, "/root/.npm");
     await host.reboot();
     await host.must(provision);
     return host;
+  }
+
+  /** Adds a network namespace beside the hosts. Returns the words that run a program in it. */
+  async addNeighbour(): Promise<readonly string[]> {
+    this.#ready ??= this.#prepare();
+    await this.#ready;
+    const name = `${this.#network}-neighbour`;
+    await run(
+      ...["docker", "run", "--detach", "--name", name, "--network", this.#network],
+      ...[`--ip=${this.#allocateAddress()}`, variants[this.#variant].image, "sleep", "infinity"],
+    );
+    this.#resources.defer(async () => void (await run("docker", "rm", "--force", name)));
+    const pid = await run("docker", "inspect", "--format={{.State.Pid}}", name);
+    return ["nsenter", `--target=${pid}`, "--net", "setpriv", "--pdeathsig=KILL"];
   }
 
   /**
@@ -112,15 +157,21 @@ export class DebianHosts implements AsyncDisposable {
     await run("docker", "cp", `${name}:/home/ann/${file}`, to);
   }
 
+  #allocateAddress(): string {
+    return `${this.#subnet}.${this.#nextHostNumber++}`;
+  }
+
   async #prepare(): Promise<string | undefined> {
     const { image, packages } = variants[this.#variant];
     if ((await run("docker", "images", "--quiet", image)) === "") {
       await using directory = await mkdtempDisposable(join(tmpdir(), "skein-debian-"));
       const archive = join(directory.path, "root.tar");
-      await run("mmdebstrap", "--variant=apt", `--include=${packages}`, "bookworm", archive);
+      const contents = [`--include=${packages}`, `--customize-hook=${createRepository}`];
+      await run("mmdebstrap", "--variant=apt", ...contents, "bookworm", archive);
       await run("docker", "import", archive, image);
     }
-    await run("docker", "network", "create", "--internal", this.#network);
+    const subnet = `--subnet=${this.#subnet}.0/24`;
+    await run("docker", "network", "create", "--internal", subnet, this.#network);
     this.#resources.defer(async () => void (await run("docker", "network", "rm", this.#network)));
     if (this.#variant === "server") return undefined;
     const cache = this.#resources.use(await mkdtempDisposable(join(tmpdir(), "skein-npm-"))).path;
@@ -137,8 +188,11 @@ export class DebianHosts implements AsyncDisposable {
 /** A container whose first process is systemd. */
 export class DebianHost {
   readonly container: string;
+  /** Stays the same across reboots. */
+  readonly address: string;
 
-  constructor(container: string) {
+  constructor(container: string, address: string) {
+    this.address = address;
     this.container = container;
   }
 
@@ -165,6 +219,35 @@ export class DebianHost {
 
   async copy(from: string, to: string): Promise<void> {
     await run("docker", "cp", from, `${this.container}:${to}`);
+  }
+
+  /** Loads one of the images of `images/` into the host's engine. */
+  async loadImage(image: string): Promise<void> {
+    await using scratch = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
+    buildImage(image, scratch.path);
+    const load = 'docker save "$1" | docker exec --interactive "$2" docker load';
+    await run("sh", "-c", load, "sh", image, this.container);
+  }
+
+  bootId(): Promise<string> {
+    return this.must("cat /proc/sys/kernel/random/boot_id");
+  }
+
+  /** Runs `reboot` on the host, as its operator would, and waits until it has booted. */
+  async rebootFromInside(): Promise<void> {
+    const startTime = () =>
+      run("docker", "inspect", "--format={{.State.StartedAt}}", this.container);
+    const before = await startTime();
+    // The shutdown may kill the command, so its status means nothing.
+    await this.shell("reboot");
+    const signal = AbortSignal.timeout(300_000);
+    while ((await startTime()) === before) await sleep(500, undefined, { signal });
+    await this.eventually("systemctl is-active --quiet multi-user.target");
+  }
+
+  /** Kills every process at once. The host stays off until {@link reboot}. */
+  async cutPower(): Promise<void> {
+    await run("docker", "kill", this.container);
   }
 
   /** Restarts systemd. No process, firewall rule, route or file in /run survives. */
