@@ -30,6 +30,7 @@ export {
   copyProblem,
   failoverCandidates,
   failoverProblem,
+  isDisplacedFromPrimary,
   standbyProblem,
 } from "./placement/standby-feasibility.ts";
 export type { Plan, PlanInput } from "./plan.ts";

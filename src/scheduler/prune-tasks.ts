@@ -10,6 +10,7 @@ import {
   type Service,
   type Task,
 } from "../model/state/index.ts";
+import { awaitsHandover, wasEvictedOrDeleted } from "../model/state/replication/evacuation.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
 import { awaitClaimLeases } from "./fencing.ts";
 import type { PlanDraft } from "./plan-draft.ts";
@@ -66,6 +67,7 @@ function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {
     explainsEmptySlot(draft, service, task) ||
     keepsSlot(draft, service, task) ||
     awaitsRestore(draft, service, task) ||
+    (wasEvictedOrDeleted(task) && awaitsHandover(draft.view.state, task)) ||
     findAbandonedAttempt(draft, service) === task ||
     locatesAnonymousVolumes(draft, service, task)
   );

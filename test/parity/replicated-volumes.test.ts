@@ -163,3 +163,46 @@ t.test("unmounted volumes that are restored one by one return to one pool", asyn
   await web.deploy();
   t.equal(firstServing(web).nodeId, home);
 });
+
+async function deployReplicated(web: Workload) {
+  await web.api.apply(replicatedByDefault);
+  await web.submit({ volume: "data", file: { volumes: { data: { "x-copies": 2 } } } });
+  runWithGroups(web);
+  return firstServing(web).nodeId;
+}
+
+testParity([
+  {
+    situation: "an evicted pod of a cordoned node is terminating until its volume has moved",
+    options: { hasPools: true },
+    run: async (web) => {
+      const nodeId = await deployReplicated(web);
+      const [pod] = await web.api.list("Pod");
+      const isListed = async () =>
+        (await web.api.list("Pod")).some(({ metadata }) => metadata.uid === pod.metadata.uid);
+      web.cluster.submit({ kind: "cordon_node", nodeId, isCordoned: true });
+      await web.api.request("POST", `${web.api.pathOf(pod)}/eviction`, { body: {} });
+      web.run();
+      const isListedBefore = await isListed();
+      runWithGroups(web);
+      const hasMoved = firstServing(web).nodeId !== nodeId;
+      return { isListedBefore, isListedAfter: await isListed(), hasMoved };
+    },
+    expected: { isListedBefore: true, isListedAfter: false, hasMoved: true },
+  },
+  {
+    situation: "a node that shuts down hands its volume over, and becomes the standby",
+    options: { hasPools: true },
+    run: async (web) => {
+      const nodeId = await deployReplicated(web);
+      web.cluster.submit({ kind: "announce_shutdown", nodeId, phase: "moving", sinceMs: 1 });
+      runWithGroups(web);
+      const [group] = groupsOf(web.cluster.state).values();
+      return {
+        hasMoved: firstServing(web).nodeId !== nodeId,
+        isOnlyStandby: group?.standbys.length === 1 && group.standbys.includes(nodeId),
+      };
+    },
+    expected: { hasMoved: true, isOnlyStandby: true },
+  },
+]);

@@ -14,7 +14,7 @@ import {
   storageOf,
 } from "../../model/state/index.ts";
 import { desiredGroupOf, desiredGroups } from "../../model/state/replication/desired-groups.ts";
-import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
+import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import {
   groupForVolume,
@@ -134,7 +134,7 @@ function groupView(facts: ProtectionFacts, group: VolumeGroup) {
   const copies = listCopyNodes(facts, group).map((node) => copyView(facts, group, node));
   const inSync = copies.filter(({ isInSync, isReachable }) => isInSync && isReachable);
   const origin = originOf(group);
-  const isDraining = mustLeavePrimary(state, group) && !group.operation;
+  const isDraining = isDrainedFromPrimary(state, group) && !group.operation;
   return {
     ...groupHealth(facts, group, copies),
     primary: copyNodeName(state, group, primary),

@@ -9,11 +9,16 @@ import {
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { availabilityOf } from "../../model/state/index.ts";
-import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
-import { daemonRestartMs, isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
+import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
+import {
+  daemonRestartMs,
+  expectedReturnMs,
+  isPrimaryLost,
+} from "../../model/state/replication/failover-rules.ts";
 import { groupForVolume, groupOfVolume } from "../../model/state/replication/groups.ts";
 import { poolStatusOf } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
 import {
   commandAction,
@@ -113,9 +118,19 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
   }));
 }
 
-function adviseFailover({ state }: AlertContext, { view, group }: Subject) {
+function adviseFailover(context: AlertContext, { view, group }: Subject) {
+  const { state } = context;
   const { name, primary, failover, outcome, copies } = view;
   const hasFailed = outcome?.kind === "failover" && outcome.message !== undefined;
+  const waitMs = expectedReturnMs(context, group.primary);
+  const isAwaited = waitMs > 0 && view.state !== "failing_over" && !isPrimaryLost(state, group);
+  if (isAwaited && failover?.mode === "auto" && !hasFailed) {
+    return {
+      outlook: `the failover waits up to ${formatDuration(waitMs)} for its return`,
+      remedy: `bring back ${primary}, or fail over now, which may lose the last writes`,
+      actions: [commandAction("Fail over", `skein volume failover ${name}`, name)],
+    };
+  }
   if (view.state === "failing_over" || (failover?.mode === "auto" && !hasFailed))
     return { outlook: "a standby is taking over", remedy: "wait for the failover" };
   const orRecover = isPrimaryLost(state, group) ? "" : `bring back ${primary}, or `;
@@ -185,6 +200,8 @@ function detectMissingCopies(context: AlertContext, subject: Subject): AlertCand
 function explainMissingCopy(context: AlertContext, { view, group }: Subject) {
   const { maxLossMs, count } = group.policy.copies;
   for (const [index, id] of group.standbys.entries()) {
+    // It is expected back, until its shutdown expires.
+    if (isShuttingDown(context.state.nodes.get(id))) continue;
     const { node, isInSync, lagMs, transfer, message } = view.copies[index + 1] ?? {};
     const sinceMs = downSinceMs(context, id);
     if (sinceMs !== undefined) {
@@ -205,8 +222,12 @@ function explainMissingCopy(context: AlertContext, { view, group }: Subject) {
   return { cause: view.cause, remedy: "Provide a node that can hold a copy, or ask for fewer." };
 }
 
-function detectManualFailover(_: AlertContext, { view, group, names }: Subject): AlertCandidate[] {
+function detectManualFailover(
+  { state }: AlertContext,
+  { view, group, names }: Subject,
+): AlertCandidate[] {
   const { failover, services, operation } = view;
+  if (group.inSync.some((id) => isShuttingDown(state.nodes.get(id)))) return [];
   // Without a standby in sync, the missing copy is the problem.
   if (!failover?.cause || !failover.candidate?.isInSync || operation || services.length === 0)
     return [];
@@ -245,7 +266,7 @@ function detectFailedOperation(context: AlertContext, subject: Subject): AlertCa
   const { outcome, operation, isActive } = group;
   if (outcome?.error === undefined || view.drainObstacle) return [];
   const { kind } = outcome.request;
-  const isDrain = kind === "move" && mustLeavePrimary(context.state, group);
+  const isDrain = kind === "move" && isDrainedFromPrimary(context.state, group);
   // The first failure may be that of an earlier drain.
   if ((isActive && !isDrain) || (operation && outcome.failures < 2)) return [];
   return [

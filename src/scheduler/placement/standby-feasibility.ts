@@ -4,8 +4,16 @@ import { type NodeId, taskId } from "../../lib/index.ts";
 import { withoutKey } from "../../lib/persistent-map.ts";
 import { atRevisionOfSlot } from "../../model/state/at-revision.ts";
 import { templateResources } from "../../model/state/held-resources.ts";
-import { memberStatus, tasksOf, tasksWithVolumes, templateOf } from "../../model/state/index.ts";
+import {
+  memberStatus,
+  type StorageMount,
+  tasksOf,
+  tasksOnNode,
+  tasksWithVolumes,
+  templateOf,
+} from "../../model/state/index.ts";
 import { usersOfGroup } from "../../model/state/replication/desired-groups.ts";
+import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
 import { minFencedVoters } from "../../model/state/replication/failover-rules.ts";
 import {
   describePinnedStorage,
@@ -15,6 +23,8 @@ import {
   poolStatusOf,
 } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
+import type { RefusalCode } from "../explain/pending.ts";
 import {
   defaultSchedulerSettings,
   SchedulerView,
@@ -33,6 +43,7 @@ export function copyProblem(cluster: Cluster, group: VolumeGroup, id: NodeId): s
   const problem = placementProblem(cluster, group, id);
   if (problem !== undefined) return problem;
   if (status !== "alive") return status === "left" ? "it has shut down" : `it is ${status}`;
+  if (isShuttingDown(cluster.state.nodes.get(id))) return "it is shutting down";
   if (group.retired.includes(id)) return "it is still deleting an earlier copy";
   if (poolStatusOf(observations, group, id) !== undefined) return undefined;
   const usedBytes = poolStatusOf(observations, group, group.primary)?.usedBytes ?? 0;
@@ -45,7 +56,27 @@ export function standbyProblem(
   group: VolumeGroup,
   id: NodeId,
 ): string | undefined {
-  return copyProblem(cluster, group, id) ?? findRefusal(cluster, group, id);
+  const problem = copyProblem(cluster, group, id);
+  if (problem !== undefined || id === group.primary) return problem;
+  return findRefusal(cluster, group, id, usersOfGroup(cluster.state, group).mounts)?.message;
+}
+
+/** A node with one of these is unhealthy, and could not complete a move. */
+const faultCodes: readonly RefusalCode[] = ["not_alive", "no_report", "engine_silent"];
+
+/** Whether a replica has no task, as after a preemption, and its healthy primary refuses a new one. */
+export function isDisplacedFromPrimary(cluster: Cluster, group: VolumeGroup): boolean {
+  const { state } = cluster;
+  const mounts = mountsWithoutTask(state, group);
+  if (mounts.length === 0) return false;
+  const view = viewFor(cluster, group);
+  // A task that is stopping is about to free its capacity and ports.
+  const isAnyStopping = tasksOnNode(state, group.primary).some(
+    (task) => task.desired === "stopped" && !view.hasEnded(task),
+  );
+  if (isAnyStopping) return false;
+  const refusal = findRefusal(cluster, group, group.primary, mounts);
+  return refusal !== undefined && !faultCodes.includes(refusal.code);
 }
 
 /** The standbys that are in sync, and could run the tasks now. */
@@ -90,13 +121,17 @@ function viewFor(cluster: Cluster, { volumes, primary }: VolumeGroup): Scheduler
   return new SchedulerView({ ...fixed, state: { ...state, tasks } });
 }
 
-/** Places the group's replicas on the node one by one, as if their data were there. */
-function findRefusal(cluster: Cluster, group: VolumeGroup, id: NodeId): string | undefined {
+/** Places the replicas of these mounts on the node one by one, as if their data were there. */
+function findRefusal(
+  cluster: Cluster,
+  group: VolumeGroup,
+  id: NodeId,
+  mounts: readonly StorageMount[],
+) {
   const view = viewFor(cluster, group);
   const { state } = view;
   const [node, usages] = [view.node(id), new NodeUsages(view)];
-  if (node === undefined || id === group.primary) return undefined;
-  const { mounts } = usersOfGroup(cluster.state, group);
+  if (node === undefined) return undefined;
   const replicas = new Map(mounts.map((mount) => [`${mount.service}#${mount.slot}`, mount]));
   for (const [name, { service: key, slot }] of replicas) {
     const service = atRevisionOfSlot(cluster.state, { service: key, slot });
@@ -123,7 +158,8 @@ function findRefusal(cluster: Cluster, group: VolumeGroup, id: NodeId): string |
     );
     const needs = { ...taskRequirements(view, usages, request), volumes };
     const refusal = checkFeasibility(view, usages, request, node, needs);
-    if (refusal !== undefined) return `${key} does not fit there (${refusal.message})`;
+    if (refusal !== undefined)
+      return { code: refusal.code, message: `${key} does not fit there (${refusal.message})` };
     const task = {
       id: taskId(name),
       service: key,

@@ -18,7 +18,7 @@ import {
   serviceKeyOf,
   storageWithoutClaims,
 } from "../../model/state/index.ts";
-import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
+import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { findPinnedStorage } from "../../model/state/replication/standby-rules.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
@@ -198,8 +198,10 @@ function findAwaitedOperation(
   const { standbys, inSync, fence, operation } = group;
   const isAlive = (id: NodeId) => view.node(id)?.status === "alive";
   if (operation?.request.kind === "failover") return { awaits: "automatic_failover" };
-  if (!isLost && isAlive(group.primary))
-    return mustLeavePrimary(view.state, group) ? { awaits: "move" } : {};
+  if (!isLost && isAlive(group.primary)) {
+    const isMoving = operation?.request.kind === "move" || isDrainedFromPrimary(view.state, group);
+    return isMoving ? { awaits: "move" } : {};
+  }
   if (standbys.length === 0) return {};
   return { awaits: fence?.isConfirmed && inSync.some(isAlive) ? "automatic_failover" : "failover" };
 }

@@ -15,6 +15,7 @@ import {
   tasksByService,
 } from "../../../model/state/index.ts";
 import { identifyPod, jobLabels } from "../../../model/state/objects/pod-identity.ts";
+import { awaitsHandover } from "../../../model/state/replication/evacuation.ts";
 import type { PodIdentity } from "../../../model/state/task.ts";
 import { escapeName } from "../object.ts";
 import type { DerivedGroup, DerivedKind, View } from "../resource.ts";
@@ -86,7 +87,8 @@ function listShownTasks(view: View, service: Service | undefined, tasks: readonl
   const byName = new Map<string, Task>();
   for (const task of tasks) {
     // A bare Pod shows its own task.
-    if (hasExited(view, task) || (!task.held && service?.spec.owner?.kind === "Pod")) continue;
+    if (!task.held && service?.spec.owner?.kind === "Pod") continue;
+    if (hasExited(view, task) && !awaitsHandover(view.state, task)) continue;
     const name = hasStableName(service, task) ? podOfTask(view, task).name : task.id;
     const other = byName.get(name);
     if (!other || (task.stoppedAtIndex ?? Infinity) > (other.stoppedAtIndex ?? Infinity))

@@ -4,6 +4,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import { startGroupPlanner } from "../planner/group-planner.ts";
 import type { ReplicatorDeps } from "../replicator/deps.ts";
 import { type Replicator, startReplicator } from "../replicator/replicator.ts";
+import { createShutdownSteps } from "../shutdown-steps.ts";
 import { createPeers, servePeers } from "./peers/connect-peers.ts";
 
 export function runReplication(
@@ -21,5 +22,6 @@ export function runReplication(
   );
   resources.use(servePeers(context, replicator.standby));
   resources.use(startGroupPlanner(context));
+  for (const step of createShutdownSteps(context, replicator)) context.shutdown.addStep(step);
   return replicator;
 }

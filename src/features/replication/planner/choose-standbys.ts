@@ -8,8 +8,9 @@ import { usersOfGroup } from "../../../model/state/replication/desired-groups.ts
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 import { placementProblem, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { copyProblem, standbyProblem } from "../../../scheduler/index.ts";
-import type { PlanInput } from "./plan-input.ts";
+import type { Cluster, PlanInput } from "./plan-input.ts";
 
 /** A standby that returns within this time catches up. After it, another node gets a full copy. */
 const replaceAfterMs = 300_000;
@@ -32,38 +33,43 @@ export function chooseStandbys(input: PlanInput, group: VolumeGroup, count: numb
   }
   if (standbys.length <= count) return standbys;
   const ready = fit.filter(
-    (node) => inSync.includes(node) && memberStatus(input.observations, node) === "alive",
+    (node) =>
+      inSync.includes(node) &&
+      memberStatus(input.observations, node) === "alive" &&
+      !isShuttingDown(input.state.nodes.get(node)),
   );
   return ready.length < count ? standbys : rank(input, group, ready).slice(0, count);
 }
 
-/** Prefers a standby in sync, then any standby. The target of a failed move comes last. */
-export function chooseMoveTarget(input: PlanInput, group: VolumeGroup): NodeId | undefined {
+/** Standbys in sync come first, then other standbys. The target of a failed move comes last. */
+export function listMoveTargets(input: Cluster, group: VolumeGroup): readonly NodeId[] {
   const { inSync, standbys, outcome } = group;
   const failed = outcome?.error !== undefined && "to" in outcome.request && outcome.request.to;
   return sortByCosts(rank(input, group, usableNodes(input, group)), (node) => [
     node === failed,
     !inSync.includes(node),
     !standbys.includes(node),
-  ]).find((node) => standbyProblem(input, group, node) === undefined);
+  ]).filter((node) => standbyProblem(input, group, node) === undefined);
 }
 
 function needsReplacement(input: PlanInput, group: VolumeGroup, node: NodeId): boolean {
   if (placementProblem(input, group, node) !== undefined) return true;
+  // It will return, and then needs only the changes.
+  if (isShuttingDown(input.state.nodes.get(node))) return false;
   const sent = poolStatusOf(input.observations, group, group.primary)?.standbys;
   const problem =
     standbyProblem(input, group, node) ?? sent?.find((each) => each.node === node)?.error;
   return problem !== undefined && input.hasLasted(`${node} fails ${group.id}`, replaceAfterMs);
 }
 
-function usableNodes(input: PlanInput, group: VolumeGroup): readonly NodeId[] {
+function usableNodes(input: Cluster, group: VolumeGroup): readonly NodeId[] {
   return [...input.state.nodes.keys()].filter(
     (node) => node !== group.primary && copyProblem(input, group, node) === undefined,
   );
 }
 
 /** Best first: with room, in its own zone, with a pool, without other replicas, with few copies. */
-function rank({ state, observations }: PlanInput, group: VolumeGroup, nodes: readonly NodeId[]) {
+function rank({ state, observations }: Cluster, group: VolumeGroup, nodes: readonly NodeId[]) {
   const zoneOf = (node: NodeId) => state.nodes.get(node)?.labels["zone"];
   const holdersOf = ({ primary, standbys }: VolumeGroup) => [primary, ...standbys];
   const zones = holdersOf(group)

@@ -3,16 +3,20 @@
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import { fenceNoticeMs } from "../../../model/spec/index.ts";
 import { availabilityOf, memberStatus } from "../../../model/state/index.ts";
-import { daemonRestartMs } from "../../../model/state/replication/failover-rules.ts";
+import {
+  daemonRestartMs,
+  expectedReturnMs,
+} from "../../../model/state/replication/failover-rules.ts";
 import type {
   OperationRequest,
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** A retry of a conversion or a move may stop the tasks again. */
 const retries = { initialMs: 10_000, maxMs: 1_800_000 };
-const failoverRetries = { initialMs: 1_000, maxMs: 30_000 };
+const urgentRetries = { initialMs: 1_000, maxMs: 30_000 };
 
 export function isDown({ observations, hasLasted }: PlanInput, node: NodeId): boolean {
   const status = memberStatus(observations, node);
@@ -21,10 +25,16 @@ export function isDown({ observations, hasLasted }: PlanInput, node: NodeId): bo
   return hasLasted(`${node} is down`, mayBeRestarting ? daemonRestartMs : fenceNoticeMs);
 }
 
+/** Whether a primary has been down for too long to wait for the writes that only it has. */
+export function isOverdue(input: PlanInput, node: NodeId): boolean {
+  if (!isDown(input, node)) return false;
+  return input.hasLasted(`${node} is down`, expectedReturnMs(input, node));
+}
+
 /** False during the backoff after a failed operation of this kind. */
 export function mayRetry(
-  { hasLasted }: PlanInput,
-  { outcome }: VolumeGroup,
+  { state, hasLasted }: PlanInput,
+  { outcome, primary }: VolumeGroup,
   kind: OperationRequest["kind"],
 ): boolean {
   if (outcome?.error === undefined) return true;
@@ -32,6 +42,7 @@ export function mayRetry(
   // Otherwise a conversion and a drain's move that both fail would take turns without a pause.
   const followsDrain = kind === "convert" && failed === "move" && outcome.isAutomatic;
   if (failed !== kind && !followsDrain) return true;
-  const delayMs = backoffMs(outcome.failures - 1, kind === "failover" ? failoverRetries : retries);
+  const isUrgent = kind === "failover" || isShuttingDown(state.nodes.get(primary));
+  const delayMs = backoffMs(outcome.failures - 1, isUrgent ? urgentRetries : retries);
   return hasLasted(`operation ${outcome.id} has failed`, delayMs);
 }

@@ -10,6 +10,7 @@ import {
 } from "../../../model/state/index.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import { drainDeadlineOf, findDrainBlocker } from "../../../model/state/scheduling/drain-pacing.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** Returns a check of whether a group may move now. It counts the moves that it has allowed. */
@@ -27,8 +28,9 @@ export function createDrainPacer({
   return ({ volumes, primary }) => {
     const tasks = tasksWithVolumes(state, { volumes, nodes: [primary] });
     const deadlineMs = drainDeadlineOf(observations.reports.get(primary)) ?? Infinity;
-    if (nowMs < deadlineMs && tasks.some((task) => findDrainBlocker(state, task, isReady)))
-      return false;
+    // A shutdown stops the tasks anyway, and for longer than a move does.
+    const canWait = nowMs < deadlineMs && !isShuttingDown(state.nodes.get(primary));
+    if (canWait && tasks.some((task) => findDrainBlocker(state, task, isReady))) return false;
     for (const { id } of tasks) moving.add(id);
     return true;
   };

@@ -9,8 +9,9 @@ import type {
   OperationRequest,
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { failoverCandidates, failoverProblem } from "../../../scheduler/index.ts";
-import { isDown, mayRetry } from "./conditions.ts";
+import { isDown, isOverdue, mayRetry } from "./conditions.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** How long an offer waits for better ones. */
@@ -36,13 +37,18 @@ export function planFailover(input: PlanInput, group: VolumeGroup): GroupChange 
 function planBegin(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
   const { isActive, operation, primary } = group;
   const cannotActivate = !isActive && operation === undefined;
-  if (!isDown(input, primary) && !isPrimaryLost(input.state, group) && !cannotActivate)
-    return undefined;
+  // An epoch that is not active has no writes to wait for.
+  const hasFailed = isActive ? isOverdue(input, primary) : isDown(input, primary);
+  if (!hasFailed && !isPrimaryLost(input.state, group) && !cannotActivate) return undefined;
   // Before an epoch is active, the standbys in sync have all its data, so the policy plays no part.
   if (isActive && failoverProblem(input, group) !== undefined) return undefined;
   const candidates = isActive
     ? failoverCandidates(input, group)
-    : group.inSync.filter((node) => memberStatus(input.observations, node) === "alive");
+    : group.inSync.filter(
+        (node) =>
+          memberStatus(input.observations, node) === "alive" &&
+          !isShuttingDown(input.state.nodes.get(node)),
+      );
   if (candidates.length === 0 || !mayRetry(input, group, "failover")) return undefined;
   return { kind: "begin", request: { kind: "failover", candidates }, isAutomatic: true };
 }
@@ -52,7 +58,10 @@ function hasReturned({ state, observations }: PlanInput, group: VolumeGroup): bo
   return isAlive && group.isActive && !isPrimaryLost(state, group);
 }
 
-/** Whether the primary can no longer write, without its own word for it. */
+/**
+ * Whether the primary counts as fenced without acknowledging it: it was declared off, its lease
+ * expired, or it was removed and had no lease.
+ */
 function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, request }: Failover) {
   const { state, observations, hasLasted } = input;
   const isMember = state.nodes.has(primary);

@@ -7,7 +7,6 @@ import {
 } from "../../../model/state/fsm/cluster-version.ts";
 import { memberStatus, sameValue } from "../../../model/state/index.ts";
 import { desiredGroups, usersOfGroup } from "../../../model/state/replication/desired-groups.ts";
-import { mustLeavePrimary } from "../../../model/state/replication/evacuation.ts";
 import { groupLeaseMs, isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
 import {
   type GroupChange,
@@ -17,11 +16,13 @@ import {
 import { groupsOf, isDeleted } from "../../../model/state/replication/groups.ts";
 import { findPinnedStorage, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
-import { chooseMoveTarget, chooseStandbys } from "./choose-standbys.ts";
-import { isDown, mayRetry } from "./conditions.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
+import { chooseStandbys } from "./choose-standbys.ts";
+import { isDown } from "./conditions.ts";
 import { createDrainPacer } from "./drain-pacer.ts";
 import { planConversion, planNewGroup } from "./plan-conversions.ts";
 import { planFailover } from "./plan-failover.ts";
+import { findCancelReason, planHandover } from "./plan-handover.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** Returns at most one command for each group. */
@@ -49,23 +50,25 @@ function planGroup(input: PlanInput, group: VolumeGroup): GroupChange | undefine
   // While the primary is in doubt, every standby and the lease that it confirmed must stay.
   const isAlive = memberStatus(observations, group.primary) === "alive";
   if (!isAlive || !group.isActive) return undefined;
-  return planConfiguration(input, group) ?? planConversion(input, group) ?? planDrain(input, group);
+  if (isShuttingDown(state.nodes.get(group.primary))) return planHandover(input, group);
+  return (
+    planConfiguration(input, group) ?? planConversion(input, group) ?? planHandover(input, group)
+  );
 }
 
 /** Ends a planned operation that cannot complete, or whose cause has gone. */
 function planAbort(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
   const { operation, primary } = group;
   if (operation?.phase !== "preparing" && operation?.phase !== "stopping") return undefined;
-  const { id, request, isAutomatic, phase } = operation;
+  const { id, request } = operation;
   const { nodes } = input.state;
   const down = [primary, ...("to" in request ? [request.to] : [])].find((node) =>
     isDown(input, node),
   );
   if (down !== undefined)
     return { kind: "abort", operation: id, error: `${nodes.get(down)?.name} went down.` };
-  const isDrain = isAutomatic && request.kind === "move" && phase === "preparing";
-  if (!isDrain || mustLeavePrimary(input.state, group)) return undefined;
-  return { kind: "abort", operation: id, error: "The drain was cancelled." };
+  const error = findCancelReason(input, group, operation);
+  return error === undefined ? undefined : { kind: "abort", operation: id, error };
 }
 
 /** Makes standbys of the hosts that have rejoined with a copy, so that a failover can use them. */
@@ -99,12 +102,4 @@ function planConfiguration(input: PlanInput, group: VolumeGroup): GroupChange | 
   const before = { policy: group.policy, standbys: group.standbys, leaseMs: group.fence?.leaseMs };
   if (sameValue(before, { policy, standbys, leaseMs })) return undefined;
   return { kind: "configure", policy, standbys, ...(leaseMs !== undefined && { leaseMs }) };
-}
-
-function planDrain(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
-  const { state } = input;
-  if (!mustLeavePrimary(state, group)) return undefined;
-  if (findPinnedStorage(state, group) || !mayRetry(input, group, "move")) return undefined;
-  const to = chooseMoveTarget(input, group);
-  return to && { kind: "begin", request: { kind: "move", to }, isAutomatic: true };
 }

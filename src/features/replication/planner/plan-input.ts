@@ -1,8 +1,11 @@
 import type { ClusterState, Observations } from "../../../model/state/index.ts";
 
-export type PlanInput = {
+export type Cluster = {
   readonly state: ClusterState;
   readonly observations: Observations;
+};
+
+export type PlanInput = Cluster & {
   readonly voters: number;
   /** Wall clock. Absent in a what-if, where every deadline counts as passed. */
   readonly nowMs?: number;

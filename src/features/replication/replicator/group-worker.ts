@@ -4,6 +4,7 @@ import { abortOnChange } from "../../../lib/cell.ts";
 import {
   type Abortable,
   type Controller,
+  type NodeId,
   selectChanges,
   startController,
   type Watchable,
@@ -14,9 +15,9 @@ import type { VolumeGroup } from "../../../model/state/replication/volume-group.
 import { createLive, retireLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import { type Maintenance, startMaintenance } from "./maintenance.ts";
-import { runStep } from "./operations.ts";
+import { runStep, whileStopped } from "./operations.ts";
 import { Primary } from "./primary.ts";
-import { roleOf } from "./rules.ts";
+import { isWritable, roleOf } from "./rules.ts";
 
 export class GroupWorker implements AsyncDisposable {
   readonly copy: LocalCopy;
@@ -62,6 +63,16 @@ export class GroupWorker implements AsyncDisposable {
       this.#loop.failure ??
       this.#maintenance?.shortage()
     );
+  }
+
+  async flush(standby: NodeId, options: Abortable): Promise<void> {
+    const group = this.copy.group();
+    if (group === undefined || this.primary?.epoch !== group.epoch)
+      throw new Error(`${this.copy.describe()} is not confirmed as the primary by a quorum.`);
+    // Any other operation may be replacing the files.
+    if (!isWritable(group) && group.operation?.request.kind !== "move")
+      throw new Error(`${this.copy.describe()} is locked by an operation.`);
+    await this.primary.flush(group, standby, whileStopped, options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

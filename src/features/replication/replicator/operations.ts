@@ -38,7 +38,7 @@ type Step = {
 };
 
 const whileRunning = { failingMs: 20_000, stalledMs: 300_000 };
-const whileStopped = { failingMs: 5_000, stalledMs: 30_000 };
+export const whileStopped = { failingMs: 5_000, stalledMs: 30_000 };
 /** A move stops the tasks once a cycle is this short, or after this many that were not. */
 const shortCycleMs = 2_000;
 const maxMoveCycles = 8;

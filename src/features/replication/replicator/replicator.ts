@@ -4,6 +4,7 @@ import {
   type Abortable,
   Cell,
   CodedError,
+  type NodeId,
   type ReadableCell,
   selectChanges,
   startController,
@@ -24,6 +25,8 @@ export interface Replicator extends LocalPools, AsyncDisposable {
   readonly report: ReadableCell<ReplicationReport | undefined>;
   /** Handles the calls of primaries. */
   readonly standby: ReplicationPeers;
+  /** Resolves once a standby has the present data of a group whose primary is this node. */
+  flush(group: string, standby: NodeId, options: Abortable): Promise<void>;
 }
 
 const barrierTimeoutMs = 5_000;
@@ -110,6 +113,7 @@ export function startReplicator({
     ...createPoolAccess({ state, store, copyOf, requireCurrent }),
     report,
     standby: createStandby(copyOf),
+    flush: async (group, standby, options) => await workers.get(group)?.flush(standby, options),
     async [Symbol.asyncDispose]() {
       await Promise.all([...loops, ...workers.values()].map((each) => each[Symbol.asyncDispose]()));
     },

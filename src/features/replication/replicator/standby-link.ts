@@ -11,6 +11,7 @@ import {
   startController,
   Wakeup,
 } from "../../../lib/index.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { compareSnapshots } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
@@ -49,6 +50,8 @@ export class StandbyLink implements AsyncDisposable {
   readonly #checkpoint: ReadableCell<Checkpoint | undefined>;
   readonly #loop: Controller;
   readonly #passEnded = new Wakeup();
+  /** `#passEnded` has one waiter at a time. */
+  readonly #waiter = new Semaphore(1);
   /** The last checkpoint that the standby has confirmed. Undefined while that is unknown. */
   #confirmed: Checkpoint | "none" | undefined;
   /** The older snapshots that were sent. The standby's retention may have deleted them since. */
@@ -103,12 +106,13 @@ export class StandbyLink implements AsyncDisposable {
     return this.#copy.deps.clock.monotonic() - this.#confirmed.coverage.untilMs;
   }
 
-  /** Waits until the standby has confirmed this checkpoint or a later one. One caller at a time. */
+  /** Waits until the standby has confirmed this checkpoint or a later one. */
   async awaitCheckpoint(
     { serial }: Checkpoint,
     timeouts: LinkTimeouts,
     { signal }: Abortable,
   ): Promise<void> {
+    using _turn = await this.#waiter.acquire({ signal });
     const { clock } = this.#copy.deps;
     const startMs = clock.monotonic();
     const subject = `The transfer to ${this.#copy.nodeName(this.#node)}`;

@@ -1,15 +1,38 @@
 // When a volume group fails over by itself, and under which lease.
 
+import type { NodeId } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { fenceNoticeMs, minFenceAfterMs } from "../../spec/fencing-lease.ts";
 import { type ServiceSpec, stopTimeMs } from "../../spec/index.ts";
 import type { ReplicationSpec } from "../../spec/storage/protection-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { memberStatus, type Observations } from "../observations.ts";
+import { isShuttingDown } from "../scheduling/shutdown.ts";
 import { locationOn } from "./groups.ts";
 import type { VolumeGroup } from "./volume-group.ts";
 
 /** A daemon that has exited is usually being restarted, and its containers keep running. */
 export const daemonRestartMs = 15_000;
+
+/** How long a failover waits for a primary that was stopped on purpose. It covers a reboot. */
+export const plannedStopMs = 300_000;
+
+/** A daemon that exits for an upgrade is back within this time, in either version. */
+const upgradeRestartMs = 60_000;
+
+/** The time within which a node that is down should return by itself. 0 if it was seen to fail. */
+export function expectedReturnMs(
+  { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
+  node: NodeId,
+): number {
+  if (isShuttingDown(state.nodes.get(node))) return plannedStopMs;
+  // Its daemon got a stop signal, which may be all the notice that a shutdown gives.
+  if (memberStatus(observations, node) === "left") return plannedStopMs;
+  const report = observations.reports.get(node);
+  // No running daemon has seen it: all nodes were down, so none could record a shutdown.
+  if (report === undefined) return plannedStopMs;
+  return report.isUpgrading ? upgradeRestartMs : 0;
+}
 
 /** With fewer voters, a lease would stop the tasks whenever one other node is down. */
 export const minFencedVoters = 3;

@@ -1,0 +1,103 @@
+// Replication's part in the planned shutdown of this node.
+
+import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
+import { memberStatus, statusOf, tasksWithVolumes } from "../../model/state/index.ts";
+import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
+import { describeGroup, groupsOf } from "../../model/state/replication/groups.ts";
+import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { ShutdownStep } from "../../node/shutdown/host-shutdown.ts";
+import { chooseHandoverTarget } from "./planner/plan-handover.ts";
+import type { Cluster } from "./planner/plan-input.ts";
+import type { Replicator } from "./replicator/replicator.ts";
+import { isCandidate, roleOf } from "./replicator/rules.ts";
+
+type Context = Pick<NodeContext, "self" | "state" | "observations" | "clock" | "logger">;
+
+const pollMs = 200;
+/** How long a primary waits for a usable standby. One that has just booted needs a moment. */
+const standbyWaitMs = 5_000;
+/** How long moved tasks get to start, for which they may need this node's vote and images. */
+const startWaitMs = 20_000;
+
+export function createShutdownSteps(
+  context: Context,
+  replicator: Pick<Replicator, "flush">,
+): readonly ShutdownStep[] {
+  return [
+    {
+      stage: "handover",
+      name: "hand over volumes",
+      run: (options) => awaitHandovers(context, options),
+    },
+    {
+      stage: "flush",
+      name: "send the last snapshots",
+      run: (options) => sendLastSnapshots(context, replicator, options),
+    },
+  ];
+}
+
+/** The leader's planner begins the moves. This only keeps the node up for them. */
+async function awaitHandovers(context: Context, options: Abortable): Promise<void> {
+  const { self, state, observations, clock } = context;
+  const owned = new Set<string>();
+  let busyAtMs = clock.monotonic();
+  for (;;) {
+    const cluster = { state: state.get(), observations: observations.get() };
+    const groups = [...groupsOf(cluster.state).values()];
+    const staying = groups.filter((group) => isReplicatedPrimary(group, self));
+    for (const { id } of staying) owned.add(id);
+    const moved = groups.filter(({ id, primary }) => owned.has(id) && primary !== self);
+
+    const isBusy =
+      groups.some((group) => isInOperation(group, self)) ||
+      staying.some((group) => chooseHandoverTarget(cluster, group) !== undefined);
+    if (isBusy) busyAtMs = clock.monotonic();
+    const idleMs = clock.monotonic() - busyAtMs;
+    const awaitsStandby = staying.length > 0 && idleMs < standbyWaitMs;
+    const awaitsStart = moved.some((group) => !hasResumed(cluster, group)) && idleMs < startWaitMs;
+    if (!isBusy && !awaitsStandby && !awaitsStart) return;
+    await clock.sleep(pollMs, options);
+  }
+}
+
+function isReplicatedPrimary(group: VolumeGroup, node: NodeId): boolean {
+  return roleOf(group, node) === "primary" && group.standbys.length > 0;
+}
+
+function isInOperation(group: VolumeGroup, node: NodeId): boolean {
+  return group.operation !== undefined && (group.primary === node || isCandidate(group, node));
+}
+
+function hasResumed({ state, observations }: Cluster, group: VolumeGroup): boolean {
+  const { isActive, volumes, primary } = group;
+  if (!isActive || mountsWithoutTask(state, group).length > 0) return false;
+  return tasksWithVolumes(state, { volumes, nodes: [primary] })
+    .filter(({ desired, result }) => desired === "running" && result === undefined)
+    .every((task) => statusOf(observations, task)?.phase === "running");
+}
+
+/** Lets a failover lose nothing, should this node not return. It needs no quorum. */
+async function sendLastSnapshots(
+  { self, state, observations, logger }: Context,
+  replicator: Pick<Replicator, "flush">,
+  options: Abortable,
+): Promise<void> {
+  async function send(group: VolumeGroup, standby: NodeId): Promise<void> {
+    const status = memberStatus(observations.get(), standby);
+    if (status === "left" || status === "failed") return;
+    try {
+      await replicator.flush(group.id, standby, options);
+    } catch (error) {
+      logger.warn(
+        { group: describeGroup(group), standby, error: messageOf(error) },
+        "a standby lacks the last writes; it gets them when this node returns",
+      );
+    }
+  }
+  const groups = [...groupsOf(state.get()).values()].filter((group) =>
+    isReplicatedPrimary(group, self),
+  );
+  await Promise.all(groups.flatMap((group) => group.standbys.map((node) => send(group, node))));
+}
