@@ -23,6 +23,13 @@ import type { Container } from "./runtime/index.ts";
 import { recordStartFailure, restartRuleOf } from "./sandbox/container-record.ts";
 import { recordOf } from "./sandbox/observe-pod.ts";
 import {
+  asUnready,
+  markSuspendedExits,
+  recordSuspendedRuns,
+  type SuspendedRuns,
+  type TaskMode,
+} from "./shutdown.ts";
+import {
   emptyTaskRecord,
   recordRunning,
   recordTermination,
@@ -63,6 +70,8 @@ class RunningAgent implements Agent {
   readonly #localTasks: LocalTasks;
   readonly #monitor: ContainerMonitor;
   readonly #actions: ActionRunner;
+  readonly #taskMode: ReadableCell<TaskMode>;
+  readonly #suspendedRuns: SuspendedRuns;
   #records: ReadonlyMap<TaskId, TaskRecord> = new Map();
   #listing: ContainerListing = { containers: [], changing: new Set() };
   /** Monotonic time at which the engine stopped responding. */
@@ -79,6 +88,8 @@ class RunningAgent implements Agent {
       logger,
       onIncident = () => undefined,
     } = options;
+    this.#taskMode = options.taskMode ?? new Cell<TaskMode>("normal");
+    this.#suspendedRuns = options.suspendedRuns ?? new Cell<readonly string[]>([]);
     this.#localTasks = new LocalTasks(self, options.state);
     this.#monitor = new ContainerMonitor(options, this.#localTasks, {
       onHealth: () => {
@@ -118,6 +129,14 @@ class RunningAgent implements Agent {
     return this.#listing.containers;
   }
 
+  get isSuspended(): boolean {
+    const { containers, changing } = this.#listing;
+    const isIdle =
+      this.#hasListed.get() && changing.size === 0 && this.#actions.busyTasks().size === 0;
+    const isRunning = containers.some(({ state }) => state.kind === "running");
+    return this.#taskMode.get() === "suspended" && isIdle && !isRunning;
+  }
+
   get hasListed(): ReadableCell<boolean> {
     return this.#hasListed;
   }
@@ -154,7 +173,14 @@ class RunningAgent implements Agent {
         }),
     };
     return startController({
-      watch: [localTasks, containers, isSettled, drainChanged, ...(fencedOff ? [fencedOff] : [])],
+      watch: [
+        localTasks,
+        containers,
+        isSettled,
+        drainChanged,
+        this.#taskMode,
+        ...(fencedOff ? [fencedOff] : []),
+      ],
       reconcile: ({ signal }) => this.#reconcile(signal),
       resyncMs,
       retryMaxMs,
@@ -177,14 +203,18 @@ class RunningAgent implements Agent {
     const { isSettled, clock } = this.#options;
     // Read before listing: an action that is in flight now can make the listing stale.
     const changing = this.#actions.busyTasks();
-    const containers = await this.#monitor.inspect(await this.#list(signal), signal);
+    const listed = await this.#monitor.inspect(await this.#list(signal), signal);
+    const containers = markSuspendedExits(this.#suspendedRuns, listed);
+    const isSuspending = this.#taskMode.get() === "suspended";
     this.#listing = { containers, changing };
     this.#localTasks.refresh();
-    this.#actions.cancelObsoleteStarts(this.#localTasks.tasks);
+    this.#actions.cancelObsoleteStarts(isSuspending ? [] : this.#localTasks.tasks);
     this.#monitor.check(containers);
     const plan = this.#plan();
     this.#records = plan.records;
-    if (isSettled.get()) for (const action of plan.actions) this.#actions.run(action);
+    const actions = isSettled.get() ? plan.actions : [];
+    if (isSuspending) recordSuspendedRuns(this.#suspendedRuns, containers, actions);
+    for (const action of actions) this.#actions.run(action);
     this.#publish();
     // Clear these only after publishing, because containers may have exited during the outage.
     this.#isEngineDown.set(false);
@@ -214,6 +244,7 @@ class RunningAgent implements Agent {
   #plan(): NodePlan {
     const { drained, fencedOff, isSettled, clock } = this.#options;
     const mayAct = isSettled.get();
+    const isSuspending = this.#taskMode.get() === "suspended";
     return planNode({
       tasks: this.#localTasks.tasks,
       templateOf: (task) => this.#localTasks.templateOf(task),
@@ -224,7 +255,8 @@ class RunningAgent implements Agent {
       healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
       probeStateOf: this.#monitor.probes.stateOf,
       lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
-      isDrained: drained,
+      isDrained: (task) => isSuspending || drained(task),
+      isSuspending,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
       busy: this.#listing.changing,
       now: clock.now(),
@@ -233,7 +265,7 @@ class RunningAgent implements Agent {
   }
 
   #publish(): void {
-    const next = reportTasks({
+    const reported = reportTasks({
       tasks: this.#localTasks.tasks,
       containers: this.#listing.containers,
       isChanging: (taskId) => this.#listing.changing.has(taskId),
@@ -248,6 +280,7 @@ class RunningAgent implements Agent {
       now: this.#options.clock.now(),
       monotonicMs: this.#options.clock.monotonic(),
     });
+    const next = this.#taskMode.get() === "normal" ? reported : reported.map(asUnready);
     if (!sameValue(next, this.#statuses.get())) this.#statuses.set(next);
   }
 

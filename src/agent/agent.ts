@@ -8,6 +8,7 @@ import type { TaskIncident } from "./incident.ts";
 import type { LimitMonitorOptions } from "./limits/limit-monitor.ts";
 import type { RunCounters } from "./run-counters.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
+import type { SuspendedRuns, TaskMode } from "./shutdown.ts";
 
 export type AgentOptions = {
   readonly self: NodeId;
@@ -38,6 +39,9 @@ export type AgentOptions = {
   readonly drainChanged: Pick<ReadableCell<unknown>, "subscribe">;
   /** Tasks that must not run here, because another node may be running them. */
   readonly fencedOff?: ReadableCell<ReadonlySet<TaskId>>;
+  /** Changes while the host shuts down. */
+  readonly taskMode?: ReadableCell<TaskMode>;
+  readonly suspendedRuns?: SuspendedRuns;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -50,6 +54,8 @@ export interface Agent extends AsyncDisposable {
   readonly containers: readonly Container[];
   /** Whether the first listing has completed. Until then, empty statuses are meaningless. */
   readonly hasListed: ReadableCell<boolean>;
+  /** Whether tasks are suspended, and the last container has exited. */
+  readonly isSuspended: boolean;
   /** Whether the latest listing failed. */
   readonly isEngineUnreachable: ReadableCell<boolean>;
   /** Whether listings have been failing for a long time. Exited containers cannot be restarted. */

@@ -74,13 +74,25 @@ function planTask(input: NodePlanInput, task: Task, containers: readonly Contain
   if (input.busy.has(task.id)) return { record: known };
   if (input.isFencedOff?.(task) === true) return planFencedOff(input, task, known, containers);
   if (task.desired === "stopped") return planStopped(input, task, known, containers);
-  if (task.result !== undefined) return planFinished(input, task, known, containers);
+  if (task.result !== undefined) return planStopInPlace(input, task, known, containers);
   const record = known ?? recoverTaskRecord(containers);
   if (template === undefined) {
     const message = "The task's template is missing from the cluster state.";
     return { record: { ...record, failure: { reason: "start_failed", message, details: {} } } };
   }
-  return planRunning(input, { task, template }, record, containers);
+  const planDesired = input.isSuspending ? planSuspended : planRunning;
+  return planDesired(input, { task, template }, record, containers);
+}
+
+/** Keeps the containers, so that the task resumes with its files after the boot. */
+function planSuspended(
+  input: NodePlanInput,
+  desired: DesiredTask,
+  before: TaskRecord,
+  containers: readonly Container[],
+): TaskPlan {
+  const { record } = planRunning(input, desired, before, containers);
+  return planStopInPlace(input, desired.task, record, containers);
 }
 
 /** Stops a fenced task without draining, because it must be down before the lease expires. */
@@ -124,8 +136,8 @@ function planStopped(
     : { record, wakeAtMs: stopAtMs };
 }
 
-/** Plans a finished job task. Its containers are stopped, but kept for their logs. */
-function planFinished(
+/** Stops the containers but keeps them, as a finished job task does for its logs. */
+function planStopInPlace(
   input: NodePlanInput,
   task: Task,
   record: TaskRecord | undefined,
@@ -254,8 +266,12 @@ function updateRecord(
   if (first === undefined) return record;
   const { end } = first;
   // An interruption ends a service task that has no restart policy. A job still has work to do, so
-  // it restarts.
-  const shouldRestart = task.run !== undefined || template.restart.condition !== "none";
+  // it restarts, as does a task that Skein itself has stopped for a shutdown.
+  const wasSuspended = present
+    .values()
+    .some(({ state }) => state.kind === "exited" && state.isSuspended);
+  const shouldRestart =
+    wasSuspended || task.run !== undefined || template.restart.condition !== "none";
   return end.cause === "interrupted" && shouldRestart
     ? recordInterrupted(record, end)
     : recordTermination(record, template, end, input.monotonicMs);

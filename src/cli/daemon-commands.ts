@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 import type { LaunchInfo } from "../daemon/run-daemon.ts";
 import type { DaemonFlags } from "../node/settings.ts";
-import { addOptions, localAction } from "./command-action.ts";
+import { addOptions, localAction, withSession } from "./command-action.ts";
 import { yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
 
@@ -93,7 +93,21 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       delete process.env["SKEIN_TOKEN"];
       process.exitCode = await runDaemon(settings, skein);
     });
+  addShutdownCommand(program);
   addInstallCommands(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
+}
+
+function addShutdownCommand(program: Command): void {
+  withSession(
+    program
+      .command("daemon-shutdown", { hidden: true })
+      .description("prepare this node for a reboot or power-off; systemd runs it by itself")
+      .option("--host <SOCKET>", "the daemon's socket")
+      .option("--cancel", "resume the node, because its host stays up"),
+    async (session, _, flags) =>
+      (await import("./install/daemon-shutdown.ts")).prepareShutdown(session, flags),
+    { hasContext: false },
+  );
 }
 
 function addInstallCommands(program: Command, skeinPackage: RunningPackage): void {

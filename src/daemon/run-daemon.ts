@@ -16,6 +16,8 @@ import { startDaemon } from "./start-daemon.ts";
 
 /** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
+/** Before its host goes down, the daemon also waits for the requests in its proxy. */
+const hostShutdownTimeoutMs = 15_000;
 
 export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "verification">;
 
@@ -34,12 +36,14 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   });
   const stopping = new AbortController();
   let signalled: NodeJS.Signals | undefined;
+  let isHostShuttingDown = () => false;
   const stop = (signal: NodeJS.Signals) => {
     // A second signal forces an immediate exit.
     if (signalled !== undefined) process.exit(1);
     signalled = signal;
     stopping.abort(new Error(`stopped by ${signal}`));
-    setTimeout(() => process.exit(0), stopTimeoutMs).unref();
+    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : stopTimeoutMs;
+    setTimeout(() => process.exit(0), timeoutMs).unref();
   };
   // A stop signal takes precedence over the relaunch.
   const launchUnlessSignalled = () => {
@@ -75,6 +79,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
       signal: stopping.signal,
     });
     hasStarted = true;
+    isHostShuttingDown = daemon.isHostShuttingDown;
     // Otherwise the compile cache is written only on a clean exit.
     flushCompileCache();
     using running = new DisposableStack();

@@ -2,6 +2,7 @@
 
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
+import { drainProxy, leaveGossip } from "../features/shutdown/io/leave.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
 import { openRaftLog } from "../node/consensus/start-raft.ts";
 import type { DaemonOptions } from "../node/context.ts";
@@ -15,9 +16,10 @@ import { startNode } from "./start-node.ts";
 export type Daemon = AsyncDisposable & {
   /**
    * Transfers leadership and stops. Containers keep running, and with `keepProxy` so does the
-   * proxy.
+   * proxy, unless the host is shutting down.
    */
   stop(options: { readonly keepProxy: boolean }): Promise<void>;
+  readonly isHostShuttingDown: () => boolean;
 };
 
 /** If a component fails to start, those already started are stopped. */
@@ -39,9 +41,12 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   context.hasStarted.set(true);
   onFailure.move();
   return {
+    isHostShuttingDown: () => context.shutdown.isActive.get(),
     stop: async ({ keepProxy }) => {
       await resignLeadership(context);
-      if (!keepProxy) await context.proxy.stop();
+      await leaveGossip(context);
+      if (context.shutdown.isActive.get()) await drainProxy(context);
+      else if (!keepProxy) await context.proxy.stop();
       await resources.disposeAsync();
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),

@@ -26,6 +26,7 @@ import {
 } from "../features/replication/io/start-replication.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
 import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
+import { startShutdown } from "../features/shutdown/io/start-shutdown.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
@@ -95,6 +96,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     workload,
     metrics,
     upgrades,
+    startShutdown(context, agent),
     watchDataDirectory(context),
   ]);
   const report = await startReporting(context, {

@@ -40,6 +40,8 @@ export type Paths = {
   /** The completed `post_start` hooks and reported OOM kills of containers. */
   readonly hookCounters: string;
   readonly oomKillCounters: string;
+  /** The containers that were stopped for a shutdown of the host. */
+  readonly suspendedRuns: string;
   /** The images that this node has added to its engine. */
   readonly images: string;
   /** The confirmed firewall state, and the ports passed to the firewall hook. */
@@ -106,6 +108,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     quorumOutage: join(dataDirectory, "quorum-outage.json"),
     hookCounters: join(dataDirectory, "hooks.json"),
     oomKillCounters: join(dataDirectory, "kills.json"),
+    suspendedRuns: join(dataDirectory, "suspended-runs.json"),
     images: join(dataDirectory, "images.json"),
     firewall: join(dataDirectory, "firewall.json"),
     hookedPorts: join(dataDirectory, "firewall-hook.json"),

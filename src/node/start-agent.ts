@@ -5,6 +5,7 @@ import { networkProbes } from "../agent/io/probes.ts";
 import { ProcSocketScanner } from "../agent/io/proc-socket-scanner.ts";
 import { openRunCounterFile } from "../agent/io/run-counter-file.ts";
 import { readInboundConnections } from "../agent/io/socket-tables.ts";
+import { openSuspendedRunsFile } from "../agent/io/suspended-runs-file.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
 import { kernelCounters } from "../lib/stats/io/kernel-counters.ts";
 import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
@@ -90,6 +91,8 @@ export async function startNodeAgent(
         hooks: openRunCounterFile(context.paths.hookCounters, logger),
         kills: openRunCounterFile(context.paths.oomKillCounters, logger),
       },
+      taskMode: context.shutdown.taskMode,
+      suspendedRuns: openSuspendedRunsFile(context.paths.suspendedRuns, logger),
       onIncident,
       createSocketScanner: () => new ProcSocketScanner(),
       observations,

@@ -2,6 +2,7 @@
 
 import type { Task } from "../model/state/index.ts";
 import { findDrainBlocker, isMovingWithVolume } from "../model/state/scheduling/drain-pacing.ts";
+import { isStoppingTasks } from "../model/state/scheduling/shutdown.ts";
 import { explainExhaustedBudget } from "./explain/pending.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import type { SlotState } from "./slots.ts";
@@ -10,6 +11,7 @@ import type { SlotState } from "./slots.ts";
 export function awaitsBudget(draft: PlanDraft, slot: SlotState, task: Task): boolean {
   const { view } = draft;
   if (isMovingWithVolume(view.state, task)) return false;
+  if (isStoppingTasks(view.node(task.nodeId)?.node)) return false;
   const deadlineMs = view.node(task.nodeId)?.report?.drainDeadlineMs;
   if (deadlineMs !== undefined && view.hasPassed(deadlineMs)) return false;
   const isReady = (pod: Task) => view.isReady(pod) && !draft.stops(pod);

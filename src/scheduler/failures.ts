@@ -15,6 +15,7 @@ import {
   tasksOf,
   templateOf,
 } from "../model/state/index.ts";
+import { isInService } from "../model/state/scheduling/shutdown.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { isUpToDate, type SchedulerView } from "./scheduler-view.ts";
 import type { SlotState } from "./slots.ts";
@@ -239,7 +240,7 @@ function hasOtherEligibleNode(
     (each) =>
       each.node.id !== nodeId &&
       each.status === "alive" &&
-      each.node.eligibility === "active" &&
+      isInService(each.node) &&
       (!each.node.isCordoned || isTiedToNodes(service)) &&
       findUnmetConstraint(service.spec, each) === undefined,
   );

@@ -11,6 +11,7 @@ export {
   type RefusalCode,
   suggestPlacementRemedy,
 } from "./explain/pending.ts";
+export { awaitsReturn, listTasksWorthWaitingFor, selectUnfinished } from "./explain/shutdown.ts";
 export {
   compareOutcome,
   type ServiceOutcome,

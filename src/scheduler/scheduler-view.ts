@@ -9,6 +9,7 @@ import {
   type ClusterNode,
   type ClusterState,
   compareText,
+  isFinal,
   isServing,
   type Member,
   type MemberStatus,
@@ -23,6 +24,7 @@ import {
 } from "../model/state/index.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
+import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { ReadSet } from "./read-set.ts";
 import { type NodeTraits, type SchedulingReport, traitsOf } from "./scheduling-report.ts";
@@ -257,7 +259,7 @@ export class SchedulerView {
    */
   lostAtMs(task: Task): number | undefined {
     const node = this.node(task.nodeId);
-    if (node?.lostAtMs === undefined) return undefined;
+    if (node?.lostAtMs === undefined || this.staysThroughShutdown(task)) return undefined;
     const spec = this.service(task.service)?.spec;
     // Only the operator can tell that such a pod is gone, and not just unreachable.
     if (spec && hasStableNames(spec)) return undefined;
@@ -273,6 +275,19 @@ export class SchedulerView {
     // This is safe with fencing: the lease counts from the stop, however late that is committed.
     const isUpgrading = node.status !== "alive" && node.report?.isUpgrading === true;
     return Math.max(node.sinceMs + afterMs, isUpgrading ? node.lostAtMs : -Infinity);
+  }
+
+  /**
+   * Whether a task waits for its node to return from a shutdown. A global job's work is on that
+   * node, and replacing a one-off task that may have ended would run it again.
+   */
+  staysThroughShutdown(task: Task): boolean {
+    if (!isShuttingDown(this.node(task.nodeId)?.node) || task.desired !== "running") return false;
+    const spec = this.service(task.service)?.spec;
+    if (task.run !== undefined) return spec?.mode.kind === "global-job";
+    if (spec?.template.restart.condition === "any") return false;
+    const status = this.status(task);
+    return status === undefined || isFinal(status);
   }
 
   /** The name of a task's node. Messages use it, since task ids mean nothing to users. */

@@ -2,6 +2,7 @@
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { findUnmetConstraint, type Service, type Task } from "../model/state/index.ts";
+import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import { dependencyRestartIndex, findUnmetDependency } from "./dependencies.ts";
 import { eligibleNodes } from "./eligible-nodes.ts";
 import { isApartFromSource } from "./placement/volume-sources.ts";
@@ -123,6 +124,13 @@ function leavingCause(
   return cause ?? (isApartFromSource(view, service, task) ? "dependency" : undefined);
 }
 
+/** A shutdown moves tasks as a drain does, except those that wait for the node's return. */
+export function mustLeaveNode(view: SchedulerView, task: Task): boolean {
+  const node = view.node(task.nodeId)?.node;
+  if (node?.eligibility === "drain") return true;
+  return isShuttingDown(node) && !view.staysThroughShutdown(task);
+}
+
 /** Returns why a task cannot stay on its node, if it cannot. */
 function evictionCause(
   view: SchedulerView,
@@ -130,7 +138,7 @@ function evictionCause(
   task: Task,
 ): LeavingCause | undefined {
   const node = view.node(task.nodeId);
-  if (node?.node.eligibility === "drain") return "drain";
+  if (mustLeaveNode(view, task)) return "drain";
   // A pod's rules apply only when it is placed.
   if (spec.template.sandbox !== undefined) return undefined;
   return node !== undefined && findUnmetConstraint(spec, node) !== undefined

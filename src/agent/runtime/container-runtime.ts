@@ -83,6 +83,8 @@ export type Container = {
         readonly error: string;
         /** It exited because the engine or the host stopped, regardless of its exit code. */
         readonly isInterrupted?: boolean;
+        /** Set by the agent, with `isInterrupted`: it stopped the container for a shutdown. */
+        readonly isSuspended?: boolean;
       };
   /**
    * The result of the image's HEALTHCHECK. Absent if there is none or the container is not running.

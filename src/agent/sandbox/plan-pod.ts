@@ -38,7 +38,7 @@ export function planSandboxedPod(input: NodePlanInput, pod: Pod): TaskPlan {
   const isFencedOff = input.isFencedOff?.(task) === true;
   if (task.desired === "stopped") return planRemoval(input, pod, record, running);
   // The containers are kept for their logs.
-  if (isEnding(task, record) || isFencedOff)
+  if (isEnding(task, record) || isFencedOff || input.isSuspending)
     return running.length === 0 ? { record } : { record, action: buildStop(pod, running) };
   if (running.length === 0 && awaitsOrphans(input, pod)) return { record };
   const stranded = running.filter((each) => each.record.stopCause !== undefined);

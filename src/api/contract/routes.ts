@@ -9,6 +9,7 @@ import type { routes as objectBackup } from "./cluster/object-backup.ts";
 import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
 import type { routes as openapi } from "./cluster/openapi.ts";
 import type { routes as recovery } from "./cluster/recovery.ts";
+import type { routes as shutdown } from "./cluster/shutdown.ts";
 import type { routes as tokens } from "./cluster/tokens.ts";
 import type { routes as upgrade } from "./cluster/upgrade.ts";
 import type { routes as certificateBackup } from "./network/certificate-backup.ts";
@@ -85,6 +86,7 @@ type Resources = {
   policies: typeof policies;
   prometheus: typeof prometheus;
   recovery: typeof recovery;
+  shutdown: typeof shutdown;
   registries: typeof registries;
   replication: typeof replication;
   rollouts: typeof rollouts;

@@ -71,6 +71,7 @@ function nodeView(
     platform: report === undefined ? "" : `${report.platform.os}/${report.platform.arch}`,
     admittedAt: formatIsoTime(node.admittedAtMs),
     ...(node.isCordoned && { isCordoned: true }),
+    ...(node.shutdown && { shutdown: node.shutdown }),
     ...(report?.isUpgrading && { isUpgrading: true }),
   };
 }

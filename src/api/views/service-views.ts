@@ -41,7 +41,9 @@ import {
 } from "../../model/state/index.ts";
 import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
+import { isVacating } from "../../model/state/scheduling/shutdown.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { withSecretsHidden } from "./hide-secrets.ts";
@@ -148,7 +150,7 @@ function createUpdatedTest(
     const node = state.nodes.get(task.nodeId);
     const report = observations.reports.get(task.nodeId);
     if (node !== undefined && findUnmetConstraint(service.spec, { node, report })) return false;
-    return isCurrent(task) && (!replaced.has(task.id) || node?.eligibility === "drain");
+    return isCurrent(task) && (!replaced.has(task.id) || isVacating(node));
   };
 }
 
@@ -166,7 +168,7 @@ export function desiredCount({ state, observations }: ClusterFacts, service: Ser
   if (spec.isStopped === true) return 0;
   if (spec.mode.kind === "replicated") return desiredReplicas(service);
   const isEligible = (node: ClusterNode) =>
-    memberStatus(observations, node.id) !== "failed" &&
+    !isDownStatus(memberStatus(observations, node.id)) &&
     node.eligibility === "active" &&
     findUnmetConstraint(spec, { node, report: observations.reports.get(node.id) }) === undefined;
   return [...state.nodes.values()].filter(isEligible).length;
@@ -356,7 +358,7 @@ function hasContainer(observations: Observations, task: Task): boolean {
     status !== undefined &&
     status.phase !== "completed" &&
     status.phase !== "failed" &&
-    memberStatus(observations, task.nodeId) !== "failed"
+    !isDownStatus(memberStatus(observations, task.nodeId))
   );
 }
 

@@ -2,6 +2,7 @@
 
 import { globSync } from "node:fs";
 import { Command, type Option } from "commander";
+import { fillUnitTemplate, generatedMarker } from "../../lib/io/service-unit.ts";
 import { CliError } from "../session/cli-error.ts";
 import { installPaths } from "./paths.ts";
 import { readTextIfExists } from "./system.ts";
@@ -14,20 +15,13 @@ import {
 
 /** A line in the unit of earlier packages. That npm name belongs to another project. */
 const legacyDocumentationLine = "Documentation=https://www.npmjs.com/package/skein";
-/**
- * The first line of a generated unit. Installed units are recognized by it, so it must not change.
- */
-const generatedMarker = "# Written anew by each install. Add to it with: systemctl edit skein";
 
 /** Renders the unit. `template` is deploy/skein.service; `program` is the command link's target. */
 export function renderUnit(template: string, dataDirectory: string, program: string): string {
   // npm deletes the link when it removes a package of that name, even if it did not create it.
   const relink = `ExecStartPre=-/bin/sh -c '[ -e ${installPaths.command} ] || ln -sf ${program} ${installPaths.command}'`;
   const quoted = JSON.stringify(dataDirectory.replaceAll("%", "%%"));
-  return template
-    .replace(/^#.*/, generatedMarker)
-    .replace(/^(?=ExecStart=)/m, () => `${relink}\n`)
-    .replace(/^RequiresMountsFor=.*/m, () => `RequiresMountsFor=${quoted}`);
+  return fillUnitTemplate(template, { relink, mounts: `RequiresMountsFor=${quoted}` });
 }
 
 type UnitPaths = Readonly<Record<"unit" | "dropIns" | "settings", string>>;

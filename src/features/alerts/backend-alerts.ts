@@ -7,9 +7,10 @@ import {
   diagnoseServicePort,
   forwardsRequests,
 } from "../../api/views/backend-status.ts";
+import type { ServiceKey } from "../../lib/index.ts";
 import { anyHost } from "../../model/spec/network/ingress-patterns.ts";
 import { listPublishedPorts } from "../../model/state/frontends/frontend.ts";
-import { compareText } from "../../model/state/index.ts";
+import { compareText, tasksOf } from "../../model/state/index.ts";
 import {
   describeObject,
   type ObjectName,
@@ -17,6 +18,7 @@ import {
 } from "../../model/state/objects/stored-object.ts";
 import { activeRules, type HostRule } from "../../model/state/routes/active-rules.ts";
 import { attachRoute } from "../../model/state/routes/attachment.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { commandAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, type OpenAlert, objectSubject, serviceSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
@@ -58,7 +60,8 @@ export function detectBackendAlerts(
     const { subject, manifest, status, mayBeUnused } = first;
     const isExplained =
       status.services.some((key) => broken.has(`service/${key}`)) ||
-      (status.kind !== "misconfigured" && isQuorumLost(context));
+      (status.kind !== "misconfigured" &&
+        (isQuorumLost(context) || status.services.some((key) => isPausedByShutdown(context, key))));
     if (isExplained && !findRecord(context.state, subject)) return [];
     const urls = new Set(entrances.flatMap(({ rule }) => (rule ? formatRule(rule) : [])));
     const effect = urls.size === 0 ? "" : `requests to ${formatShortList([...urls])} fail: `;
@@ -76,6 +79,13 @@ export function detectBackendAlerts(
       ],
     };
   });
+}
+
+function isPausedByShutdown({ state }: AlertContext, key: ServiceKey): boolean {
+  const tasks = tasksOf(state, key);
+  const desired = tasks.filter((task) => task.desired === "running");
+  const latest = desired.length > 0 ? desired : tasks;
+  return latest.some(({ nodeId }) => isShuttingDown(state.nodes.get(nodeId)));
 }
 
 /** A daemon that has just restarted does not know yet on which ports its tasks listen. */

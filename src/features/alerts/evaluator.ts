@@ -2,7 +2,7 @@
 
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
-import { type Explanations, explainPending } from "../../scheduler/index.ts";
+import { awaitsReturn, type Explanations, explainPending } from "../../scheduler/index.ts";
 import {
   type ActiveAlert,
   type AlertCandidate,
@@ -126,7 +126,10 @@ export class AlertEvaluator {
         context,
         each,
         pendingOf(each).filter(
-          (slot) => !isCoveredByDataLoss(losses, slot) && !isCoveredByReplication(context, slot),
+          (slot) =>
+            !awaitsReturn(state, slot) &&
+            !isCoveredByDataLoss(losses, slot) &&
+            !isCoveredByReplication(context, slot),
         ),
       ),
     );

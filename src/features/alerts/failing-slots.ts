@@ -8,6 +8,7 @@ import {
 } from "../../api/views/rollout/replica-failures.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { nodeName, type TaskStatus, templateOf } from "../../model/state/index.ts";
+import { isStoppingTasks } from "../../model/state/scheduling/shutdown.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
 import type { AlertContext, EvaluatedService } from "./context.ts";
 import {
@@ -38,7 +39,9 @@ export function findFailingSlots(
   if (allHealthyCache.getOrInsertComputed(tasks, () => tasks.every(({ isHealthy }) => isHealthy)))
     return [];
   const failures = findReplicaFailures(context, { service, tasks, slots, unplaced });
-  return failures.map((each) => ({ ...each, failure: describeSlotFailure(context, each) }));
+  return failures
+    .filter(({ task }) => !isStoppingTasks(context.state.nodes.get(task.nodeId)))
+    .map((each) => ({ ...each, failure: describeSlotFailure(context, each) }));
 }
 
 function describeSlotFailure(

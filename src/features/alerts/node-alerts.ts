@@ -17,6 +17,7 @@ import {
   storageLeftOn,
   tasksOnNode,
 } from "../../model/state/index.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import {
   commandAction,
   doctorAction,
@@ -38,6 +39,8 @@ export function detectNodeAlerts(
   context: AlertContext,
   node: ClusterNode,
 ): readonly AlertCandidate[] {
+  // Its absence is expected, until the leader declares it overdue.
+  if (isShuttingDown(node)) return [];
   const sinceMs = unreachableSinceMs(context, node);
   if (sinceMs !== undefined)
     return isCoveredByQuorumAlert(context, node.id) ? [] : [nodeLostAlert(context, node, sinceMs)];

@@ -25,7 +25,23 @@ export function nodeEvents(step: StateTransition): readonly EventDraft[] {
     const message = `Token ${command.tokenId} was revoked.`;
     drafts.push({ reason: "TokenRevoked", object: clusterObject, message });
   }
-  return [...drafts, ...drainedEvents(step)];
+  return [...drafts, ...shutdownEvents(step), ...drainedEvents(step)];
+}
+
+function shutdownEvents({ before, after, command }: StateTransition): readonly EventDraft[] {
+  if (command.kind !== "announce_shutdown" && command.kind !== "end_shutdown") return [];
+  const node = after.nodes.get(command.nodeId);
+  const previous = before.nodes.get(command.nodeId)?.shutdown;
+  if (node === undefined || node.shutdown?.sinceMs === previous?.sinceMs) return [];
+  const subject = nodeFields(after, node);
+  if (command.kind === "announce_shutdown") {
+    const message = "Its host is shutting down. Tasks that cannot move stop until it is back.";
+    return [{ reason: "NodeShuttingDown", ...subject, message }];
+  }
+  if (command.cause === "returned")
+    return [{ reason: "NodeReturned", ...subject, message: "Its shutdown is over." }];
+  const message = "It has not returned from its shutdown, and counts as failed. Check its host.";
+  return [{ reason: "NodeOverdue", ...subject, message }];
 }
 
 function diffNode(before: ClusterState, after: ClusterState, node: ClusterNode): EventDraft[] {

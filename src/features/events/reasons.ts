@@ -170,6 +170,9 @@ export const eventReasons = {
   NodeCordoned: normal("A node keeps its tasks, but accepts no new ones."),
   NodeUncordoned: normal("A node's cordon was lifted."),
   NodeResumed: normal("A drained node accepts tasks again."),
+  NodeShuttingDown: normal("A node's host is about to reboot or power off."),
+  NodeReturned: normal("A node is back from a shutdown, or the shutdown was cancelled."),
+  NodeOverdue: warning("A node has not returned from a shutdown, and now counts as failed."),
   NodeRemoved: normal("A node was removed from the cluster."),
   NodeRequested: normal("Tasks wait for capacity, and the node hook is asked for a node."),
   NodeRequestFailed: warning("A requested host did not join in time, or took no waiting task."),
@@ -183,7 +186,7 @@ export const eventReasons = {
     "A node was marked failed, and its tasks are rescheduled. If an upgrade is restarting its daemon, the message says so and the tasks stay.",
   ),
   NodeLeft: normal(
-    "A node announced that it is leaving. Daemons do not send this: expect `NodeFailed` for a stopped one, and `NodeRemoved` for an uninstalled one.",
+    "A node's daemon was stopped for a shutdown of its host, or on the primary of a volume.",
   ),
   NodeAlive: normal("A node is reachable again."),
   NodeIsolated: warning("A node cannot reach any other node. Check its network and firewall."),

@@ -13,6 +13,7 @@ import { quorumReporters } from "../../model/state/automation/quorum-reporters.t
 import { type PublicAlert, publicAlertSchema } from "../../model/state/automation/receiver.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";
 import { memberStatus, nodeName } from "../../model/state/index.ts";
+import { isShuttingDown, shutdownExpiryMs } from "../../model/state/scheduling/shutdown.ts";
 import type { NotifierDeps } from "./deps.ts";
 import { matchesFilters, mergeEntry } from "./outbox.ts";
 import { createClusterAlert } from "./public-alert.ts";
@@ -62,6 +63,10 @@ export function startQuorumLoop(deps: NotifierDeps, outage: OutageCell): Control
 
   function record(lostForMs: number): void {
     const { voters } = raft.status.get();
+    // With more voters, a lost quorum takes more than one reboot.
+    const isRebooting =
+      voters.length === 1 && voters.every((id) => isShuttingDown(state.get().nodes.get(id)));
+    if (isRebooting && lostForMs < shutdownExpiryMs) return;
     const { reports } = observations.get();
     const expected = voters.filter((id) => isAlive(id) || reports.get(id)?.isUpgrading);
     const isMinority = expected.length <= voters.length / 2;

@@ -140,6 +140,7 @@ function nodeRow(view: NodeView): LiveNode {
     ...pick(view, ["id", "name", "status", "eligibility", "role", "tasks"]),
     ...pick(view, ["address", "labels", "version"]),
     ...(view.isCordoned && { isCordoned: true }),
+    ...(view.shutdown && { shutdown: view.shutdown }),
     cpu: pick(view.cpu, ["capacityMillis", "reservedMillis"]),
     memory: pick(view.memory, ["capacityBytes", "reservedBytes"]),
   };

@@ -205,3 +205,8 @@ export function hasCurrentReport(observations: Observations, id: NodeId, nowMs: 
   if (member?.status === "suspect") return elapsedMs(member.sinceMs, nowMs) <= unknownAfterMs;
   return member?.status === "alive";
 }
+
+/** Whether a member is known to be away: it has failed, or has left for a shutdown. */
+export function isDownStatus(status: MemberStatus | undefined): boolean {
+  return status === "failed" || status === "left";
+}

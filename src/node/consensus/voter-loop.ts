@@ -11,6 +11,7 @@ import {
 } from "../../lib/index.ts";
 import { filterIndex } from "../../lib/map-index.ts";
 import { defaultMaxVoters, memberStatus, type NodeReport } from "../../model/state/index.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { planVoters, type VoterCandidate } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
@@ -138,12 +139,15 @@ function listCandidates(options: VoterLoopOptions): readonly VoterCandidate[] {
     const reportedIndex = observations.reports.get(node.id)?.logIndex ?? 0;
     const member = observations.members.get(node.id);
     const isAlive = memberStatus(observations, node.id) === "alive";
+    const isDown = member?.status === "failed" || member?.status === "left";
     const isFailed =
-      member?.status === "failed" && elapsedMs(member.sinceMs, clock.now()) > failedVoterGraceMs;
+      isDown &&
+      !isShuttingDown(node) &&
+      elapsedMs(member.sinceMs, clock.now()) > failedVoterGraceMs;
     const zone = node.labels["zone"];
     return {
       nodeId: node.id,
-      isHealthy: node.id === self || isAlive,
+      isHealthy: (node.id === self || isAlive) && !isShuttingDown(node),
       isReady: node.id === self || (isCaughtUp && nodeProgress?.isActive === true && isAlive),
       isEligible: node.eligibility !== "drain" && (allowsDialOutOnly || !isDialOutOnly(node.id)),
       isFailed,

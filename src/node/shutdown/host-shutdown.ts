@@ -1,5 +1,6 @@
 // This host's planned shutdown, as the daemon's components see it. It needs no quorum.
 
+import type { TaskMode } from "../../agent/shutdown.ts";
 import { type Abortable, Cell } from "../../lib/index.ts";
 
 /**
@@ -23,6 +24,7 @@ export type ShutdownStep = {
 export class HostShutdown {
   /** Becomes false again if the shutdown is cancelled. Whatever a step gave up must then return. */
   readonly isActive = new Cell(false);
+  readonly taskMode = new Cell<TaskMode>("normal");
   readonly #steps: ShutdownStep[] = [];
 
   addStep(step: ShutdownStep): void {

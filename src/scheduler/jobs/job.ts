@@ -15,11 +15,13 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 import type { RunFailureCause } from "../../model/state/job-run.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
+import { mustLeaveNode } from "../slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { deleteExpiredRuns, findExceededLimit } from "./batch.ts";
 import { startDueRuns } from "./job-schedule.ts";
@@ -111,7 +113,7 @@ function recordResult(draft: PlanDraft, task: Task): void {
     draft.forget(task);
   } else if (!isRepeatable && view.isLost(task)) {
     draft.stop(task, stopPrefixes.abandoned);
-  } else if (isRepeatable && node.node.eligibility === "drain" && !view.isLost(task)) {
+  } else if (isRepeatable && mustLeaveNode(view, task) && !view.isLost(task)) {
     draft.stop(task, "Its node is draining.");
   } else {
     const lostAtMs = view.lostAtMs(task);
@@ -231,7 +233,9 @@ function listSlots(draft: PlanDraft, { key, service, mode, run }: RunInput): rea
     draft.activeTasks(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
   );
   return draft.view.nodesInOrder
-    .filter(({ lostAtMs = Infinity }) => !draft.view.hasPassed(lostAtMs))
+    .filter(
+      ({ node, lostAtMs = Infinity }) => isShuttingDown(node) || !draft.view.hasPassed(lostAtMs),
+    )
     .filter(({ node, status }) => status === "alive" || working.has(node.id))
     .filter(({ node }) => node.eligibility === "active")
     .filter((node) => findUnmetConstraint(service.spec, node) === undefined)

@@ -12,6 +12,7 @@ import {
 } from "../../model/state/claims/claim-problems.ts";
 import { builtInClass, isProvisional } from "../../model/state/claims/claims.ts";
 import { fullTaskName, serviceKeyOf, type Task } from "../../model/state/index.ts";
+import { isVacating } from "../../model/state/scheduling/shutdown.ts";
 import { isUpToDate, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -63,7 +64,7 @@ export function awaitSoleUse(
     task.desired === "running" &&
     isUpToDate(service, task.revision) &&
     !view.isLost(task) &&
-    view.node(task.nodeId)?.node.eligibility === "drain";
+    isVacating(view.node(task.nodeId)?.node);
   return claimMounts(view.state, service.spec, template, slot).flatMap(
     ({ claim, volume }): StorageConstraint | [] => {
       if (!volume || !claim?.record.accessModes.includes("ReadWriteOncePod")) return [];

@@ -12,6 +12,7 @@ import {
 } from "../../model/state/index.ts";
 import { needsPodFilter } from "../../model/state/policies/task-policy.ts";
 import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
+import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import type { PlacementRefusal, RefusalCode } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeTraits } from "../scheduling-report.ts";
@@ -49,6 +50,7 @@ export function checkFeasibility(
   }
   if (status !== "alive") return refuse("not_alive", notAliveMessage(view, candidate));
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
+  if (isShuttingDown(node)) return refuse("draining", "the node is shutting down");
   const unmet = findUnmetConstraint(request.service.spec, candidate);
   if (unmet !== undefined) return refuse("constraint", describeUnmetConstraint(unmet, candidate));
   if (node.isCordoned && !needs.ignoresCordon) return refuse("cordoned", "the node is cordoned");

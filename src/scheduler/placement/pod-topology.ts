@@ -8,6 +8,7 @@ import { identifyPod } from "../../model/state/objects/pod-identity.ts";
 import { namespaceLabels } from "../../model/state/objects/stored-object.ts";
 import { selectableLabels } from "../../model/state/scheduling/node-labels.ts";
 import { podNamespaces } from "../../model/state/scheduling/pod-services.ts";
+import { isInService, isVacating } from "../../model/state/scheduling/shutdown.ts";
 import { isUpToDate, type NodeInfo, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import { type PlacedPod, podsIn, repellingPods } from "./placed-pods.ts";
@@ -123,7 +124,7 @@ function spreadRule(context: Context, term: SpreadTerm): Rule {
   const { topologyKey: key, maxSkew = 1, minDomains = 1 } = term;
   const spec = { ...request.service.spec, template: request.template };
   const isSchedulable = ({ node, status }: NodeInfo) =>
-    status === "alive" && node.eligibility === "active" && !node.isCordoned;
+    status === "alive" && isInService(node) && !node.isCordoned;
   const nodes = new Set(
     view.nodesInOrder
       .filter((node) => domainOf(node, key) !== undefined)
@@ -168,7 +169,7 @@ function coversNamespace(view: SchedulerView, term: AffinityTerm, home: string, 
 /** A pod that is being replaced stays until its successor fits, so it must not stand in its way. */
 function isMoving({ request }: Context, { task, node }: PlacedPod): boolean {
   if (request.leaving.has(task.id)) return true;
-  return node.node.eligibility === "drain" && task.service === serviceKeyOf(request.service.spec);
+  return isVacating(node.node) && task.service === serviceKeyOf(request.service.spec);
 }
 
 /** Counts the pods in a node's domain. The result is undefined for a node without the label. */

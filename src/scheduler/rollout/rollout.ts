@@ -9,6 +9,7 @@ import {
   type Task,
   templateOf,
 } from "../../model/state/index.ts";
+import { isInService } from "../../model/state/scheduling/shutdown.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
 import {
   countRestarts,
@@ -153,7 +154,7 @@ export function wasStoppedForUpdate({ view }: PlanDraft, service: Service, task:
   if (service.spec.mode.kind !== "global") return true;
   // A global task is not replaced if its node is down, draining or no longer meets the constraints.
   const isFit = findUnmetConstraint(service.spec, node) === undefined;
-  return isFit && node.status === "alive" && node.node.eligibility === "active";
+  return isFit && node.status === "alive" && isInService(node.node);
 }
 
 /**

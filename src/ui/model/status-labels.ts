@@ -265,6 +265,8 @@ function describeShortfall(service: LiveService, mirror: Mirror): Phrase {
 
 export function describeNodeState(node: LiveNode, mirror: Mirror): Phrase {
   const { status, eligibility, tasks } = node;
+  if (node.shutdown)
+    return { text: status === "ready" ? "shutting down" : "shut down", tone: "warning" };
   if (status === "failed") return { text: "unreachable", tone: "broken" };
   if (status !== "ready") return { text: status, tone: "warning" };
   if (eligibility === "active") {

@@ -314,4 +314,5 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   storageWarnings: { role: "deploy", scoped: ({ namespace }) => ({ params: { namespace } }) },
   recovery: "admin",
   recover: "admin",
+  prepareShutdown: "admin",
 };

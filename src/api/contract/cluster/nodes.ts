@@ -39,6 +39,8 @@ export const nodeViewSchema = z.object({
   isUpgrading: z.boolean().optional(),
   /** It keeps its tasks, but gets no new ones except those of global services. */
   isCordoned: z.boolean().optional(),
+  /** Set from when its host begins to reboot or power off, until it is back or overdue. */
+  shutdown: z.object({ phase: z.enum(["moving", "stopping"]), sinceMs: z.number() }).optional(),
 });
 
 export const nodeTaskSchema = z.object({

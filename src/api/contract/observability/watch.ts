@@ -91,6 +91,7 @@ export const liveNodeSchema = nodeViewSchema
     status: true,
     eligibility: true,
     isCordoned: true,
+    shutdown: true,
     role: true,
     tasks: true,
     address: true,

@@ -76,7 +76,8 @@ function formatNode(node: NodeDetail, nowMs: number): string {
   return `${formatDetails(rows, 11)}\n${formatTasks(node)}`;
 }
 
-function formatState({ status, eligibility, isCordoned }: NodeDetail): string {
+function formatState({ status, eligibility, isCordoned, shutdown }: NodeDetail): string {
+  if (shutdown) return `${status}, in a planned shutdown: accepts no tasks until it is back`;
   if (eligibility === "drain") return `${status}, drained: accepts no tasks`;
   return isCordoned ? `${status}, cordoned: accepts no new tasks` : status;
 }

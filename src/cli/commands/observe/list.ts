@@ -31,7 +31,7 @@ function formatNodeTable(nodes: readonly NodeView[], nowMs: number): string {
     headings,
     nodes.map((node) => [
       `${node.name}${node.isSelf ? "*" : ""}`,
-      `${node.status}${node.eligibility === "drain" ? ",drain" : ""}${node.isCordoned ? ",cordon" : ""}`,
+      `${node.status}${node.eligibility === "drain" ? ",drain" : ""}${node.isCordoned ? ",cordon" : ""}${node.shutdown ? ",shutdown" : ""}`,
       node.role,
       String(node.tasks),
       formatCpu(node),

@@ -9,6 +9,7 @@ import {
   memberStatus,
   tasksOnNode,
 } from "../../../model/state/index.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { createDryRunView, type Explanations, explainPending } from "../../../scheduler/index.ts";
 import {
   findDisruptionBlocker,
@@ -66,6 +67,7 @@ function findRemovalBlocker(input: IdleInput, { id, isCordoned }: ClusterNode): 
     state.nodes.has(node) && memberStatus(observations, node) === "alive";
   const report = observations.reports.get(id);
   if (isCordoned) return "it is cordoned";
+  if (state.nodes.values().some(isShuttingDown)) return "a node is shutting down";
   const recorded = findRecordedData(state, id);
   if (recorded !== undefined) return `it holds data of ${recorded}`;
   if (report?.replication?.pools.length) return "it holds a volume pool";

@@ -1,6 +1,6 @@
 import { reservationOf } from "../../../model/spec/index.ts";
 import type { Shortage } from "../../../model/state/automation/node-hook.ts";
-import { type Explanations, simulateNewNode } from "../../../scheduler/index.ts";
+import { awaitsReturn, type Explanations, simulateNewNode } from "../../../scheduler/index.ts";
 import type { PlanningInput } from "../disruption.ts";
 
 const maxListedServices = 100;
@@ -12,6 +12,7 @@ export function measureShortage(
 ): Shortage | undefined {
   const pending = [...explanations.values()]
     .flat()
+    .filter((replica) => !awaitsReturn(input.state, replica))
     .filter(({ reason, nodeName }) => reason === "unplaceable" && nodeName === undefined);
   if (pending.length === 0) return undefined;
   const newNodes = listNodeKinds(input).map((model) => simulateNewNode(input, model));

@@ -12,6 +12,7 @@ import {
   tasksOnNode,
 } from "../../../model/state/index.ts";
 import { listMoves } from "../../../model/state/scheduling/moves.ts";
+import { isInService } from "../../../model/state/scheduling/shutdown.ts";
 import { createDryRunView, findBetterNode, type SchedulerView } from "../../../scheduler/index.ts";
 import { findDisruptionBlocker, isActive, type PlanningInput } from "../disruption.ts";
 import { findPinningReason } from "./pinning.ts";
@@ -70,7 +71,7 @@ export function* planMoves(input: PlanningInput): Generator<Step> {
 /** Lists the tasks for which an emptier node exists, those on the most crowded nodes first. */
 function listCandidates({ state, nodesInOrder }: SchedulerView) {
   const open = nodesInOrder.filter(
-    ({ node, status }) => status === "alive" && node.eligibility === "active" && !node.isCordoned,
+    ({ node, status }) => status === "alive" && isInService(node) && !node.isCordoned,
   );
   const totals = new Map(
     open.map(({ node }) => [node.id, tasksOnNode(state, node.id).filter(isActive).length]),

@@ -7,6 +7,7 @@ import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, usesOfVolume } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { serviceObject } from "../../events/index.ts";
@@ -35,7 +36,7 @@ export function startFileSync(context: NodeContext, events: EventRecorder) {
   content.addRoots(() => referencedBlobs(state.get()));
   const liveNodes = () =>
     [...state.get().nodes.keys()].filter(
-      (id) => id === self || observations.get().members.get(id)?.status !== "failed",
+      (id) => id === self || !isDownStatus(observations.get().members.get(id)?.status),
     );
   const syncStates = new SyncStateStore(paths.fileSync);
   const store =

@@ -129,7 +129,10 @@ function buildNode(view: View, node: ClusterNode): INode {
   };
 }
 
-function readiness({ observations }: View, { id }: ClusterNode) {
+function readiness({ observations }: View, { id, shutdown }: ClusterNode) {
+  // The words of a kubelet during a graceful node shutdown.
+  if (shutdown)
+    return { status: "False", reason: "KubeletNotReady", message: "node is shutting down" };
   const report = observations.reports.get(id);
   if (report === undefined || memberStatus(observations, id) !== "alive")
     return {

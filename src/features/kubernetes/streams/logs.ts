@@ -3,6 +3,7 @@
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import type { TaskLogs } from "../../logs/task-logs.ts";
 import { type Operation, type Reply, readCount, readFlag } from "../api/request.ts";
 import { StatusError } from "../status.ts";
@@ -32,7 +33,7 @@ export async function serveLogs(operation: Operation, readLogs: ReadLogs): Promi
       "ServiceUnavailable",
       `Cannot read the log on node ${nodeName(backend.state.get(), task.nodeId)}: ${why}`,
     );
-  if (memberStatus(backend.observations.get(), task.nodeId) === "failed")
+  if (isDownStatus(memberStatus(backend.observations.get(), task.nodeId)))
     throw unavailable("the node is down. See: skein status");
   const follow = readFlag(operation, "follow");
   const options = {

@@ -2,6 +2,7 @@ import type { IDaemonSet } from "kubernetes-models/apps/v1/DaemonSet";
 import { desiredCount } from "../../../api/views/service-views.ts";
 import { toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
 import { memberStatus, type Service, sameValue } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf } from "../object.ts";
@@ -121,7 +122,7 @@ function observe({ metadata }: DaemonSet, service: Service, view: View) {
   const desired = desiredCount(view, service);
   // A node counts by its oldest pod, so it is not updated while a surge pod is still starting.
   const newestFirst = activeTasks(view, service)
-    .filter(({ nodeId }) => memberStatus(view.observations, nodeId) !== "failed")
+    .filter(({ nodeId }) => !isDownStatus(memberStatus(view.observations, nodeId)))
     .sort((a, b) => b.revision - a.revision);
   const byNode = new Map(newestFirst.map((task) => [task.nodeId, task]));
   const counts = countTasks(view, service, [...byNode.values()]);

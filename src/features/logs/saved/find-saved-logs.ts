@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { type Abortable, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { clusterVersionOf } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { fanOut, NotServedError, serveStream, streamProtocol } from "../../../transport/index.ts";
 import type { LogSaver } from "./log-saver.ts";
@@ -48,7 +49,7 @@ export function serveSavedLogs(
       .filter(({ namespace }) => query.namespaces?.includes(namespace.name) ?? true)
       .filter(({ task }) => query.services?.includes(task.service) ?? true);
   });
-  const isUp = (node: NodeId) => observations.get().members.get(node)?.status !== "failed";
+  const isUp = (node: NodeId) => !isDownStatus(observations.get().members.get(node)?.status);
   return async (query, { signal }) => {
     const nodes = [...state.get().nodes.keys()];
     const { results, failures } = await fanOut(

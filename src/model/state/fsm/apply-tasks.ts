@@ -13,6 +13,7 @@ import {
 import type { ClusterState } from "../cluster-state.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { findUndecidedMove } from "../scheduling/moves.ts";
+import { isVacating } from "../scheduling/shutdown.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { chooseClaimLease } from "../task-lease.ts";
@@ -141,7 +142,7 @@ function checkNewTask(
       other.result === undefined &&
       other.revision === task.revision &&
       other.id !== task.replaces &&
-      state.nodes.get(other.nodeId)?.eligibility !== "drain";
+      !isVacating(state.nodes.get(other.nodeId));
     const hasNamesake =
       hasStableNames(service.spec) && other.desired === "running" && !other.result;
     if (isDuplicate || hasNamesake)

@@ -19,3 +19,8 @@ export function isStoppingTasks(node: ClusterNode | undefined): boolean {
 export function isInService(node: ClusterNode): boolean {
   return node.eligibility === "active" && !isShuttingDown(node);
 }
+
+/** Whether the node's replicas move elsewhere, for a drain or a shutdown. */
+export function isVacating(node: ClusterNode | undefined): boolean {
+  return node !== undefined && !isInService(node);
+}

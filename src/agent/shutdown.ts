@@ -1,0 +1,49 @@
+// The agent's part in a host's shutdown: its tasks stop in place, and start again afterwards.
+
+import type { Cell } from "../lib/index.ts";
+import { isServing, type TaskStatus } from "../model/state/index.ts";
+import type { NodeAction } from "./node-plan.ts";
+import { containerRunKey } from "./run-counters.ts";
+import type { Container } from "./runtime/index.ts";
+
+/** `unready` tasks still run, but get no new traffic. `suspended` ones stop, and none starts. */
+export type TaskMode = "normal" | "unready" | "suspended";
+
+/** The keys of the container runs that a shutdown has stopped. They must survive the reboot. */
+export type SuspendedRuns = Pick<Cell<readonly string[]>, "get" | "set">;
+
+/** Proxies learn this by gossip, so it needs no quorum. Unhealthy would count as a failure. */
+export function asUnready(status: TaskStatus): TaskStatus {
+  return isServing(status) ? { ...status, health: "starting" } : status;
+}
+
+/** Call this before the actions run: a job that handles SIGTERM exits as if it had succeeded. */
+export function recordSuspendedRuns(
+  runs: SuspendedRuns,
+  containers: readonly Container[],
+  actions: readonly NodeAction[],
+): void {
+  const stoppedIds = new Set(
+    actions.flatMap((action) =>
+      action.kind === "start" ? [] : action.containers.map(({ id }) => id),
+    ),
+  );
+  const stopping = containers
+    .filter(({ id, state }) => stoppedIds.has(id) && state.kind === "running")
+    .map(containerRunKey);
+  if (stopping.length === 0) return;
+  const earlier = new Set(runs.get()).intersection(new Set(containers.map(containerRunKey)));
+  runs.set([...earlier.union(new Set(stopping))]);
+}
+
+export function markSuspendedExits(
+  runs: SuspendedRuns,
+  containers: readonly Container[],
+): readonly Container[] {
+  const suspended = new Set(runs.get());
+  return containers.map((container) => {
+    const { state } = container;
+    if (state.kind !== "exited" || !suspended.has(containerRunKey(container))) return container;
+    return { ...container, state: { ...state, isInterrupted: true, isSuspended: true } };
+  });
+}

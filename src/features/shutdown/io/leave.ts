@@ -1,0 +1,37 @@
+// The last steps, when the daemon itself is stopped.
+
+import { timeoutSignal } from "../../../lib/io/system.ts";
+import { shutdownMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { clusterVersionOf } from "../../../model/state/index.ts";
+import { groupsOf } from "../../../model/state/replication/groups.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { shutdownDrainTimeoutMs } from "../../../proxy/io/limits.ts";
+import { findRunningPid, readProcessIdentity } from "../../upgrade/io/process-identity.ts";
+
+/** Publishing only queues a message, which has yet to pass through the proxy. */
+const sendMs = 100;
+const pollMs = 100;
+
+/**
+ * Tells the others that this is no crash. A primary does so at every stop: its host may be going
+ * down unannounced, and a prompt failover would discard its last writes.
+ */
+export async function leaveGossip(context: NodeContext): Promise<void> {
+  const { self, state, shutdown, gossip, clock } = context;
+  // An older leader never replaces a voter that has left.
+  if (clusterVersionOf(state.get()) < shutdownMinVersion) return;
+  const isPrimary = groupsOf(state.get())
+    .values()
+    .some(({ primary }) => primary === self);
+  if (!isPrimary && !shutdown.isActive.get()) return;
+  await gossip.leave();
+  await clock.sleep(sendMs, { signal: new AbortController().signal });
+}
+
+/** Waits for the proxy's requests in flight. The network stays up until the daemon has exited. */
+export async function drainProxy({ proxy, clock }: NodeContext): Promise<void> {
+  const signal = timeoutSignal(2 * shutdownDrainTimeoutMs);
+  const identity = readProcessIdentity(proxy.pid.get());
+  await proxy.stop();
+  while (findRunningPid(identity) !== undefined) await clock.sleep(pollMs, { signal });
+}

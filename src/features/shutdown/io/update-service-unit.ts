@@ -1,0 +1,17 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Abortable } from "../../../lib/index.ts";
+import { writeFileAtomic } from "../../../lib/io/atomic-file.ts";
+import { runCommand } from "../../../lib/io/run-command.ts";
+import { isInstalled, serviceUnit, updateUnit } from "../../../lib/io/service-unit.ts";
+
+/** `skein upgrade` runs no installer, so the daemon applies its own package's unit template. */
+export async function updateServiceUnit(packageRoot: string, options: Abortable): Promise<void> {
+  if (!isInstalled()) return;
+  const template = await readFile(join(packageRoot, "deploy/skein.service"), "utf8");
+  const installed = await readFile(serviceUnit, "utf8");
+  const updated = updateUnit(installed, template);
+  if (updated === installed) return;
+  await writeFileAtomic(serviceUnit, updated, { mode: 0o644 });
+  await runCommand(["systemctl", "daemon-reload"], options);
+}
