@@ -28,6 +28,7 @@ import {
   parseEnvironmentFile,
 } from "../../../src/cli/install/variables.ts";
 import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
+import { updateUnit } from "../../../src/lib/io/service-unit.ts";
 import { grantSocketAccess } from "../../../src/node/operator-access.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
@@ -211,5 +212,15 @@ t.test(
       silentLogger,
     );
     t.equal(statSync(path).mode & 0o777, 0o660);
+  },
+);
+
+t.test(
+  "an upgraded daemon renders the unit that install would, unless it is hand-written",
+  async (t) => {
+    const newer = template.replace("[Service]", "[Service]\nNice=1");
+    const render = (text: string) => renderUnit(text, "/my data", "/copy/bin/skein");
+    t.equal(updateUnit(render(template), newer), render(newer));
+    t.equal(updateUnit(template, newer), template);
   },
 );

@@ -35,9 +35,12 @@ export function build(directory: string): Promise<string> {
   return buildFrom(root, programs, directory);
 }
 
-/** Builds {@link olderCommit}. Returns undefined in a shallow clone. */
-export async function buildOlder(directory: string): Promise<string | undefined> {
-  const program = checkOutRelease(dirname(directory), olderCommit);
+/** Builds an earlier commit. Returns undefined in a shallow clone. */
+export async function buildOlder(
+  directory: string,
+  commit: string = olderCommit,
+): Promise<string | undefined> {
+  const program = checkOutRelease(dirname(directory), commit);
   if (program === undefined) return undefined;
   const sources = dirname(dirname(program));
   return await buildFrom(sources, { main: join(sources, "src", "main.mjs") }, directory);
