@@ -6,6 +6,7 @@ import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import { atRevision } from "../model/state/at-revision.ts";
 import {
   activeRolloutSpec,
+  type ClusterState,
   getsTraffic,
   type Service,
   staticHostPorts,
@@ -230,11 +231,25 @@ function mayOverlap(
   { task, cause }: SlotState["leaving"][number],
   { template }: TargetRevision,
 ): boolean {
-  if (isFenced(service) || hasStableNames(service.spec)) return false;
-  if (cause !== "drain" && cause !== "constraint") return true;
+  if (cause === "drain" || cause === "constraint")
+    return !stopsBeforeMove(view.state, service, template, task.slot);
+  return !neverOverlaps(service);
+}
+
+function neverOverlaps(service: Service): boolean {
+  return isFenced(service) || hasStableNames(service.spec);
+}
+
+/** Whether a replica that leaves a live node must stop before its successor starts. */
+export function stopsBeforeMove(
+  state: ClusterState,
+  service: Service,
+  template: TargetRevision["template"],
+  slot: number,
+): boolean {
+  if (neverOverlaps(service)) return true;
   // On shared storage a move would have two writers, as a start-first update would.
-  const storage = exclusiveStorage(view.state, service, template, task.slot);
-  return storage.every(({ isRoaming }) => isRoaming);
+  return exclusiveStorage(state, service, template, slot).some(({ isRoaming }) => !isRoaming);
 }
 
 /** Stops tasks whose successor has found another node. Returns whether it did. */

@@ -27,6 +27,7 @@ export {
   type NodeVerdict,
   type ServiceExplanation,
 } from "./explain/why.ts";
+export { stopsBeforeMove } from "./fill-slots.ts";
 export {
   copyProblem,
   failoverCandidates,

@@ -8,6 +8,7 @@ import type { routes as nodes } from "./cluster/nodes.ts";
 import type { routes as objectBackup } from "./cluster/object-backup.ts";
 import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
 import type { routes as openapi } from "./cluster/openapi.ts";
+import type { routes as reboot } from "./cluster/reboot.ts";
 import type { routes as recovery } from "./cluster/recovery.ts";
 import type { routes as shutdown } from "./cluster/shutdown.ts";
 import type { routes as tokens } from "./cluster/tokens.ts";
@@ -85,6 +86,7 @@ type Resources = {
   plan: typeof plan;
   policies: typeof policies;
   prometheus: typeof prometheus;
+  reboot: typeof reboot;
   recovery: typeof recovery;
   shutdown: typeof shutdown;
   registries: typeof registries;

@@ -7,6 +7,7 @@ const load = {
   node: () => import("../commands/cluster/node.ts"),
   hook: () => import("../commands/cluster/node-hook.ts"),
   rebalance: () => import("../commands/cluster/rebalance.ts"),
+  reboot: () => import("../commands/cluster/reboot.ts"),
   list: () => import("../commands/observe/list.ts"),
 };
 
@@ -70,8 +71,25 @@ export function addNodeCommands(program: Command): void {
       .argument("<NODE>"),
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
+  addRebootCommand(node);
   addHookCommands(node);
   addRebalanceCommand(program);
+}
+
+function addRebootCommand(node: Command): void {
+  clientAction(
+    node
+      .command("reboot")
+      .description("reboot hosts one at a time, each after handing over its work")
+      .argument("[NODE...]")
+      .option("--all", "reboot every node")
+      .option("--dry-run", "show the order and the services that would pause")
+      .option("--wait <DURATION>", "how long a node may take to return, and to recover", "15m")
+      .option("--ignore <NAME,...>", "do not wait for these volumes and services (NAMESPACE/NAME)")
+      .option(...yesFlag),
+    async (session, [names], options) =>
+      (await load.reboot()).rebootNodes(session, stringList(names), options),
+  );
 }
 
 function addRebalanceCommand(program: Command): void {

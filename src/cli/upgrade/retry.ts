@@ -1,4 +1,4 @@
-// Retries requests during an upgrade, while daemons restart.
+// Retries requests during an upgrade or a reboot, while daemons restart.
 
 import { type Abortable, codeOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
@@ -6,18 +6,21 @@ import type { Session } from "../session/session.ts";
 
 export const pollMs = { cluster: 250, ssh: 2_000 };
 const attemptTimeoutMs = 15_000;
+export const finalCodes: readonly string[] = ["unauthorized", "forbidden", "usage"];
 
 type RetryOptions = {
   readonly withinMs: number;
   /** Extends the deadline, depending on what the attempts found. */
   readonly graceMs?: () => number;
   readonly intervalMs?: number;
+  /** The codes of the errors that are not retried. */
+  readonly final?: readonly string[];
 };
 
-/** Retries until the deadline. Authorization and usage errors are final. */
-export async function retryDuringUpgrade<T>(
+/** Retries until the deadline. */
+export async function retryDuringRestart<T>(
   session: Session,
-  { withinMs, graceMs = () => 0, intervalMs = pollMs.cluster }: RetryOptions,
+  { withinMs, graceMs = () => 0, intervalMs = pollMs.cluster, final = finalCodes }: RetryOptions,
   attempt: (options: Abortable) => Promise<T>,
 ): Promise<T> {
   const deadlineMs = clock.monotonic() + withinMs;
@@ -27,7 +30,7 @@ export async function retryDuringUpgrade<T>(
         signal: timeoutSignal(attemptTimeoutMs, session.signal),
       });
     } catch (error) {
-      const isFinal = ["unauthorized", "forbidden", "usage"].includes(codeOf(error) ?? "");
+      const isFinal = final.includes(codeOf(error) ?? "");
       if (isFinal || clock.monotonic() >= deadlineMs + graceMs()) throw error;
     }
     await clock.sleep(intervalMs, session);

@@ -11,7 +11,7 @@ import { findUpgradeBlocker, type VersionChange } from "../../features/upgrade/i
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { pollMs, retryDuringUpgrade } from "./retry.ts";
+import { pollMs, retryDuringRestart } from "./retry.ts";
 import type { UpgradeTarget } from "./targets.ts";
 
 /**
@@ -27,7 +27,7 @@ export function awaitHealthyCluster(
     withinMs,
     graceMs: () => (awaited === undefined ? 0 : 2 * upgradeStartTimeoutMs),
   };
-  return retryDuringUpgrade(session, retryOptions, async (options) => {
+  return retryDuringRestart(session, retryOptions, async (options) => {
     const nodes = await session.client.call("listNodes", options);
     const restarted = nodes.find(({ status, isUpgrading }) => status !== "ready" && isUpgrading);
     if (restarted !== undefined && awaited === undefined) {
@@ -53,7 +53,7 @@ export async function awaitVerification(
     withinMs: maxVerificationMs(watchMs) + upgradeStartTimeoutMs,
     intervalMs: pollMs[target.via],
   };
-  const status = await retryDuringUpgrade(session, retryOptions, async (options) => {
+  const status = await retryDuringRestart(session, retryOptions, async (options) => {
     const now = await target.send({ kind: "look" }, options);
     if (now.onTrial !== undefined)
       throw new Error("The node has not finished verifying the new version. See: skein node ls");
@@ -64,7 +64,7 @@ export async function awaitVerification(
 }
 
 function awaitVersion(session: Session, target: UpgradeTarget, version: string): Promise<void> {
-  return retryDuringUpgrade(session, { withinMs: upgradeStartTimeoutMs }, async (options) => {
+  return retryDuringRestart(session, { withinMs: upgradeStartTimeoutMs }, async (options) => {
     const nodes = await session.client.call("listNodes", options);
     const node = nodes.find(({ name }) => name === target.name);
     if (node?.status !== "ready" || node.version !== version)

@@ -12,7 +12,7 @@ import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { openShellChannel, type UpgradeChannel } from "./remote-shell.ts";
-import { retryDuringUpgrade } from "./retry.ts";
+import { retryDuringRestart } from "./retry.ts";
 
 const releaseTimeoutMs = 10_000;
 const retryMs = 500;
@@ -40,7 +40,7 @@ export async function connectTargets(
       );
     }
     let send = withNodePrefix(name, createClusterChannel(session, name));
-    let status = await retryDuringUpgrade(session, { withinMs: upgradeStartTimeoutMs }, (options) =>
+    let status = await retryDuringRestart(session, { withinMs: upgradeStartTimeoutMs }, (options) =>
       send({ kind: "look" }, options).catch(ignoreMissingRoute),
     );
     const via = status === undefined ? "ssh" : "cluster";

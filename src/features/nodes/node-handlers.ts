@@ -132,7 +132,7 @@ export function toEligibilityCommands(
  * Finds a node by name or full id.
  * @throws ApiError `not_found`
  */
-function findNode({ state }: ClusterFacts, text: string): ClusterNode {
+export function findNode({ state }: ClusterFacts, text: string): ClusterNode {
   for (const node of state.nodes.values()) {
     if (node.name === text || node.id === text) return node;
   }

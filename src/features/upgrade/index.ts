@@ -11,6 +11,7 @@ export {
   isOlderRelease,
   planRollback,
   planUpgrade,
+  sortForRestart,
   sortForUpgrade,
   type UpgradeCandidate,
   type VersionChange,

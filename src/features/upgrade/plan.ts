@@ -18,6 +18,7 @@ type Member = {
   readonly status: string;
   readonly role: (typeof roles)[number];
   readonly isSelf: boolean;
+  readonly shutdown?: unknown;
 };
 
 /** A resumed upgrade keeps its round number, so that it is rolled back as a whole. */
@@ -83,16 +84,24 @@ function lastRound(nodes: readonly UpgradeCandidate[]): number {
   return Math.max(0, ...nodes.map(({ status }) => status?.round ?? 0));
 }
 
-/** Sorts by role, leader last. Within a role, the node that the CLI is connected to goes last. */
 export function sortForUpgrade<N extends UpgradeCandidate>(
   changes: readonly VersionChange<N>[],
   members: readonly Member[],
 ): VersionChange<N>[] {
+  return sortForRestart(changes, ({ node }) => node.name, members);
+}
+
+/** Sorts by role, leader last. Within a role, the node that the CLI is connected to goes last. */
+export function sortForRestart<Step>(
+  steps: readonly Step[],
+  nodeOf: (step: Step) => string,
+  members: readonly Member[],
+): Step[] {
   const ranks = new Map(
     members.map(({ name, role, isSelf }) => [name, 2 * roles.indexOf(role) + Number(isSelf)]),
   );
-  const rankOf = ({ node }: VersionChange<N>) => ranks.get(node.name) ?? 0;
-  return changes.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const rankOf = (step: Step) => ranks.get(nodeOf(step)) ?? 0;
+  return steps.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** Returns why no daemon may be stopped now, or undefined if the cluster is healthy. */
@@ -100,5 +109,7 @@ export function findUpgradeBlocker(members: readonly Member[]): string | undefin
   const unready = members.filter(({ status }) => status !== "ready");
   if (unready.length > 0)
     return unready.map(({ name, status }) => `${name} is not ready (${status})`).join(", ");
+  const leaving = members.find(({ shutdown }) => shutdown !== undefined);
+  if (leaving) return `${leaving.name} is shutting down`;
   return members.some(({ role }) => role === "leader") ? undefined : "there is no leader";
 }

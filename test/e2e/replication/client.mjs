@@ -1,11 +1,13 @@
-// client.mjs HOST_NUMBER INTERVAL_MS: commits rows to both databases through this host's published
-// ports, and prints a line of JSON for each acknowledgement. It runs until its input ends.
+// client.mjs HOST_NUMBER INTERVAL_MS [ADDRESS DATABASE]: commits rows, by default to both databases
+// through this host's published ports, and prints a line of JSON for each acknowledgement.
+// It runs until its input ends.
 
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openSession, postgresEnd, postgresFrame, postgresGreeting } from "./sql-session.mjs";
 
 const [client, intervalMs] = process.argv.slice(2).map(Number);
+const [host = "127.0.0.1", only] = process.argv.slice(4);
 
 // Both respond with their container's hostname, which is the node's name.
 const protocols = {
@@ -47,8 +49,9 @@ async function commitRows(database, socket) {
 process.stdin.on("end", () => process.exit()).resume();
 await Promise.all(
   Object.entries(protocols).map(async ([database, { port }]) => {
+    if (only !== undefined && database !== only) return;
     for (;;) {
-      const socket = connect({ host: "127.0.0.1", port, timeout: 5_000 });
+      const socket = connect({ host, port, timeout: 5_000 });
       socket.on("timeout", () => socket.destroy());
       await commitRows(database, socket).catch(() => undefined);
       socket.destroy();

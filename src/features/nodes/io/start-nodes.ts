@@ -6,6 +6,9 @@ import { issueToken } from "../../../node/pki/issue-token.ts";
 import { anyNodeName } from "../../../transport/io/pki/credentials.ts";
 import { clusterHandlers, type ListAlerts } from "../cluster-handlers.ts";
 import { nodeHandlers } from "../node-handlers.ts";
+import { systemdHost } from "../reboot/io/systemd-host.ts";
+import { rebootHandlers } from "../reboot/reboot-handlers.ts";
+import { serveReboots } from "../reboot/reboot-service.ts";
 import { recoveryHandlers } from "../recovery-handlers.ts";
 import { tokenHandlers } from "../token-handlers.ts";
 import { serveLogPosition } from "./log-position.ts";
@@ -16,10 +19,19 @@ export function startNodes(
   sources: FactsSource & { readonly listAlerts: ListAlerts },
 ) {
   const deps = { ...context, ...sources, fetchLogPosition: serveLogPosition(context) };
+  const { shutdown, hasStarted, isSettled, isReady, raft } = context;
+  const reboots = serveReboots({
+    ...deps,
+    host: systemdHost,
+    isShuttingDown: () => shutdown.isActive.get(),
+    isCaughtUp: () =>
+      hasStarted.get() && isSettled.get() && isReady.get() && raft.status.get().hasQuorum,
+  });
   return {
     handlers: {
       ...bindHandlers(clusterHandlers, deps),
       ...bindHandlers(nodeHandlers, deps),
+      ...bindHandlers(rebootHandlers, { ...sources, reboots }),
       ...bindHandlers(recoveryHandlers, new QuorumRecovery(context)),
       ...bindHandlers(tokenHandlers, {
         ...context,

@@ -1,0 +1,68 @@
+// API handlers that plan and start the reboot of a node.
+
+import { ApiError } from "../../../api/contract/problem.ts";
+import { auditEntry } from "../../../api/server/audit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import type { ClusterFacts } from "../../../api/views/service-views.ts";
+import { shutdownMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { type ClusterNode, clusterVersionOf, nodeName } from "../../../model/state/index.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+import { describeRpcFailure } from "../../../transport/index.ts";
+import { findNode } from "../node-handlers.ts";
+import { listRebootBlockers } from "./blockers.ts";
+import { predictPauses } from "./pauses.ts";
+import type { RebootService } from "./reboot-service.ts";
+
+type Deps = FactsSource & { readonly reboots: RebootService };
+
+export const rebootHandlers: Handlers<"reboot", Deps> = {
+  getRebootStatus: {
+    permission: { role: "admin" },
+    handle: async (request, { facts, reboots }) => {
+      const hosts = await reboots.askAll(request);
+      const { state } = facts();
+      return {
+        blockers: listRebootBlockers(facts(), hosts),
+        nodes: [...hosts].map(([id, { bootId }]) => ({ name: nodeName(state, id), bootId })),
+      };
+    },
+  },
+  planReboot: {
+    permission: { role: "admin" },
+    handle: async ({ params, signal }, { facts, reboots }) => {
+      const node = findNode(facts(), params.node);
+      requirePlannedStops(facts());
+      const host = await reboots.check(node.id, undefined, { signal }).catch(rethrowFor(node));
+      return { name: node.name, ...host, ...predictPauses(facts(), node.id) };
+    },
+  },
+  rebootNode: {
+    permission: { role: "admin" },
+    audit: ({ params }, { isStarted }) =>
+      isStarted && auditEntry("reboot", { kind: "node", name: params.node }),
+    handle: async ({ params, body, signal }, { facts, reboots }) => {
+      const node = findNode(facts(), params.node);
+      requirePlannedStops(facts());
+      const outcome = await reboots.reboot(node.id, body, { signal }).catch(rethrowFor(node));
+      if (outcome.kind === "blocked")
+        throw new ApiError("busy", `Cannot reboot ${node.name} while ${outcome.message}.`);
+      if (outcome.kind === "refused")
+        throw new ApiError("conflict", `Cannot reboot ${node.name}: ${outcome.message}`);
+      return { isStarted: outcome.kind === "started" };
+    },
+  },
+};
+
+function requirePlannedStops({ state }: ClusterFacts): void {
+  if (clusterVersionOf(state) >= shutdownMinVersion) return;
+  throw new ApiError(
+    "conflict",
+    "A node cannot hand over its work before a reboot until all nodes run Skein 0.4 or later. Upgrade them first. For their versions, see: skein node ls",
+  );
+}
+
+function rethrowFor({ name }: ClusterNode) {
+  return (cause: unknown): never => {
+    throw new ApiError("unreachable", describeRpcFailure(cause, name), { cause });
+  };
+}
