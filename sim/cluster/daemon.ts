@@ -186,7 +186,15 @@ export async function startSimDaemon(
     logger,
   });
   const barrier: RaftRunner["barrier"] = (options) => raft.barrier(options);
-  const fence = startFenceWatch({ self, state, barrier, watchdog: host.watchdog, clock, logger });
+  const fence = startFenceWatch({
+    self,
+    state,
+    submit,
+    barrier,
+    watchdog: host.watchdog,
+    clock,
+    logger,
+  });
   const isSettled = watchSettled({ barrier, clock, logger, signal });
   const proxy = host.proxy.clientFor(process);
   const tableIndex = proxy.previous?.head.stateIndex ?? 0;

@@ -8,8 +8,8 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     section: "one writer",
     seeds: 100,
     file: "features/replication/planner/plan-failover.ts",
-    find: "is fencing`, fence.leaseMs);",
-    replace: "is fencing`, 0);",
+    find: "is fencing`, fence.leaseMs +",
+    replace: "is fencing`,",
   },
   {
     name: "takes an abandoned snapshot for an ancestor",

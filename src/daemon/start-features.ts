@@ -80,6 +80,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const explainScaling = startScaling(context, { events, meter: metrics.taskMeter, statuses });
   recordObservations(context, events, { statuses, explanations });
   const upgrades = startUpgrades(context, {
+    fence,
     events,
     hasListed,
     routesIndex: routes.routesIndex,

@@ -66,6 +66,7 @@ export async function startNodeAgent(
       self,
       state,
       barrier: (options) => raft.barrier(options),
+      submit: context.submit,
       watchdog: await connectWatchdog(context),
       sinceMs: context.settlingSinceMs,
       clock,

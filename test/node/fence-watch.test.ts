@@ -2,12 +2,17 @@ import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs, type ServiceSpec } from "../../src/model/spec/index.ts";
 import { defaultReplication } from "../../src/model/spec/storage/protection-spec.ts";
-import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
-import type { ClusterState } from "../../src/model/state/index.ts";
+import {
+  leaseExtensionMinVersion,
+  storageMinVersion,
+} from "../../src/model/state/fsm/cluster-version.ts";
+import { apply, type ClusterState } from "../../src/model/state/index.ts";
 import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
+import { leaseExtensionMs, upgradeGraceMs } from "../../src/model/state/task-lease.ts";
 import { settleTimeoutMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { type Deadlines, startWatchdog } from "../../src/node/fencing/watchdog.ts";
+import { FencedStopTracker } from "../../src/scheduler/fenced-stop-tracker.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../builders.ts";
 
@@ -51,6 +56,12 @@ class FenceHarness implements AsyncDisposable {
     this.watch = startFenceWatch({
       self,
       state: this.state,
+      submit: async (command) => {
+        if (!this.hasQuorum) throw new Error("no leader can be found");
+        const { state, outcome } = apply(this.state.get(), this.state.get().index + 1, command);
+        this.state.set(state);
+        return outcome;
+      },
       watchdog: {
         found,
         hold: async (deadlines) => {
@@ -112,6 +123,12 @@ t.test("A fenced task", async (t) => {
   t.test("keeps running while the quorum responds", async (t) => {
     await using harness = new FenceHarness();
     t.equal(await harness.untilFencedOff(300_000), Number.POSITIVE_INFINITY);
+  });
+
+  t.test("keeps running while the quorum is slow", async (t) => {
+    await using harness = new FenceHarness();
+    harness.latencyMs = 3_000;
+    t.equal(await harness.untilFencedOff(60_000), Number.POSITIVE_INFINITY);
   });
 
   t.test("stops before its lease expires, with the safety margin", async (t) => {
@@ -213,6 +230,42 @@ t.test("A lease", async (t) => {
     harness.state.set(applyAll([remove, put], harness.state.get()));
     await harness.clock.advance(300_000);
     t.strictSame([harness.held, harness.isFencedOff], [before, true]);
+  });
+});
+
+t.test("An extension of the leases", async (t) => {
+  const rules = leaseExtensionMinVersion;
+  const { signal } = new AbortController();
+  const extend = { kind: "extend_leases", nodeId: self, durationMs: upgradeGraceMs } as const;
+
+  t.test("reaches the watchdog, and makes the leader wait as much longer", async (t) => {
+    await using harness = new FenceHarness({ rules });
+    await Promise.all([harness.watch.extendLeases({ signal }), harness.clock.advance(3_000)]);
+    const leftMs = (harness.held.get(task().id) ?? 0) - harness.clock.monotonic();
+    t.ok(leftMs > upgradeGraceMs && leftMs < upgradeGraceMs + lease, `${leftMs} ms`);
+
+    const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
+    const state = { ...harness.state.get(), tasks: new Map([[stopped.id, stopped]]) };
+    t.equal(new FencedStopTracker().ages(state, 0).get(stopped.id), -upgradeGraceMs);
+  });
+
+  t.test("is ended by the next daemon once the watchdog has shorter deadlines", async (t) => {
+    const found = new Map([[task().id, lease + upgradeGraceMs]]);
+    await using harness = new FenceHarness({ rules, found });
+    harness.isWatchdogDown = true;
+    harness.state.set(applyAll([extend], harness.state.get()));
+    await harness.clock.advance(20_000);
+    t.equal(leaseExtensionMs(harness.state.get(), self), upgradeGraceMs);
+    harness.isWatchdogDown = false;
+    await harness.clock.advance(10_000);
+    t.equal(leaseExtensionMs(harness.state.get(), self), 0);
+  });
+
+  t.test("is not used while a leader of 0.3 could ignore it", async (t) => {
+    await using harness = new FenceHarness();
+    await harness.watch.extendLeases({ signal });
+    await harness.clock.advance(3_000);
+    t.ok((harness.held.get(task().id) ?? Infinity) < harness.clock.monotonic() + lease);
   });
 });
 

@@ -176,6 +176,8 @@ function describeClusterCommand(
     case "record_alerts":
     case "announce_shutdown":
     case "end_shutdown":
+    case "extend_leases":
+    case "end_lease_extension":
     case "bootstrap":
     case "raise_rules":
     case "admit_node":

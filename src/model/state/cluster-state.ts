@@ -46,6 +46,8 @@ export type ClusterNode = {
   readonly isCordoned?: true;
   /** Its host is rebooting or powering off. Independent of an operator's drain and cordon. */
   readonly shutdown?: NodeShutdown;
+  /** Its tasks may run this much beyond their leases. `id` is the log index of the request. */
+  readonly leaseExtension?: { readonly id: number; readonly durationMs: number };
   /** The node hook's request whose token it joined with. Only such nodes are removed when idle. */
   readonly requestId?: string;
   readonly admittedAtMs: number;

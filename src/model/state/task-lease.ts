@@ -1,5 +1,6 @@
 // Decides which tasks run under a fencing lease, and how long it is. See decision 14.
 
+import type { NodeId } from "../../lib/index.ts";
 import { leaseMs, minLeaseMs } from "../spec/fencing-lease.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
 import { type ClusterState, defaultMaxVoters, templateOf } from "./cluster-state.ts";
@@ -16,6 +17,14 @@ export function leaseOfTask(state: ClusterState, task: Task): number | undefined
     ...groupsOfTask(state, task).map(({ fence }) => fence?.leaseMs),
   ].filter((each) => each !== undefined);
   return leases.length === 0 ? undefined : Math.min(...leases);
+}
+
+/** A daemon that exits for an upgrade is back within this time, in either version. */
+export const upgradeGraceMs = 60_000;
+
+/** What the leader has to add to every lease on a node before it counts as expired. */
+export function leaseExtensionMs({ nodes }: ClusterState, node: NodeId): number {
+  return nodes.get(node)?.leaseExtension?.durationMs ?? 0;
 }
 
 /** A lease runs out from the entry that stops its task, or that begins a failover of its volumes. */

@@ -6,6 +6,7 @@ import {
   CodedError,
   deadline,
   filterChanges,
+  messageOf,
   type ReadableCell,
   startController,
   type TaskId,
@@ -13,16 +14,16 @@ import {
 } from "../../lib/index.ts";
 import { fencedStopMs, fenceMarginMs } from "../../model/spec/fencing-lease.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
-import type { Task } from "../../model/state/index.ts";
-import { tasksOnNode, templateOf } from "../../model/state/index.ts";
+import { type Task, tasksOnNode, templateOf } from "../../model/state/index.ts";
 import { groupsOfTask } from "../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
 import { leaseOfTask, mayRenewLease } from "../../model/state/task-lease.ts";
 import { settleTimeoutMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
-import type { WatchdogClient } from "./watchdog.ts";
+import { startLeaseExtension } from "./lease-extension.ts";
+import type { Deadlines, WatchdogClient } from "./watchdog.ts";
 
-type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "clock" | "logger"> & {
+type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
   /** Resolves once this node has applied everything that was committed before the call. */
   readonly barrier: (options: Abortable) => Promise<unknown>;
   readonly watchdog: WatchdogClient;
@@ -40,6 +41,11 @@ export type FenceWatch = AsyncDisposable & {
   confirmLease(id: TaskId, options: Abortable): Promise<void>;
   /** Whether the watchdog ends every task of a group on this node within this lease. */
   enforcesLease(group: Pick<VolumeGroup, "id">, leaseMs: number): boolean;
+  /**
+   * Extends the leases until this daemon exits, which it must do soon. Resolves once the watchdog
+   * has them, or at once if the cluster version allows no extension.
+   */
+  extendLeases(options: Abortable): Promise<void>;
 };
 
 /** A granted lease. A change of the duration takes effect with the next renewal. */
@@ -47,7 +53,8 @@ type Lease = { readonly durationMs: number; readonly killAtMs: number };
 
 /** The lease renewal interval. */
 const renewMs = 1_000;
-const renewTimeoutMs = 2_000;
+/** A renewal that is lost is soon repeated. The next gets more time, as the quorum may be slow. */
+const renewTimeoutMs = { first: 2_000, repeated: 5_000 };
 /**
  * How long a new daemon waits for its first lease. It must end before the agent falls back to the
  * last committed state, or the agent would start tasks without a lease.
@@ -76,6 +83,8 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const held = new Cell(watchdog.found);
   /** Until the first barrier succeeds, the state may be older than the previous daemon's. */
   let hasRenewed = false;
+  let renewalError: string | undefined;
+  const extension = startLeaseExtension({ ...options, isInUse: holdsInheritedDeadline });
   // Below this cluster version, the node may roll back to a daemon that does not renew the
   // deadlines.
   const usesWatchdog = () => clusterVersionOf(state.get()) >= storageMinVersion;
@@ -138,6 +147,27 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       .every((task) => task.result !== undefined || isEnforced(task));
   }
 
+  /** Whether a task may outlast both the present and the lease that this daemon has granted it. */
+  function holdsInheritedDeadline(): boolean {
+    const ids = [...fencedTasks().map(({ id }) => id), ...held.get().keys()];
+    return ids.some((id) => {
+      const heldUntilMs = held.get().get(id) ?? Infinity;
+      const hasPassed = heldUntilMs + fenceMarginMs <= clock.monotonic();
+      return !hasPassed && heldUntilMs > (leases.get(id)?.killAtMs ?? -Infinity);
+    });
+  }
+
+  async function extendLeases({ signal }: Abortable): Promise<void> {
+    const renewable = () => fencedTasks().filter((task) => mayRenewLease(state.get(), task));
+    if (renewable().length === 0 || !extension.request()) return;
+    const areExtended = (known: Deadlines) =>
+      extension.grantedMs() > 0 &&
+      renewable().every(
+        ({ id, durationMs }) => (known.get(id) ?? -Infinity) > clock.monotonic() + durationMs,
+      );
+    await whenCell(held, areExtended, { signal });
+  }
+
   async function confirmLease(id: TaskId, { signal }: Abortable): Promise<void> {
     started.add(id);
     for (;;) {
@@ -170,28 +200,35 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
         .filter((id) => state.get().tasks.get(id)?.desired === "running");
       if (newlyExpired.length > 0)
         logger.warn(
-          { tasks: newlyExpired },
+          { tasks: newlyExpired, error: renewalError },
           "lease not renewed, stopping fenced tasks; check this node's connection to the voters",
         );
       fencedOff.set(next);
     }
     const later = tasks.map(stopAtMs).filter((atMs) => atMs > now);
-    return Math.min(now + renewTimeoutMs, ...later);
+    const timeoutMs = renewalError === undefined ? renewTimeoutMs.first : renewTimeoutMs.repeated;
+    return Math.min(now + timeoutMs, ...later);
   }
 
   async function renewLeases(untilMs: number, signal: AbortSignal): Promise<void> {
     const before = clock.monotonic();
+    const extensionMs = extension.grantedMs();
     using limit = deadline(clock, { timeoutMs: Math.max(1, untilMs - before), signal });
     try {
       await barrier({ signal: limit.signal });
       hasRenewed = true;
+      renewalError = undefined;
       for (const task of fencedTasks()) {
         const { id, durationMs } = task;
         if (mayRenewLease(state.get(), task))
-          leases.set(id, { durationMs, killAtMs: before + durationMs - fenceMarginMs });
+          leases.set(id, {
+            durationMs,
+            killAtMs: before + durationMs + extensionMs - fenceMarginMs,
+          });
       }
-    } catch {
+    } catch (error) {
       // The leases are not renewed, and keep running out.
+      renewalError = messageOf(error);
     }
   }
 
@@ -240,8 +277,9 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     fencedOff,
     confirmLease,
     enforcesLease,
+    extendLeases,
     [Symbol.asyncDispose]: async () => {
-      await Promise.all([controller, sender].map((each) => each[Symbol.asyncDispose]()));
+      await Promise.all([controller, sender, extension].map((each) => each[Symbol.asyncDispose]()));
     },
   };
 }

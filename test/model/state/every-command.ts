@@ -311,6 +311,10 @@ const script: Script = {
     { nodeId: second, phase: "stopping", sinceMs: nowMs },
   ],
   end_shutdown: () => [{ nodeId: second, sinceMs: nowMs, cause: "returned" }],
+  extend_leases: () => [{ nodeId: second, durationMs: 60_000 }],
+  end_lease_extension: ({ nodes }) => [
+    { nodeId: second, id: nodes.get(second)?.leaseExtension?.id ?? 0 },
+  ],
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],
   claim_storage: () => [{ taskId: writer.id, claims: [{ name: volume, hasData: true }] }],

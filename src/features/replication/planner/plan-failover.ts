@@ -10,6 +10,7 @@ import type {
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
 import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
+import { leaseExtensionMs } from "../../../model/state/task-lease.ts";
 import { failoverCandidates, failoverProblem } from "../../../scheduler/index.ts";
 import { isDown, isOverdue, mayRetry } from "./conditions.ts";
 import type { PlanInput } from "./plan-input.ts";
@@ -71,7 +72,7 @@ function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, reque
   if (!fence?.isConfirmed) return !isMember;
   // The watchdog needs the engine to end the containers.
   if (isAlive && observations.reports.get(primary)?.isEngineSilent) return false;
-  return hasLasted(`operation ${id} is fencing`, fence.leaseMs);
+  return hasLasted(`operation ${id} is fencing`, fence.leaseMs + leaseExtensionMs(state, primary));
 }
 
 function choose(

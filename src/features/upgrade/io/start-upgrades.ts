@@ -5,19 +5,20 @@ import {
   upgradeRequestSchema,
   upgradeStatusSchema,
 } from "../../../api/contract/cluster/upgrade.ts";
-import type { Handlers } from "../../../api/server/handler.ts";
-import { bindHandlers } from "../../../api/server/handler.ts";
-import type { NodeId } from "../../../lib/index.ts";
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import {
   type Abortable,
   abortOnDispose,
   Cell,
+  deadline,
   messageOf,
+  type NodeId,
   type ReadableCell,
   whenCell,
 } from "../../../lib/index.ts";
 import { clusterVersionOf, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { FenceWatch } from "../../../node/fencing/fence-watch.ts";
 import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import {
   describeRpcFailure,
@@ -47,6 +48,8 @@ export const upgradeProtocol = unaryProtocol({
  * yet".
  */
 const longPollMs = 20_000;
+/** An ordinary lease runs out at about this time anyway, if the quorum does not respond. */
+const extensionTimeoutMs = 10_000;
 
 type Upgrades = {
   readonly handlers: Handlers<"upgrade">;
@@ -57,6 +60,7 @@ type Upgrades = {
 export function startUpgrades(
   nodeContext: NodeContext,
   deps: ReadinessSignals & {
+    readonly fence: Pick<FenceWatch, "extendLeases">;
     readonly events: Pick<EventRecorder, "note">;
   },
 ): Upgrades {
@@ -83,9 +87,22 @@ export function startUpgrades(
     },
     restart: async () => {
       report.set({ ...report.get(), isUpgrading: true });
+      await extendLeases();
       clock.sleep(gossipPropagationMs, { signal }).then(context.relaunch, () => undefined);
     },
   });
+
+  /** On a busy host, a restart can take longer than the leases of fenced tasks. */
+  async function extendLeases(): Promise<void> {
+    using limit = deadline(clock, { timeoutMs: extensionTimeoutMs, signal });
+    await deps.fence.extendLeases({ signal: limit.signal }).catch((error: unknown) => {
+      signal.throwIfAborted();
+      logger.warn(
+        { error: messageOf(error) },
+        "leases not extended for the upgrade; fenced tasks restart if the daemon is slow to return",
+      );
+    });
+  }
 
   const call = serveUnary({ network, clock }, upgradeProtocol, async (request, { from }) => {
     if (request.kind !== "stage") return await upgrader.handle(request);
@@ -107,8 +124,11 @@ export function startUpgrades(
   };
 
   async function activate(): Promise<void> {
-    if (verification !== undefined)
+    if (verification !== undefined) {
+      // The daemon restarts again after its verification, whatever the result.
+      await extendLeases();
       return await runUpgradeSelfCheck(context, { ...deps, verification, report });
+    }
     versions.finalize();
     if (proxy.hasStarted) return;
     await whenCell(deps.routesIndex, (index) => index > 0, { signal });

@@ -101,12 +101,13 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
  * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
  */
 function mergeRejoinedNode(node: ClusterNode, existing: ClusterNode): ClusterNode {
-  const { eligibility, admittedAtMs, isCordoned, requestId, shutdown } = existing;
+  const { eligibility, admittedAtMs, isCordoned, requestId, shutdown, leaseExtension } = existing;
   const merged = {
     ...node,
     eligibility,
     admittedAtMs,
     ...(isCordoned && { isCordoned }),
+    ...(leaseExtension && { leaseExtension }),
     ...(requestId && { requestId }),
     ...(shutdown && { shutdown }),
   };
@@ -187,6 +188,30 @@ export function endShutdown(
   if (node?.shutdown?.sinceMs !== sinceMs)
     return rejected(state, "stale", `That shutdown of node ${nodeId} has already ended.`);
   const { shutdown: _ended, ...changed } = node;
+  return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
+}
+
+/** Each request gets a new id, so that the delayed end of an earlier one is rejected. */
+export function extendLeases(
+  state: ClusterState,
+  command: CommandOf<"extend_leases">,
+): ApplyResult {
+  const node = state.nodes.get(command.nodeId);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
+  const durationMs = Math.max(command.durationMs, node.leaseExtension?.durationMs ?? 0);
+  const changed = { ...node, leaseExtension: { id: state.index, durationMs } };
+  return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
+}
+
+export function endLeaseExtension(
+  state: ClusterState,
+  { nodeId, id }: CommandOf<"end_lease_extension">,
+): ApplyResult {
+  const node = state.nodes.get(nodeId);
+  if (node?.leaseExtension?.id !== id)
+    return rejected(state, "stale", `That lease extension of node ${nodeId} has already ended.`);
+  const { leaseExtension: _ended, ...changed } = node;
   return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
 }
 

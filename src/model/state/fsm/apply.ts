@@ -25,7 +25,9 @@ import {
   announceShutdown,
   bootstrap,
   cordonNode,
+  endLeaseExtension,
   endShutdown,
+  extendLeases,
   labelNode,
   putToken,
   raiseClusterVersion,
@@ -116,6 +118,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return announceShutdown(state, command);
     case "end_shutdown":
       return endShutdown(state, command);
+    case "extend_leases":
+      return extendLeases(state, command);
+    case "end_lease_extension":
+      return endLeaseExtension(state, command);
     case "label_node":
       return labelNode(state, command);
     case "remove_node":

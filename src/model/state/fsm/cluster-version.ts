@@ -73,6 +73,8 @@ export const namedSourcesMinVersion = 8;
 export const poolControlMinVersion = 8;
 /** Nodes announce the shutdown of their hosts. */
 export const shutdownMinVersion = 8;
+/** A node can extend its leases for a restart of its daemon. */
+export const leaseExtensionMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -329,6 +331,11 @@ const versionGates: readonly {
     rules: shutdownMinVersion,
     name: "A planned shutdown",
     appliesTo: ({ kind }) => kind === "announce_shutdown" || kind === "end_shutdown",
+  },
+  {
+    rules: leaseExtensionMinVersion,
+    name: "Extending leases",
+    appliesTo: ({ kind }) => kind === "extend_leases" || kind === "end_lease_extension",
   },
   {
     rules: objectsMinVersion,

@@ -8,6 +8,7 @@ import type { ReplicationSpec } from "../../spec/storage/protection-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { memberStatus, type Observations } from "../observations.ts";
 import { isShuttingDown } from "../scheduling/shutdown.ts";
+import { upgradeGraceMs } from "../task-lease.ts";
 import { locationOn } from "./groups.ts";
 import type { VolumeGroup } from "./volume-group.ts";
 
@@ -16,9 +17,6 @@ export const daemonRestartMs = 15_000;
 
 /** How long a failover waits for a primary that was stopped on purpose. It covers a reboot. */
 export const plannedStopMs = 300_000;
-
-/** A daemon that exits for an upgrade is back within this time, in either version. */
-const upgradeRestartMs = 60_000;
 
 /** The time within which a node that is down should return by itself. 0 if it was seen to fail. */
 export function expectedReturnMs(
@@ -31,7 +29,7 @@ export function expectedReturnMs(
   const report = observations.reports.get(node);
   // No running daemon has seen it: all nodes were down, so none could record a shutdown.
   if (report === undefined) return plannedStopMs;
-  return report.isUpgrading ? upgradeRestartMs : 0;
+  return report.isUpgrading ? upgradeGraceMs : 0;
 }
 
 /** With fewer voters, a lease would stop the tasks whenever one other node is down. */

@@ -19,6 +19,14 @@ export const schedulingCommandSchemas = [
     sinceMs: z.number(),
     cause: z.enum(["returned", "expired"]),
   }),
+  /** From a node whose daemon is about to restart, before it lengthens any lease. */
+  z.object({
+    kind: z.literal("extend_leases"),
+    nodeId: nodeIdSchema,
+    durationMs: z.int().positive(),
+  }),
+  /** From that node, once its watchdog enforces the ordinary leases again. */
+  z.object({ kind: z.literal("end_lease_extension"), nodeId: nodeIdSchema, id: z.int() }),
   /** Stops a task, which the scheduler then replaces. A bare pod's object is deleted instead. */
   z.object({
     kind: z.literal("stop_task"),
