@@ -17,6 +17,8 @@ import { plantedReplicationBugs } from "./replication/planted-bugs.ts";
 import { runReplicationWorld } from "./replication/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
+import { plantedShutdownBugs } from "./shutdown/planted-bugs.ts";
+import { runShutdownWorld } from "./shutdown/world.ts";
 import { plantedStorageBugs } from "./storage/planted-bugs.ts";
 import { runStorageWorld } from "./storage/world.ts";
 
@@ -230,6 +232,23 @@ const replication: Simulation = {
   },
 };
 
+const shutdownWorlds = new MutatedWorlds<typeof import("./shutdown/world.ts")>({
+  url: new URL("./shutdown/world.ts", import.meta.url),
+  bugs: plantedShutdownBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const shutdown: Simulation = {
+  name: "shutdown",
+  summary: "a replicated database through reboots and upgrades, and faults during them",
+  bugs: plantedShutdownBugs,
+  prepare: (bug) => shutdownWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runShutdownWorld } : await shutdownWorlds.load(bug);
+    return await world.runShutdownWorld({ seed, ...(print && { print }) });
+  },
+};
+
 const failoverWorlds = new MutatedWorlds<typeof import("./cluster/failover.ts")>({
   url: new URL("./cluster/failover.ts", import.meta.url),
   bugs: plantedFailoverBugs,
@@ -256,6 +275,7 @@ export const simulations: readonly Simulation[] = [
   runner,
   storage,
   replication,
+  shutdown,
   failover,
 ];
 

@@ -42,6 +42,11 @@ export abstract class ReplicatedDatabase<Host extends EngineHost> implements Eng
   /** The newest committed state. */
   protected abstract get state(): ClusterState;
 
+  /** The span of writes that an automatic failover of this group may take away. */
+  protected allowedLossMs({ fence }: VolumeGroup): number {
+    return maxLossMs + (fence?.leaseMs ?? 0) + lossMarginMs;
+  }
+
   protected addHost(host: Host): void {
     this.#hosts.push(host);
     this.#pools.set(host.name, new PoolHost(this.context, host));
@@ -153,7 +158,7 @@ export abstract class ReplicatedDatabase<Host extends EngineHost> implements Eng
     const pool = this.poolOn(this.hostOf(change.node));
     const snapshot = pool && findSnapshot(pool.snapshots(), change.snapshot);
     const former = this.hostOf(group.primary);
-    const limitMs = group.isActive ? maxLossMs + (group.fence?.leaseMs ?? 0) + lossMarginMs : 0;
+    const limitMs = group.isActive ? this.allowedLossMs(group) : 0;
     this.oracle.onPromoted(request.kind, pool && snapshot && { pool, snapshot }, {
       former:
         this.poolOn(former)?.liveEpoch() === undefined ? undefined : this.poolsOf(former.name),

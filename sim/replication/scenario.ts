@@ -33,6 +33,12 @@ export class ReplicationScenario
     return this.cluster.state;
   }
 
+  tickEverySecond(): void {
+    this.cluster.tick();
+    this.write();
+    this.context.after(1_000, () => this.tickEverySecond());
+  }
+
   up(): boolean {
     return this.cluster.commit({
       kind: "put_services",

@@ -24,7 +24,7 @@ export async function runReplicationWorld(
   const scenario = new ReplicationScenario(context, directory.path);
   const { cluster, file } = scenario;
   cluster.bootstrap(maxClusterVersion);
-  tick(scenario);
+  scenario.tickEverySecond();
   if (context.chance(0.3)) file.volumes.push("wal");
   if (context.chance(0.4)) {
     scenario.up();
@@ -39,12 +39,6 @@ export async function runReplicationWorld(
   context.trace.line(() => "all faults have ENDED");
   await recover(scenario);
   return context.counts;
-}
-
-function tick(scenario: ReplicationScenario): void {
-  scenario.cluster.tick();
-  scenario.write();
-  scenario.context.after(1_000, () => tick(scenario));
 }
 
 async function act(scenario: ReplicationScenario): Promise<void> {

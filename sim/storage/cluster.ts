@@ -43,6 +43,8 @@ export type StorageHost = {
   /** Every report that it has published, oldest first. */
   reports: NodeReport[];
   isPartitioned: boolean;
+  /** Its last daemon has left the gossip, as on SIGTERM. */
+  hasLeft?: boolean;
   /** When it last became reachable or unreachable. */
   changedAtMs: number;
 };
@@ -70,6 +72,8 @@ export class StorageCluster {
   readonly hosts: readonly StorageHost[];
   /** All tasks, including those removed from the state. */
   readonly tasks = new Map<TaskId, Task>();
+  /** If set, the log needs two reachable nodes, and gossip is lost with the last daemon. */
+  needsMajority = false;
   readonly #context: StorageContext;
   readonly #observer: ClusterObserver;
   readonly #directory: string;
@@ -112,6 +116,10 @@ export class StorageCluster {
 
   get leader(): StorageDaemon | undefined {
     return this.hosts.find(({ daemon }) => daemon?.isLeader.get())?.daemon;
+  }
+
+  get #hasMajority(): boolean {
+    return !this.needsMajority || this.hosts.filter(isReachable).length > this.hosts.length / 2;
   }
 
   /** Forms a new cluster of all hosts. Only their volumes and paths remain of an earlier one. */
@@ -172,13 +180,21 @@ export class StorageCluster {
       replication: this.#observer.replicationFor?.(host, process),
       onPrestart: (request) => this.#observer.onPrestart(host, request),
     });
-    this.#change(host, "STARTS", { daemon, store: daemon.store });
+    this.#change(host, "STARTS", { daemon, store: daemon.store, hasLeft: false });
   }
 
   stop(host: StorageHost, { losesPower }: { readonly losesPower: boolean }): void {
     host.daemon?.crash();
     if (losesPower) host.engine.backend.reboot();
     this.#change(host, losesPower ? "LOSES POWER" : "CRASHES", { daemon: undefined });
+    if (this.needsMajority && this.hosts.every(({ daemon }) => daemon === undefined))
+      for (const other of this.hosts) Object.assign(other, { reports: [], hasLeft: false });
+  }
+
+  /** Stops a daemon as SIGTERM does. Its containers keep running. */
+  terminate(host: StorageHost): void {
+    host.hasLeft = isReachable(host);
+    this.stop(host, { losesPower: false });
   }
 
   partition(host: StorageHost, isPartitioned: boolean): void {
@@ -190,9 +206,9 @@ export class StorageCluster {
   tick(): void {
     for (const host of this.hosts) {
       this.#updateMembers(host);
-      if (host.isPartitioned && host.daemon?.isLeader.get()) host.daemon.isLeader.set(false);
+      host.daemon?.setQuorum(this.#hasMajority && !host.isPartitioned);
     }
-    if (this.leader === undefined) this.#elect();
+    if (this.leader === undefined && this.#hasMajority) this.#elect();
     for (const { daemon, isPartitioned } of this.hosts) {
       if (daemon === undefined || isPartitioned || daemon.log.get().term === this.#term) continue;
       const leader = this.leader?.parts.self;
@@ -249,7 +265,7 @@ export class StorageCluster {
     options: Abortable,
   ) {
     const { clock } = process;
-    const isConnected = () => process.isUp && !host.isPartitioned;
+    const isConnected = () => process.isUp && !host.isPartitioned && this.#hasMajority;
     options.signal.throwIfAborted();
     if (isConnected()) {
       const [log, delayMs] = [this.#log, this.#context.delayMs()];
@@ -320,7 +336,7 @@ export class StorageCluster {
     const members = new Map<NodeId, Member>();
     for (const other of this.members) {
       const ms = other === host ? 0 : Math.max(unreachableMs(host), unreachableMs(other));
-      const status = ms > failedAfterMs ? "failed" : ms > suspectAfterMs ? "suspect" : "alive";
+      const status = other.hasLeft ? "left" : statusAfter(ms);
       const known = before.members.get(other.id);
       members.set(other.id, known?.status === status ? known : { status, sinceMs: this.wallMs });
     }
@@ -329,6 +345,11 @@ export class StorageCluster {
     const reports = new Map([...before.reports].filter(([id]) => members.has(id)));
     host.daemon.gossiped.set({ members, reports });
   }
+}
+
+function statusAfter(unreachableMs: number): Member["status"] {
+  if (unreachableMs > failedAfterMs) return "failed";
+  return unreachableMs > suspectAfterMs ? "suspect" : "alive";
 }
 
 function receiveReport({ gossiped }: StorageDaemon, from: StorageHost, report: NodeReport): void {

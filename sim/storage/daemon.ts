@@ -4,6 +4,9 @@ import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/inde
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
 import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
+import { createShutdownSteps } from "../../src/features/replication/shutdown-steps.ts";
+import { startShutdownEndLoop } from "../../src/features/shutdown/end-loop.ts";
+import { runShutdownSequence } from "../../src/features/shutdown/sequence.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
@@ -15,6 +18,8 @@ import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-w
 import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
+import { HostShutdown } from "../../src/node/shutdown/host-shutdown.ts";
+import type { RaftStatus } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
@@ -53,12 +58,24 @@ export class StorageDaemon {
     learners: [],
   });
   readonly isLeader = new Cell(false);
+  readonly shutdown = new HostShutdown();
   readonly process: SimProcess;
   readonly content: DaemonVolumes["content"];
   readonly volumes: DaemonVolumes["volumes"];
   readonly parts;
   scheduler: SchedulerLoop | undefined;
   replicator: Replicator | undefined;
+  fence: FenceWatch | undefined;
+  #agent: Agent | undefined;
+  /** Leadership is never transferred: the cluster elects a successor within a tick. */
+  readonly #raftStatus = new Cell<RaftStatus>({
+    ...this.log.get(),
+    commitIndex: 0,
+    votersOutgoing: [],
+    hasQuorum: true,
+    isSettled: true,
+    slowWriteMs: undefined,
+  });
   readonly #storage: DaemonVolumes;
   /** The number of containers between their first prestart hook and their start. */
   starting = 0;
@@ -119,6 +136,23 @@ export class StorageDaemon {
     this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));
   }
 
+  setQuorum(hasQuorum: boolean): void {
+    if (!hasQuorum && this.isLeader.get()) this.isLeader.set(false);
+    this.#raftStatus.set({ ...this.#raftStatus.get(), hasQuorum });
+  }
+
+  /** Resolves when the host may go down. */
+  async prepareShutdown(options: Abortable): Promise<void> {
+    const { parts, shutdown } = this;
+    const raft = { status: this.#raftStatus, transferLeadership: never };
+    const tasks = {
+      areInUse: async () => false,
+      areStopped: () => this.#agent?.isSuspended === true,
+    };
+    shutdown.isActive.set(true);
+    await runShutdownSequence({ ...parts, shutdown, raft, tasks }, options);
+  }
+
   crash(): void {
     this.process.isUp = false;
     void this.parts.runtime[Symbol.asyncDispose]();
@@ -140,6 +174,7 @@ export class StorageDaemon {
       probes: { http: never, tcp: never },
       drained: () => true,
       ...(fence && { fencedOff: fence.fencedOff }),
+      taskMode: this.shutdown.taskMode,
       drainChanged: new Cell(0),
       run: async (request, options) => {
         using _check = this.#options.onPrestart(request);
@@ -155,6 +190,8 @@ export class StorageDaemon {
         }
       },
     });
+    this.#agent = agent;
+    startShutdownEndLoop({ ...parts, shutdown: this.shutdown, isReady: parts.isSettled });
     this.#report(agent);
   }
 
@@ -163,6 +200,9 @@ export class StorageDaemon {
     const fence = startFenceWatch({ ...this.parts, watchdog: replication.watchdog, barrier });
     const raft = { status: new Cell({ voters: [1, 2, 3] }) };
     this.replicator = await this.#storage.replicate({ ...replication, raft, fence });
+    this.fence = fence;
+    for (const step of createShutdownSteps(this.parts, this.replicator))
+      this.shutdown.addStep(step);
     return fence;
   }
 

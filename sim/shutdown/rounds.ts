@@ -1,0 +1,130 @@
+// The planned stops of the shutdown simulation, and the faults that interrupt them.
+
+import { shutdownLimitMs } from "../../src/features/shutdown/sequence.ts";
+import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
+import { isShuttingDown } from "../../src/model/state/scheduling/shutdown.ts";
+import type { StorageHost } from "../storage/cluster.ts";
+import type { ShutdownScenario } from "./scenario.ts";
+
+/** Longer than a failover or a standby's replacement waits, but within the shutdown's expiry. */
+const longAbsenceMs = plannedStopMs + 90_000;
+
+/** A boot ends before or after an ordinary failover would have. */
+function drawBootMs(scenario: ShutdownScenario): number {
+  return 1_000 + scenario.randomMs(scenario.context.pickOne([10_000, 100_000]));
+}
+
+async function awaitExit({ context }: ShutdownScenario, host: StorageHost): Promise<void> {
+  const tookMs = await context.time.until(shutdownLimitMs, () => host.daemon === undefined, 100);
+  if (tookMs === undefined) throw new Error(`liveness: the daemon of ${host.name} does not exit`);
+}
+
+function awaitBoot({ context, faultsEndAtMs }: ShutdownScenario): Promise<void> {
+  return context.advance(Math.max(0, faultsEndAtMs - context.now) + 100);
+}
+
+function shuffleHosts({ cluster, context }: ShutdownScenario): readonly StorageHost[] {
+  const ranked = cluster.hosts.map((host) => ({ host, rank: context.random.next() }));
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => host);
+}
+
+function injectFault(scenario: ShutdownScenario, host: StorageHost): void {
+  const { cluster, context } = scenario;
+  if (!isShuttingDown(cluster.state.nodes.get(host.id))) scenario.failed.add(host);
+  const fault = context.pickOne(["power loss", "daemon crash", "partition"]);
+  const ms = drawBootMs(scenario);
+  context.count(fault);
+  if (fault === "power loss") {
+    scenario.powerCycle(host, ms);
+  } else if (fault === "daemon crash") {
+    cluster.stop(host, { losesPower: false });
+    scenario.later(ms, () => cluster.start(host));
+  } else {
+    cluster.partition(host, true);
+    scenario.later(ms, () => cluster.partition(host, false));
+  }
+}
+
+/** Each begins with a healthy cluster. */
+export const rounds = {
+  async "reboot of the primary"(scenario) {
+    const { primary, context } = scenario;
+    scenario.reboot(primary, context.chance(0.3) ? longAbsenceMs : drawBootMs(scenario));
+    await awaitExit(scenario, primary);
+    if (scenario.primary === primary)
+      throw new Error(`handover: ${primary.name} is still the primary`);
+  },
+
+  async "reboots in turn"(scenario) {
+    for (const host of shuffleHosts(scenario)) {
+      scenario.reboot(host, drawBootMs(scenario));
+      await awaitExit(scenario, host);
+      await awaitBoot(scenario);
+      await scenario.context.advance(scenario.context.pickOne([0, 2_000, 15_000]));
+    }
+  },
+
+  async "overlapping reboots"(scenario) {
+    const { context } = scenario;
+    const gapMs = context.pickOne([10, 3_000, 15_000]);
+    for (const host of shuffleHosts(scenario).slice(context.pickOne([0, 0, 1]))) {
+      scenario.reboot(host, 20_000 + drawBootMs(scenario));
+      await context.advance(scenario.randomMs(gapMs));
+    }
+  },
+
+  async "interrupted reboot"(scenario) {
+    const { context } = scenario;
+    scenario.reboot(scenario.primary, drawBootMs(scenario));
+    const phase = context.pickOne(["preparing", "stopping", "promoting"]);
+    await context.time.until(10_000, () => scenario.group?.operation?.phase === phase, 20);
+    for (const host of shuffleHosts(scenario).slice(context.pickOne([1, 2, 2]))) {
+      injectFault(scenario, host);
+      await context.advance(scenario.randomMs(3_000));
+    }
+  },
+
+  /** No standby can take over in time, so only the last snapshot saves the writes. */
+  async "power-off without a handover"(scenario) {
+    const { cluster, primary } = scenario;
+    const cordonOthers = (isCordoned: boolean) => {
+      for (const { id } of cluster.hosts.filter((host) => host !== primary))
+        cluster.commit({ kind: "cordon_node", nodeId: id, isCordoned });
+    };
+    cordonOthers(true);
+    scenario.reboot(primary, longAbsenceMs);
+    await awaitExit(scenario, primary);
+    cordonOthers(false);
+    await scenario.context.advance(longAbsenceMs - 1_000);
+    if (scenario.primary === primary) throw new Error("liveness: the failover waits without end");
+  },
+
+  async "SIGTERM, then power-off"(scenario) {
+    const { primary } = scenario;
+    scenario.cluster.terminate(primary);
+    await scenario.context.advance(scenario.randomMs(10_000));
+    scenario.powerCycle(primary, drawBootMs(scenario));
+  },
+
+  async "slow upgrade"(scenario) {
+    const { primary } = scenario;
+    const [before] = scenario.running;
+    scenario.upgrade(primary, 1_000 + scenario.randomMs(55_000));
+    await awaitExit(scenario, primary);
+    await awaitBoot(scenario);
+    await scenario.context.advance(20_000);
+    if (scenario.running[0]?.containerId !== before?.containerId)
+      throw new Error("undisturbed upgrade: the database's container was replaced");
+  },
+
+  /** The primary is cut off while it holds an extended lease, or gives that up. */
+  async "partitioned upgrade"(scenario) {
+    const { cluster, context, primary } = scenario;
+    scenario.upgrade(primary, 1_000);
+    await awaitExit(scenario, primary);
+    await context.advance(scenario.randomMs(3_000));
+    scenario.failed.add(primary);
+    cluster.partition(primary, true);
+    scenario.later(130_000, () => cluster.partition(primary, false));
+  },
+} satisfies Record<string, (scenario: ShutdownScenario) => Promise<void>>;
