@@ -685,6 +685,18 @@ const mayImport = {
     "cli/output",
     "cli/commands",
   ],
+  "cli/bootstrap": [
+    "lib",
+    "api/contract",
+    "api/client",
+    "node",
+    "features/upgrade",
+    "cli/session",
+    "cli/output",
+    "cli/upgrade",
+    "cli/commands",
+    "cli/install",
+  ],
   cli: [
     "lib",
     "api/contract",
@@ -696,6 +708,7 @@ const mayImport = {
     "cli/hints",
     "cli/commands",
     "cli/install",
+    "cli/bootstrap",
   ],
 };
 

@@ -2,11 +2,11 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 import type { LaunchInfo } from "../daemon/run-daemon.ts";
 import type { DaemonFlags } from "../node/settings.ts";
-import { addOptions, localAction, withSession } from "./command-action.ts";
-import { yesFlag } from "./groups/arguments.ts";
+import { addOptions, clientAction, localAction, withSession } from "./command-action.ts";
+import { stringList, yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
 
-/** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
+/** Adds `skein daemon`, `install`, `uninstall` and `node add`. Each is loaded only when it runs. */
 export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
   const daemon = program
     .command("daemon")
@@ -94,7 +94,43 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       process.exitCode = await runDaemon(settings, skein);
     });
   addShutdownCommand(program);
-  addInstallCommands(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
+  const skeinPackage = { root: dirname(dirname(skein.mainPath)), options: daemon.options };
+  addInstallCommands(program, skeinPackage);
+  addBootstrapCommand(program, skeinPackage);
+}
+
+/** Declares `skein node add`, which passes the daemon's flags on to `install`. */
+function addBootstrapCommand(program: Command, { root, options: all }: RunningPackage): void {
+  const node =
+    program.commands.find((command) => command.name() === "node") ?? program.command("node");
+  const perHost = ["name", "advertise", "join", "token", "token-file"];
+  const options = all.filter((option) => !perHost.includes(option.name()));
+  const add = node
+    .command("add")
+    .summary("install Skein on hosts over SSH, and join them")
+    .description(
+      "install Skein on ssh://[USER@]HOST[:PORT] hosts, as a new cluster or in the one that --context or --host names; repeat it to resume",
+    )
+    .argument("<URL...>")
+    .option("--new <NAME>", "create a cluster, and save it as this context")
+    .option("--install-missing", "install the Debian packages that hosts lack, and start Docker")
+    .option("--name <NAME,…>", "the node names, one per host (default: the host names)")
+    .option("--advertise <ADDR,…>", "the cluster addresses, one per host (default: detected)")
+    .option("--sudo-password-file <FILE>", "a file with the password for sudo (default: ask)")
+    .option(
+      "--node-package <FILE>",
+      "Node's npm tarball for another architecture; repeatable",
+      collect,
+    )
+    .option("--dry-run", "check the hosts and print the plan without changing anything")
+    .option(...yesFlag);
+  addOptions(add, options);
+  clientAction(add, async (session, [urls], flags) =>
+    (await import("./bootstrap/add-nodes.ts")).addNodes(session, stringList(urls), flags, {
+      root,
+      options,
+    }),
+  );
 }
 
 function addShutdownCommand(program: Command): void {

@@ -69,6 +69,32 @@ export async function loadPackage(
       `${source} has no ${missing}: it was packed without being built. Pack it with npm scripts enabled.`,
     );
   const name = `${manifest.version.split("+")[0]}+${blob.digest.slice("sha256:".length).slice(0, 8)}`;
+  const loadNode = await createNodeLoader(session, name, nodeFiles);
+  return {
+    version: { name, rules: manifest.skein.rules },
+    blob,
+    uploadFor: async ({ node: installed, arch }) => {
+      const pinned = pinnedNode(manifest, arch);
+      const release = { name, package: { digest: blob.digest, size: blob.size } };
+      if (pinned === installed || pinned === "") return { release, blobs: [blob] };
+      const node = await loadNode(`${nodePackage(arch)}@${pinned}`);
+      return {
+        release: { ...release, node: { digest: node.digest, size: node.size } },
+        blobs: [blob, node],
+      };
+    },
+  };
+}
+
+/**
+ * Returns a loader of Node's npm tarballs by `NAME@VERSION`: from `nodeFiles`, or else from the
+ * registry. `name` says in errors what needs them.
+ */
+export async function createNodeLoader(
+  session: Session,
+  name: string,
+  nodeFiles: readonly string[],
+): Promise<(spec: string) => Promise<LoadedBlob>> {
   const nodes = new Map<string, Promise<LoadedBlob>>();
   for (const file of nodeFiles) {
     const node = await load(session, file, parsePackageSpec);
@@ -85,20 +111,7 @@ export async function loadPackage(
         );
       },
     );
-  return {
-    version: { name, rules: manifest.skein.rules },
-    blob,
-    uploadFor: async ({ node: installed, arch }) => {
-      const pinned = pinnedNode(manifest, arch);
-      const release = { name, package: { digest: blob.digest, size: blob.size } };
-      if (pinned === installed || pinned === "") return { release, blobs: [blob] };
-      const node = await nodes.getOrInsertComputed(`${nodePackage(arch)}@${pinned}`, fetchNode);
-      return {
-        release: { ...release, node: { digest: node.digest, size: node.size } },
-        blobs: [blob, node],
-      };
-    },
-  };
+  return (spec) => nodes.getOrInsertComputed(spec, fetchNode);
 }
 
 function parsePackageSpec(manifest: string): string {

@@ -71,20 +71,28 @@ export function sshTransport(target: SshTarget, environment: NodeJS.ProcessEnv):
   };
 }
 
+/** Returns the arguments of `ssh` that precede the remote command. */
+export function sshArguments({ user, host, port }: SshTarget): readonly string[] {
+  return [
+    "-T",
+    ...sshOptions.flatMap((option) => ["-o", option]),
+    ...(user ? ["-l", user] : []),
+    ...(port ? ["-p", port] : []),
+    "--",
+    host,
+  ];
+}
+
 /** Resolves once the node has connected to its daemon. Closing the socket ends the ssh process. */
 async function dial(
-  { user, host, port, socketPath }: SshTarget,
+  target: SshTarget,
   env: NodeJS.ProcessEnv,
   signal: AbortSignal,
 ): Promise<Socket> {
   signal.throwIfAborted();
-  const args = [
-    ...sshOptions.flatMap((option) => ["-o", option]),
-    ...(user ? ["-l", user] : []),
-    ...(port ? ["-p", port] : []),
-  ];
+  const { socketPath } = target;
   const command = ["skein", "dial-stdio", ...(socketPath ? [shellQuoteIfNeeded(socketPath)] : [])];
-  const child = spawn("/bin/sh", ["-c", launcher, "sh", "-T", ...args, "--", host, ...command], {
+  const child = spawn("/bin/sh", ["-c", launcher, "sh", ...sshArguments(target), ...command], {
     env,
     stdio: ["ignore", "ignore", "pipe", "pipe"],
   });

@@ -91,10 +91,7 @@ export function addContext(
   given: readonly string[],
   options: GlobalOptions & { readonly replace?: boolean },
 ): void {
-  if (!contextNamePattern.test(name) || name === localContext) {
-    const rule = `${contextNameRule}, and not ${localContext}`;
-    throw new CliError("usage", `Invalid context name "${name}": use ${rule}.`);
-  }
+  validateContextName(name);
   const hosts = [...new Set(given.flatMap((each) => each.split(",")).filter(Boolean))];
   const remote = hosts.filter((host) => (parseSocketPath(host) ?? parseSshUrl(host)) === undefined);
   if (hosts.length === 0)
@@ -116,6 +113,13 @@ export function addContext(
   });
   show(session, { added: name }, () => `added ${name}\n`);
   session.note(`to switch to it: skein ctx use ${name}\n`);
+}
+
+export function validateContextName(name: string): void {
+  if (!contextNamePattern.test(name) || name === localContext) {
+    const rule = `${contextNameRule}, and not ${localContext}`;
+    throw new CliError("usage", `Invalid context name "${name}": use ${rule}.`);
+  }
 }
 
 function readClientToken({ environment }: Session, { tokenFile }: GlobalOptions): string {

@@ -1,0 +1,36 @@
+// A Debian host with Skein's CLI, from which the user ann reaches servers over SSH.
+
+import { basename } from "node:path";
+import { buildDebianPackage, npmPack } from "../../../scripts/debian-package.ts";
+import { shellQuote } from "../../../src/lib/index.ts";
+import type { DebianHost, DebianHosts } from "../debian-host.ts";
+
+export const notAmd64 = process.arch !== "x64" && "the test installs the amd64 package";
+
+/** The package is in ann's home, and not installed. `SKEIN_DEB` names one that is already built. */
+export async function addWorkstation(pool: DebianHosts, scratch: string): Promise<DebianHost> {
+  const file =
+    process.env["SKEIN_DEB"] ?? buildDebianPackage(npmPack(".", scratch), "amd64", scratch);
+  const workstation = await pool.add("workstation");
+  await workstation.copy(file, `/home/ann/${basename(file)}`);
+  await workstation.must("systemctl stop docker.socket docker containerd");
+  await workstation.must("ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519", "ann");
+  return workstation;
+}
+
+/** Lets ann log in as any user of the server, which her SSH configuration calls `alias`. */
+export async function grantLogin(
+  workstation: DebianHost,
+  server: DebianHost,
+  alias: string,
+): Promise<void> {
+  const key = await workstation.must("cat .ssh/id_ed25519.pub", "ann");
+  for (const user of ["root", "ann", "bob"])
+    await server.must(`mkdir -p .ssh; echo ${shellQuote(key)} >.ssh/authorized_keys`, user);
+  const hostKey = await server.must("cat /etc/ssh/ssh_host_ed25519_key.pub");
+  await workstation.must(
+    `echo ${server.address} ${shellQuote(hostKey)} >>.ssh/known_hosts
+    printf 'Host ${alias}\\n  HostName ${server.address}\\n' >>.ssh/config`,
+    "ann",
+  );
+}
