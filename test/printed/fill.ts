@@ -17,6 +17,7 @@ const holes: readonly Substitution[] = [
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
   [/^mtu$/, "1280"],
+  [/^context$/, "prod", /^skein ctx use /],
   [/^verb$/, "stop|start|restart", /did-you-mean/],
   [/^revision$/, "1", /@src\/ui\/model/],
   [/^id$/, "shop/web", /@src\/ui\/model/],

@@ -67,7 +67,7 @@ function checkPackages(host: Host, mayInstall: boolean, findings: Findings): voi
     needsInstall(host) ? findings.refuse(url, message) : findings.warn(url, message);
   if (stoppedEngine !== undefined && !mayInstall)
     reportRequired(
-      `The container engine is stopped. Add --install-missing, or run there: sudo systemctl enable --now ${stoppedEngine}`,
+      `The container engine is stopped. Enable and start the unit ${stoppedEngine}, or add --install-missing.`,
     );
   if (mayInstall && host.hasApt) return;
   const remedy = host.hasApt

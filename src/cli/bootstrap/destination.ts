@@ -106,6 +106,25 @@ export function refuseOtherClusters(
   }
 }
 
+/** SSH does not verify the cluster, so a context that lists a reused host would follow it. */
+export function refuseHostsOfOtherContexts(
+  destination: Destination,
+  hosts: readonly Host[],
+  environment: NodeJS.ProcessEnv,
+  findings: Findings,
+): void {
+  for (const [name, context] of Object.entries(readContexts(environment).contexts)) {
+    if (name === destination.context) continue;
+    for (const { url } of hosts.filter((host) => !isMember(host))) {
+      if (context.hosts.some((saved) => isSameHost(saved, url)))
+        findings.refuse(
+          url,
+          `Context ${name} still lists it, and would send its commands there. Replace or remove that context, or join its cluster with --context ${name}.`,
+        );
+    }
+  }
+}
+
 /** Returns the address of a host's API, for a context. */
 export function apiUrl({ url, dataDirectory }: Host): string {
   return dataDirectory === systemDataDirectory

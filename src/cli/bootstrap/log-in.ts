@@ -33,7 +33,7 @@ export async function logInAsRoot(
     await shell.useSudo().catch(async (error: unknown) => {
       if (password !== undefined) return await shell.useSudo(password);
       if (session.ask === undefined) throw error;
-      const prompt = `sudo password for ${shell.target.url}: `;
+      const prompt = `Password for sudo on ${shell.target.url}: `;
       await shell.useSudo(await askHidden(session, prompt, "Nothing was changed."));
     });
   } catch (cause) {

@@ -16,6 +16,7 @@ import {
   chooseDestination,
   type Destination,
   findOwnClusterId,
+  refuseHostsOfOtherContexts,
   refuseOtherClusters,
 } from "./destination.ts";
 import { Findings } from "./findings.ts";
@@ -63,6 +64,7 @@ export async function planNodes(
   const isClusterKnown =
     clusterId !== undefined || destination.kind === "new" || hosts.length === urls.length;
   if (isClusterKnown) refuseOtherClusters(hosts, clusterId, findings);
+  refuseHostsOfOtherContexts(destination, hosts, environment, findings);
   const running = hosts
     .filter(isMember)
     .find((host) => host.clusterId === clusterId && host.service === "running");

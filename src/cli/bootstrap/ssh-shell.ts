@@ -82,11 +82,11 @@ export class SshShell implements AsyncDisposable {
       // The shared connection holds these pipes for as long as the script runs.
       for (const stream of child.stdio) stream?.destroy();
       if (codeOf(error) !== "ENOENT") throw error;
-      throw new CliError("usage", "ssh is not installed here. Install the OpenSSH client.");
+      throw new CliError("usage", "The SSH client is not installed here. Install OpenSSH.");
     });
     if (status === 0 && stdout.includes(marker)) return afterMarker(stdout);
     const reason =
-      afterMarker(stderr) || afterMarker(stdout) || `ssh exited with status ${status}.`;
+      afterMarker(stderr) || afterMarker(stdout) || `The SSH client exited with status ${status}.`;
     throw new CliError(status === sshFailed ? "unreachable" : "failed", reason);
   }
 

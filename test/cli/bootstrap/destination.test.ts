@@ -4,8 +4,10 @@ import t, { type Test } from "tap";
 import {
   chooseDestination,
   findOwnClusterId,
+  refuseHostsOfOtherContexts,
   saveContext,
 } from "../../../src/cli/bootstrap/destination.ts";
+import { Findings } from "../../../src/cli/bootstrap/findings.ts";
 import type { Host } from "../../../src/cli/bootstrap/inspect-host.ts";
 import { parseRequest } from "../../../src/cli/bootstrap/request.ts";
 import { changeContexts, readContexts } from "../../../src/cli/session/contexts/context-file.ts";
@@ -69,6 +71,18 @@ t.test("node add resumes only the cluster that it began, and only with its hosts
   t.throws(() => chooseDestination(["ssh://a"], { new: "staging" }, environment), {
     code: "conflict",
   });
+});
+
+t.test("node add refuses a reused host that would take another context with it", async (t) => {
+  const environment = withProduction(t);
+  saveContext({ kind: "new", context: "staging" }, [host("a"), host("b")], environment);
+  const addTo = (context: string) => () => {
+    const findings = new Findings();
+    refuseHostsOfOtherContexts({ kind: "named", context }, [host("a")], environment, findings);
+    findings.report(() => undefined);
+  };
+  t.throws(addTo("production"), { message: "ssh://a: Context staging still lists it" });
+  t.doesNotThrow(addTo("staging"));
 });
 
 t.test("node add assigns names and addresses in order, and refuses bad arguments", async (t) => {
