@@ -87,6 +87,7 @@ export function startDaemonVolumes(context: StorageContext, node: Options) {
     httpPort: notSimulated,
     hostPorts: notSimulated,
     podInputs: (request, bindVolumes, options) => bindVolumes(request, options),
+    labelMounts: (request, addMounts, options) => addMounts(request, options),
   });
 
   async function replicate({ store, peers, raft, fence }: ReplicationOptions): Promise<Replicator> {

@@ -19,6 +19,7 @@ import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { startImageChecks } from "../features/policy/images/io/start-image-checks.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
+import { labelOwnMounts } from "../features/prestart/io/label-mounts.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import {
   type Replication,
@@ -192,6 +193,7 @@ function startWorkloadFeatures(
     httpPort: reserveHttpPort(context),
     hostPorts,
     podInputs: startPodInputs(context, values),
+    labelMounts: labelOwnMounts(context.logger),
   });
   const workload = combineFeatures([
     images,

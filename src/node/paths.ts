@@ -64,13 +64,23 @@ const maxSocketPathBytes = 108;
 
 export const systemDataDirectory = "/var/lib/skein";
 
-/** Returns the secrets directory of a node that has no directory under /run. */
+/** The secret files of a node with a custom data directory, which has no /run/skein. */
+export function secretFilesPath(nodeId: string): string {
+  return `/run/skein-values-${nodeId}`;
+}
+
+/** The mount point of the tmpfs that has the projected files of pods. */
+export function podFilesPath(nodeId: string): string {
+  return `/run/skein-pods-${nodeId}`;
+}
+
+/** The secret files of a node that cannot use /run. */
 export function sharedMemoryPath(nodeId: string): string {
   return `/dev/shm/skein-${nodeId}`;
 }
 
-/** The projected files of pods. Not in /run, where most hosts do not let scripts be executed. */
-export function podFilesPath(nodeId: string): string {
+/** The projected files on a node that cannot use /run, and of pods that release 0.3 started. */
+export function sharedPodFilesPath(nodeId: string): string {
   return `${sharedMemoryPath(nodeId)}-pods`;
 }
 

@@ -5,6 +5,12 @@ import { isSandbox } from "../agent/runtime/sandbox.ts";
 import type { Abortable } from "../lib/index.ts";
 import type { PrestartHook } from "./feature.ts";
 
+type WrappingHook = (
+  request: ContainerRequest,
+  inner: PrestartHook,
+  options: Abortable,
+) => Promise<ContainerRequest>;
+
 export type PrestartHooks = {
   readonly templates: PrestartHook;
   readonly logOrigin: PrestartHook;
@@ -21,12 +27,9 @@ export type PrestartHooks = {
   readonly secrets: PrestartHook;
   readonly httpPort: PrestartHook;
   readonly hostPorts: PrestartHook;
-  /** Prepares a pod's environment and files. It calls `bindVolumes`, for other containers too. */
-  readonly podInputs: (
-    request: ContainerRequest,
-    bindVolumes: PrestartHook,
-    options: Abortable,
-  ) => Promise<ContainerRequest>;
+  /** Prepares a pod's environment and files. It wraps `bindVolumes`, for other containers too. */
+  readonly podInputs: WrappingHook;
+  readonly labelMounts: WrappingHook;
 };
 
 /** Combines the hooks into the one that runs before every start of a container or a sandbox. */
@@ -34,6 +37,14 @@ export function orderPrestartHooks(hooks: PrestartHooks): PrestartHook {
   const { volumes } = hooks;
   // The claim comes first, because creating a subpath writes to its volume.
   const bindVolumes = chainHooks(volumes.claimStorage, volumes.bindPaths);
+  const addMounts = chainHooks(
+    hooks.fileSync,
+    hooks.secrets,
+    hooks.httpPort,
+    hooks.hostPorts,
+    // Last, so that a task that cannot start here binds no storage to this node.
+    (request, options) => hooks.podInputs(request, bindVolumes, options),
+  );
   const forContainer = chainHooks(
     hooks.templates,
     hooks.logOrigin,
@@ -41,12 +52,7 @@ export function orderPrestartHooks(hooks: PrestartHooks): PrestartHook {
     hooks.takeover,
     hooks.volumesFrom,
     volumes.prestart,
-    hooks.fileSync,
-    hooks.secrets,
-    hooks.httpPort,
-    hooks.hostPorts,
-    // Last, so that a task that cannot start here binds no storage to this node.
-    (request, options) => hooks.podInputs(request, bindVolumes, options),
+    (request, options) => hooks.labelMounts(request, addMounts, options),
   );
   const forSandbox = chainHooks(volumes.sandboxPrestart, hooks.httpPort, hooks.hostPorts);
   return (request, options) => (isSandbox(request) ? forSandbox : forContainer)(request, options);

@@ -30,6 +30,7 @@ const hooks: PrestartHooks = {
   httpPort: append("port"),
   hostPorts: append("guard"),
   podInputs: (request, bindVolumes, options) => bindVolumes(request, options),
+  labelMounts: (request, addMounts, options) => addMounts(request, options),
 };
 
 t.test("storage is checked before files are synced, and claimed before it is bound", async (t) => {

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
-import { podFilesPath, sharedMemoryPath } from "../../src/node/paths.ts";
+import { sharedMemoryPath, sharedPodFilesPath } from "../../src/node/paths.ts";
 import { ClusterObserver, defaultSocket } from "../e2e/cluster-observer.ts";
 import { shortDirectory, type TestScope } from "../e2e/directory.ts";
 import { outputOf } from "../e2e/kubernetes/cluster.ts";
@@ -31,7 +31,7 @@ export class DockerCluster {
       await hosts[Symbol.asyncDispose]();
       // Test hosts share /dev/shm with the real host.
       for (const id of this.#nodeIds) {
-        rmSync(podFilesPath(id), { recursive: true, force: true });
+        rmSync(sharedPodFilesPath(id), { recursive: true, force: true });
         rmSync(sharedMemoryPath(id), { recursive: true, force: true });
       }
     });

@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { skein } from "../../scripts/run.ts";
+import { sharedPodFilesPath } from "../../src/node/paths.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
 import { notFull } from "../tier.ts";
@@ -103,6 +104,17 @@ async function testUpgrade(t: Test, { first, last }: { first: number; last: numb
     await cluster.untilVersionRaised();
     await deploy(skein, 2);
     t.strictSame(watch.allContainers(), before);
+  });
+
+  await t.test("a pod that 0.3 started gets back a token that the host deletes", async (t) => {
+    const readToken = () =>
+      run(skein, "exec deployment cat /var/run/secrets/kubernetes.io/serviceaccount/token");
+    const token = await readToken();
+    const node = (await watch.nodes(first)).find(({ name }) => name === `m${last}`);
+    await cluster.sh(last, `rm ${sharedPodFilesPath(node?.id ?? "")}/*/*/..data/token`);
+    await t.resolves(
+      cluster.until("the token is back", async () => (await readToken().catch(String)) === token),
+    );
   });
 
   await t.test(

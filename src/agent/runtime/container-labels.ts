@@ -16,6 +16,8 @@ export const containerLabels = {
   sandbox: "skein.sandbox",
   /** The path of the program through which all of its commands run. See `launcher.ts`. */
   launcher: "skein.launcher",
+  /** The directory of the host below which its secret and config files are. Absent before 0.4. */
+  secretFiles: "skein.secret-files",
   /** The named generic resources that it has claimed, as `KIND=NAME,…`. */
   resources: "skein.resources",
   /** Its task and namespace as JSON, for saving its log once the state no longer has them. */

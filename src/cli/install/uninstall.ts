@@ -15,7 +15,9 @@ import {
   podFilesPath,
   podScratchPath,
   resolveNodePaths,
+  secretFilesPath,
   sharedMemoryPath,
+  sharedPodFilesPath,
   systemDataDirectory,
 } from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
@@ -223,8 +225,8 @@ function planCleanup(
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
-    await removeExecDirectory(podFilesPath(nodeId));
-    await rm(sharedMemoryPath(nodeId), { recursive: true, force: true });
+    for (const pathOf of [podFilesPath, sharedPodFilesPath, secretFilesPath, sharedMemoryPath])
+      await removeExecDirectory(pathOf(nodeId));
     await clearNetwork(paths);
   };
   return [

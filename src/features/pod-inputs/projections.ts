@@ -33,13 +33,11 @@ const tokenProjection: ProjectionSpec = {
 export function listProjections(
   state: ClusterState,
   { namespace, sandbox }: PodFacts,
-  { projections = [], mounts }: TaskTemplate,
+  template: TaskTemplate,
 ): readonly ProjectionSpec[] {
+  const { projections = [] } = template;
   const { serviceAccount: name, mountsToken } = sandbox;
-  const isTaken = [...projections, ...mounts].some(
-    ({ target }) => unalias(target) === unalias(tokenProjection.target),
-  );
-  if (name === undefined || mountsToken === false || isTaken) return projections;
+  if (name === undefined || mountsToken === false || isTokenPathTaken(template)) return projections;
   const account = findAccount(state, { namespace, name });
   if (account === undefined)
     throw inputError(
@@ -49,6 +47,18 @@ export function listProjections(
   return (mountsToken ?? account.mountsToken ?? true)
     ? [...projections, tokenProjection]
     : projections;
+}
+
+/** What a running container may have mounted. Its service account may have changed since. */
+export function listPossibleProjections(template: TaskTemplate): readonly ProjectionSpec[] {
+  const { projections = [] } = template;
+  return isTokenPathTaken(template) ? projections : [...projections, tokenProjection];
+}
+
+function isTokenPathTaken({ projections = [], mounts }: TaskTemplate): boolean {
+  return [...projections, ...mounts].some(
+    ({ target }) => unalias(target) === unalias(tokenProjection.target),
+  );
 }
 
 /** Owners are as the container sees them. */

@@ -1,20 +1,25 @@
 // Sets the SELinux labels of files that Skein creates. Does nothing where SELinux is disabled.
 
 import { existsSync } from "node:fs";
-import { runTool } from "./run-tool.ts";
+import type { Abortable } from "../async.ts";
+import { runProgram } from "./run-program.ts";
 
-const thisHost = { isEnabled: () => existsSync("/sys/fs/selinux/enforce"), run: runTool };
+const thisHost = { isEnabled: () => existsSync("/sys/fs/selinux/enforce"), run: runProgram };
 
 /**
  * Applies the policy's labels to a directory tree. A new file inherits its directory's label, and
  * systemd does not run a service from a file that is labeled as a library.
  */
 export async function restoreLabels(directory: string, host = thisHost): Promise<void> {
-  if (host.isEnabled()) await host.run("restorecon", ["-R", directory]);
+  if (host.isEnabled()) await host.run(["restorecon", "-R", directory]);
 }
 
-/** Lets confined containers read bind-mounted files, like Docker's mount option `z`. */
-export async function labelForContainers(paths: readonly string[], host = thisHost): Promise<void> {
+/** Lets confined containers use bind-mounted trees, like Docker's `z`. Follows no symbolic link. */
+export async function labelForContainers(
+  paths: readonly string[],
+  options: Abortable,
+  host = thisHost,
+): Promise<void> {
   if (paths.length > 0 && host.isEnabled())
-    await host.run("chcon", ["-t", "container_file_t", "--", ...paths]);
+    await host.run(["chcon", "-R", "-h", "-t", "container_file_t", "--", ...paths], options);
 }

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Test } from "tap";
-import { podFilesPath } from "../../../src/node/paths.ts";
+import { sharedPodFilesPath } from "../../../src/node/paths.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { buildImage } from "../images/build.ts";
@@ -72,9 +72,9 @@ export class KubeCluster {
   /** Writes the kubeconfig, once the nodes are ready. */
   async connect(t: Test): Promise<void> {
     writeFileSync(this.kubeconfig, await this.skein("kubeconfig"), { mode: 0o600 });
-    // Test hosts share /dev/shm with the real host.
+    // Test hosts share /dev/shm with the real host, and release 0.3 keeps pod files there.
     for (const { id } of await this.watch.nodes(1))
-      t.teardown(() => rmSync(podFilesPath(id), { recursive: true, force: true }));
+      t.teardown(() => rmSync(sharedPodFilesPath(id), { recursive: true, force: true }));
   }
 
   /** Runs the CLI on the first target, and returns its output. Throws if it fails. */

@@ -79,9 +79,9 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
       async () => (await sh(script).catch(String)) === expected,
     );
   const { id } = (await watch.nodes(2)).find(({ name }) => name === "m2") ?? {};
-  const memory = `/dev/shm/skein-${id}-pods`;
-  // As on hardened hosts. It affects only the mount namespace of m2.
-  await onNode("mount -o remount,bind,noexec /dev/shm");
+  const memory = `/run/skein-pods-${id}`;
+  // As on Debian. It affects only the mount namespace of m2.
+  await onNode("mount -o remount,bind,noexec /run");
 
   await t.test("a pod waits for its Secret, and starts when it appears", async (t) => {
     await cluster.kubectl("create secret generic small --from-literal v=7");
@@ -166,7 +166,6 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
   await t.test("the files return after a reboot, and end with the pod", async (t) => {
     await hosts.kill(2);
     await hosts.start(2);
-    await onNode(`rm -rf ${memory}`);
     hosts.startDaemon(2);
     await untilOutput("cat /conf/fixed /conf/db/password", `debug${password}`);
     t.not(await onNode(`ls ${memory}`), "");

@@ -1,7 +1,6 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { podFilesPath } from "../../../src/node/paths.ts";
 import { statefulSet, storageClass } from "../../features/kubernetes/storage/manifests.ts";
 import { KubeCluster, kubeClusterUnavailable } from "../kubernetes/cluster.ts";
 import { numbers, StorageCluster, skip } from "./cluster.ts";
@@ -97,8 +96,6 @@ async function testCompose(t: Test, cluster: StorageCluster) {
 async function testStatefulSet(t: Test, cluster: StorageCluster) {
   const kube = new KubeCluster(t, cluster.hosts, numbers);
   writeFileSync(kube.kubeconfig, await cluster.skein("kubeconfig"), { mode: 0o600 });
-  for (const { id } of await cluster.watch.nodes(1))
-    t.teardown(() => rmSync(podFilesPath(id), { recursive: true, force: true }));
   const pod = { terminationGracePeriodSeconds: 5, securityContext: { runAsUser: 1000 } };
   await kube.apply(
     storageClass("safe", { parameters: { copies: "2" } }),

@@ -3,6 +3,8 @@ import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, StoredValueView, TaskView } from "../../../src/api/contract/index.ts";
+import { canUseRunDirectory } from "../../../src/features/secrets/io/task-memory.ts";
+import { secretFilesPath, sharedMemoryPath } from "../../../src/node/paths.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
@@ -47,7 +49,8 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
   };
   await using one = await OneNode.start(directory, "127.0.131.1");
   const { node } = one;
-  const memory = `/dev/shm/skein-${(await node.get<NodeView[]>("/v1/nodes"))?.[0]?.id}`;
+  const nodeId = (await node.get<NodeView[]>("/v1/nodes"))?.[0]?.id ?? "";
+  const memory = canUseRunDirectory() ? secretFilesPath(nodeId) : sharedMemoryPath(nodeId);
   let output = "";
   async function skein(...args: readonly string[]): Promise<string> {
     const { status, stdout, stderr } = await node.skein(...args);

@@ -1,7 +1,7 @@
 // Gives the containers of this node's pods their variables and files, and keeps the files current.
 
 import { hash } from "node:crypto";
-import { chmodSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type ContainerRequest,
@@ -13,7 +13,6 @@ import { buildLauncher } from "../../../agent/runtime/io/docker/sandbox/launcher
 import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { type Abortable, assert, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
 import { allowExecution } from "../../../lib/io/exec-directory.ts";
-import { labelForContainers } from "../../../lib/io/selinux.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { containersOf, type MountSpec, type TaskTemplate } from "../../../model/spec/index.ts";
 import type { ProjectionSpec, SetReference } from "../../../model/spec/pods/input-spec.ts";
@@ -24,7 +23,8 @@ import type { PrestartHook } from "../../../node/feature.ts";
 import { signPodToken } from "../../../node/pki/pod-tokens.ts";
 import type { NodeSigner } from "../../../transport/node-signer.ts";
 import { mayStartContainers } from "../../secrets/index.ts";
-import { MemoryFiles } from "../../secrets/io/memory-files.ts";
+import type { MemoryFiles } from "../../secrets/io/memory-files.ts";
+import { type MemoryLocations, TaskMemory } from "../../secrets/io/task-memory.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { Environment } from "../environment.ts";
 import { expandCommand, planLauncher } from "../plan-launch.ts";
@@ -32,37 +32,47 @@ import { findPodFacts, listImplicitVariables } from "../pod-facts.ts";
 import {
   checkPodBytes,
   listNested,
+  listPossibleProjections,
   listProjections,
   resolveFiles,
   sizeInMemory,
   toRelativePath,
 } from "../projections.ts";
 import type { InputContext } from "../resolve-inputs.ts";
-import { addMountPoint, findCurrentFiles, swapFiles } from "./projected-directory.ts";
+import { addMountPoint, findCurrentFiles, hasFiles, swapFiles } from "./projected-directory.ts";
 
 export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
   readonly runtime: Pick<ContainerRuntime, "info" | "list">;
   readonly valueSets: Pick<ValueSets, "open">;
   readonly signer: NodeSigner;
   readonly readApiAuthority: () => Promise<string>;
-  /** On a tmpfs. */
-  readonly directory: string;
+  readonly locations: MemoryLocations;
 };
 
 const launcherPath = "/.skein-launcher";
 
-type Pod = InputContext & { readonly task: TaskId; readonly engine: RuntimeInfo };
+type Pod = InputContext & {
+  readonly task: TaskId;
+  readonly engine: RuntimeInfo;
+  readonly memory: MemoryFiles;
+};
 type Container = Pod & { readonly name: string; readonly template: TaskTemplate };
+/** What a directory last got: the versions of its sources, its size, and its files. */
+type Written = {
+  readonly version: string;
+  readonly bytes: number;
+  readonly paths: readonly string[];
+};
 
 export class PodInputs {
   readonly #deps: PodInputsDeps;
-  readonly #memory: MemoryFiles;
+  readonly #memory: TaskMemory;
   readonly #digestKey: Uint8Array;
-  /** By task and directory: the versions of the sources that were last written, and the size. */
-  readonly #written = new Map<TaskId, Map<string, { version: string; bytes: number }>>();
+  /** By task and directory. */
+  readonly #written = new Map<TaskId, Map<string, Written>>();
   #engine: RuntimeInfo | undefined;
   readonly #allowExecution = lazy(() =>
-    allowExecution(this.#deps.directory).catch((error: unknown) =>
+    allowExecution(this.#memory.shared.root).catch((error: unknown) =>
       this.#deps.logger.warn(
         { error: messageOf(error) },
         "pods may be unable to execute their projected files; mount /dev/shm without noexec",
@@ -72,7 +82,7 @@ export class PodInputs {
 
   constructor(deps: PodInputsDeps) {
     this.#deps = deps;
-    this.#memory = new MemoryFiles(deps.directory);
+    this.#memory = new TaskMemory(deps.locations);
     // Private to this node, and the same after a restart.
     this.#digestKey = deps.signer.sign(Buffer.from("skein-projected-files/1"));
   }
@@ -105,7 +115,10 @@ export class PodInputs {
     return await this.#withValues(container, { ...request, template }, environment);
   }
 
-  /** Rewrites the directories whose sources have changed. One failure does not hold up the rest. */
+  /**
+   * Rewrites the directories whose sources have changed, or that have lost files. One failure does
+   * not hold up the rest.
+   */
   async refresh(options: Abortable): Promise<void> {
     const failures: unknown[] = [];
     for (const task of this.#memory.tasks) {
@@ -114,8 +127,8 @@ export class PodInputs {
         ? containersOf(pod.pod.template).map((each) => ({ ...pod, ...each }))
         : [];
       for (const container of containers) {
-        const live = (container.template.projections ?? []).filter(
-          (each) => !each.subpath && findCurrentFiles(this.#pathOf(container, each.target)),
+        const live = listPossibleProjections(container.template).filter(
+          (each) => !each.subpath && existsSync(this.#pathOf(container, each.target)),
         );
         for (const projection of live)
           await this.#write(container, projection).catch((error: unknown) => failures.push(error));
@@ -149,6 +162,7 @@ export class PodInputs {
   ): Promise<Pod | undefined> {
     const { state, runtime, signer, valueSets, readApiAuthority } = this.#deps;
     this.#engine ??= await runtime.info(options);
+    const memory = await this.#memory.select(task);
     const pod = findPodFacts(state.get(), task, { capacity: this.#engine, address });
     if (pod === undefined || !mayStartContainers(state.get().tasks.get(task))) return undefined;
     const { namespace, sandbox } = pod;
@@ -164,6 +178,7 @@ export class PodInputs {
       task,
       pod,
       engine: this.#engine,
+      memory,
       openSet,
       signToken: (audience) => signPodToken(signer, task, account, audience),
     };
@@ -176,7 +191,7 @@ export class PodInputs {
     environment: Environment,
   ) {
     const mounts = [...container.template.mounts];
-    if (projections.length > 0) await this.#makeDirectory(container.task);
+    if (projections.length > 0) await this.#makeDirectory(container);
     for (const projection of projections.toSorted((a, b) => b.target.length - a.target.length)) {
       const { target, subpath, expandsSubpath } = projection;
       const root = this.#pathOf(container, target);
@@ -211,7 +226,7 @@ export class PodInputs {
     if (plan === undefined) return { ...request, template: expandCommand(template, environment) };
     const executable = buildLauncher(container.engine.arch, plan.replacements);
     assert(executable !== undefined, "a node that runs a sandbox can run a launcher");
-    await this.#makeDirectory(container.task);
+    await this.#makeDirectory(container);
     const source = this.#pathOf(container, launcherPath);
     rmSync(source, { force: true });
     writeFileSync(source, executable, { mode: 0o600 });
@@ -225,42 +240,37 @@ export class PodInputs {
   }
 
   async #write(container: Container, projection: ProjectionSpec): Promise<void> {
-    const { task, pod, template, engine } = container;
+    const { task, pod, template, engine, memory } = container;
     const path = this.#pathOf(container, projection.target);
     const sets = setsOfEntries(pod.namespace, projection.files).map(
       (name) => findValueSet(this.#deps.state.get(), name)?.version,
     );
     const version = JSON.stringify([sets, pod.labels, pod.annotations]);
-    if (this.#written.get(task)?.get(path)?.version === version && findCurrentFiles(path)) return;
+    const written = this.#written.get(task)?.get(path);
+    if (written?.version === version && hasFiles(path, written.paths)) return;
     const files = await resolveFiles(container, projection, template);
     const bytes = files.reduce((sum, file) => sum + sizeInMemory(file), 0);
     const others = [...(this.#written.get(task) ?? [])].filter(([other]) => other !== path);
     checkPodBytes(others.reduce((sum, [, each]) => sum + each.bytes, bytes));
     const root = template.engine?.userNamespace === "host" ? undefined : engine.remappedRoot;
     // The task may have been cleaned up meanwhile.
-    this.#memory.makeDirectory(task);
+    memory.makeDirectory(task);
     swapFiles(
       path,
       files.map((file) => toHostOwner(file, root)),
       this.#digestKey,
     );
-    this.#written.getOrInsert(task, new Map()).set(path, { version, bytes });
+    const paths = files.map((file) => file.path);
+    this.#written.getOrInsert(task, new Map()).set(path, { version, bytes, paths });
   }
 
-  /** Files inherit its SELinux label. An engine that does not confine containers needs none. */
-  async #makeDirectory(taskId: TaskId): Promise<void> {
-    const path = this.#memory.makeDirectory(taskId);
-    await this.#allowExecution();
-    await labelForContainers([path]).catch((error: unknown) =>
-      this.#deps.logger.warn(
-        { taskId, error: messageOf(error) },
-        "failed to set SELinux labels on secret files",
-      ),
-    );
+  async #makeDirectory({ task, memory }: Pod): Promise<void> {
+    memory.makeDirectory(task);
+    if (memory === this.#memory.shared) await this.#allowExecution();
   }
 
-  #pathOf({ task, name }: Container, target: string): string {
-    return join(this.#deps.directory, task, hash("sha256", `${name}\0${target}`).slice(0, 24));
+  #pathOf({ task, name, memory }: Container, target: string): string {
+    return join(memory.root, task, hash("sha256", `${name}\0${target}`).slice(0, 24));
   }
 }
 

@@ -16,6 +16,7 @@ import {
   readlinkSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
@@ -32,6 +33,11 @@ export function findCurrentFiles(root: string): string | undefined {
   return existsSync(link) ? join(root, readlinkSync(link)) : undefined;
 }
 
+/** Whether none of the files, or of the links to them, has been deleted. */
+export function hasFiles(root: string, paths: readonly string[]): boolean {
+  return [dataLink, ...paths].every((path) => existsSync(join(root, path)));
+}
+
 /** Unchanged files are left alone. `digestKey` keeps the directory's name from revealing them. */
 export function swapFiles(
   root: string,
@@ -42,11 +48,10 @@ export function swapFiles(
   for (const { content, ...rest } of files)
     digest.update(JSON.stringify([rest, content.length])).update(content);
   const name = `..${digest.digest("hex").slice(0, 24)}`;
+  addMissingFiles(join(root, name), files);
   if (findCurrentFiles(root) !== join(root, name)) {
     const pending = join(root, `${dataLink}_tmp`);
-    for (const leftover of [pending, join(root, name)])
-      rmSync(leftover, { recursive: true, force: true });
-    writeFiles(join(root, name), files);
+    rmSync(pending, { force: true });
     symlinkSync(name, pending);
     renameSync(pending, join(root, dataLink));
   }
@@ -56,14 +61,19 @@ export function swapFiles(
       rmSync(join(root, old), { recursive: true });
 }
 
-function writeFiles(root: string, files: readonly ProjectedFile[]): void {
-  makeDirectory(root);
+/** Each file appears complete, since containers may already be reading the directory. */
+function addMissingFiles(directory: string, files: readonly ProjectedFile[]): void {
+  makeDirectory(directory);
+  const pending = join(dirname(directory), "..file_tmp");
+  rmSync(pending, { force: true });
   for (const file of files) {
-    const path = join(root, file.path);
+    const path = join(directory, file.path);
+    if (statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
     makeDirectory(dirname(path));
-    writeFileSync(path, file.content, { flag: "wx", mode: 0o600 });
-    chmodSync(path, file.mode);
-    setOwner(path, { ...file, target: file.path });
+    writeFileSync(pending, file.content, { flag: "wx", mode: 0o600 });
+    chmodSync(pending, file.mode);
+    setOwner(pending, { ...file, target: file.path });
+    renameSync(pending, path);
   }
 }
 

@@ -4,15 +4,18 @@ import { removeExecDirectory } from "../../../lib/io/exec-directory.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { tasksOnNode } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { podFilesPath } from "../../../node/paths.ts";
+import { podFilesPath, sharedPodFilesPath } from "../../../node/paths.ts";
 import type { PrestartHooks } from "../../../node/prestart.ts";
 import { createNodeSigner } from "../../../transport/io/pki/node-signer.ts";
+import { mountPodFiles } from "./mount-pod-files.ts";
 import type { PodInputsDeps } from "./pod-inputs.ts";
 
 const debounceMs = 200;
 const retryMaxMs = 15_000;
 /** How often the containers of a stopping pod are checked. */
 const exitPollMs = 3_000;
+/** How often files that another program has deleted are written again. */
+const repairIntervalMs = 10_000;
 
 /** Returns a prestart hook that wraps `bindVolumes`. The rest is loaded with the node's first pod. */
 export function startPodInputs(
@@ -20,9 +23,11 @@ export function startPodInputs(
   sources: Pick<PodInputsDeps, "valueSets" | "readApiAuthority">,
 ): PrestartHooks["podInputs"] {
   const { self, state, isSettled, removedBy, clock, logger, resources } = context;
-  const directory = podFilesPath(self);
+  const own = podFilesPath(self);
+  const shared = sharedPodFilesPath(self);
   resources.defer(async () => {
-    if (removedBy.get() !== undefined) await removeExecDirectory(directory);
+    if (removedBy.get() === undefined) return;
+    for (const directory of [own, shared]) await removeExecDirectory(directory);
   });
   const signal = abortOnDispose(resources);
   const load = lazy(async () => {
@@ -30,7 +35,7 @@ export function startPodInputs(
     const inputs = new PodInputs({
       ...context,
       ...sources,
-      directory,
+      locations: { own, shared, prepareOwn: () => mountPodFiles(own, context) },
       signer: createNodeSigner(context.identity),
     });
     const controller = startController({
@@ -41,6 +46,7 @@ export function startPodInputs(
         await inputs.refresh(options);
       },
       delayMs: debounceMs,
+      resyncMs: repairIntervalMs,
       retryMaxMs,
       failureMessage: "failed to update the projected files of pods; will retry",
       clock,
@@ -49,7 +55,7 @@ export function startPodInputs(
     });
     return { inputs, controller };
   });
-  if (existsSync(directory)) load().catch(context.onFatal);
+  if (existsSync(own) || existsSync(shared)) load().catch(context.onFatal);
   return async (request, bindVolumes, options) => {
     if (request.pod === undefined) return await bindVolumes(request, options);
     const { inputs, controller } = await load();

@@ -33,11 +33,11 @@ export function isInMemory(directory: string): boolean {
  * overlap; no disk is involved.
  */
 export class MemoryFiles {
-  readonly #root: string;
+  readonly root: string;
   readonly #tasks: Set<TaskId>;
 
   constructor(root: string) {
-    this.#root = root;
+    this.root = root;
     this.#tasks = new Set(this.#isPrivate() ? readdirSync(root).map(taskId) : []);
   }
 
@@ -49,8 +49,8 @@ export class MemoryFiles {
   makeDirectory(task: TaskId): string {
     this.#makeRoot();
     this.#tasks.add(task);
-    mkdirSync(join(this.#root, task), { recursive: true, mode: 0o700 });
-    return join(this.#root, task);
+    mkdirSync(join(this.root, task), { recursive: true, mode: 0o700 });
+    return join(this.root, task);
   }
 
   /**
@@ -62,7 +62,7 @@ export class MemoryFiles {
     const paths = new Map<string, string>();
     for (const [index, file] of files.entries()) {
       const directory = `${encodeURIComponent(container)}-${index}`;
-      const path = join(this.#root, task, directory, basename(file.target));
+      const path = join(this.root, task, directory, basename(file.target));
       rmSync(dirname(path), { recursive: true, force: true });
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
       writeFileSync(path, file.bytes, { flag: "wx", mode: 0o600 });
@@ -77,7 +77,7 @@ export class MemoryFiles {
   retain(isNeeded: (task: TaskId) => boolean): void {
     for (const task of this.#tasks) {
       if (isNeeded(task)) continue;
-      rmSync(join(this.#root, task), { recursive: true, force: true });
+      rmSync(join(this.root, task), { recursive: true, force: true });
       if (this.#tasks.size === 1) this.#removeRoot();
       this.#tasks.delete(task);
     }
@@ -85,27 +85,27 @@ export class MemoryFiles {
 
   #removeRoot(): void {
     try {
-      rmdirSync(this.#root);
+      rmdirSync(this.root);
     } catch {
       // It is gone already, or is a mount point.
     }
   }
 
   #makeRoot(): void {
-    const parent = dirname(this.#root);
+    const parent = dirname(this.root);
     if (!isInMemory(parent)) {
       const message = `Configs and secrets must be stored in memory, but ${parent} is on disk: mount a tmpfs there.`;
       throw new SecretsError("invalid", message);
     }
-    mkdirSync(this.#root, { recursive: true, mode: 0o700 });
+    mkdirSync(this.root, { recursive: true, mode: 0o700 });
     if (this.#isPrivate()) return;
-    const message = `Cannot store secrets in ${this.#root}, which other users can access: remove it.`;
+    const message = `Cannot store secrets in ${this.root}, which other users can access: remove it.`;
     throw new SecretsError("invalid", message);
   }
 
   /** Checks owner and mode, because any user can create entries in /dev/shm. */
   #isPrivate(): boolean {
-    const found = lstatSync(this.#root, { throwIfNoEntry: false });
+    const found = lstatSync(this.root, { throwIfNoEntry: false });
     if (!found?.isDirectory()) return false;
     return found.uid === process.geteuid?.() && (found.mode & 0o077) === 0;
   }

@@ -8,7 +8,6 @@ import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { coalesceChanges } from "../../../lib/coalesce.ts";
 import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
-import { labelForContainers } from "../../../lib/io/selinux.ts";
 import {
   describeMissingValue,
   findValueVersion,
@@ -20,7 +19,6 @@ import { type ObjectName } from "../../../model/state/objects/stored-object.ts";
 import { valueSetsInBlobs } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
-import { sharedMemoryPath } from "../../../node/paths.ts";
 import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
 import { createNodeSigner } from "../../../transport/io/pki/node-signer.ts";
 import {
@@ -35,9 +33,10 @@ import { sealedSettingsTarget, unsealSettings } from "../sealed-settings.ts";
 import { createAutomationCredentials } from "./automation-credentials.ts";
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyService } from "./key-service.ts";
-import { isInMemory, MemoryFiles } from "./memory-files.ts";
 import { mayReadSecret } from "./reader-access.ts";
 import { secretHandlers } from "./secret-handlers.ts";
+import { openSecretMemory, selectSecretFiles } from "./secret-memory.ts";
+import type { TaskMemory } from "./task-memory.ts";
 import { ValueSetStore } from "./value-set-store.ts";
 
 /** A burst of state changes triggers a single cleanup. */
@@ -50,7 +49,7 @@ export function startSecrets(context: NodeContext) {
   const { content, runtime, submit, state, clock } = context;
   const grants = new GrantedKeys(join(context.paths.data, "value-keys.json"), context.logger);
   const keyService = startKeyService(context, grants);
-  const memory = new MemoryFiles(memoryDirectory(context));
+  const memory = openSecretMemory(context);
   startCleanup(context, { grants, memory });
   content.addRoots(() =>
     [...(state.get().values?.values() ?? [])]
@@ -80,6 +79,7 @@ export function startSecrets(context: NodeContext) {
     const { taskId, labels } = request;
     if (request.template.values === undefined) return request;
     const engine = await runtime.info(options);
+    const location = await selectSecretFiles(context, memory, request, options);
     const uses = [];
     for (const use of request.template.values) {
       const isTemplate = findValueVersion(state.get(), use)?.isTemplate ?? false;
@@ -104,18 +104,13 @@ export function startSecrets(context: NodeContext) {
     const files = renderSecretFiles(mounted, template, facts).map((file) =>
       toHostOwner(file, root),
     );
-    const paths = memory.write(taskId, container, files);
-    if (engine.kind !== "process") {
-      // Not fatal: an engine that does not confine containers needs no label.
-      await labelForContainers([...paths.values()]).catch((error: unknown) =>
-        context.logger.warn(
-          { taskId, error: messageOf(error) },
-          "failed to set SELinux labels on secret files",
-        ),
-      );
-    }
+    const paths = location.write(taskId, container, files);
     const withFiles = engine.kind === "process" ? withRewrittenPaths : withMountedFiles;
-    return { ...request, template: withFiles(template, paths) };
+    return {
+      ...request,
+      labels: { ...labels, [containerLabels.secretFiles]: location.root },
+      template: withFiles(template, paths),
+    };
   };
 
   const handlers = bindHandlers(secretHandlers, {
@@ -168,19 +163,13 @@ function startKeyService(context: NodeContext, grants: GrantedKeys) {
   });
 }
 
-/** Never inside the data directory, which users copy. */
-function memoryDirectory({ paths, self }: NodeContext): string {
-  const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
-  return hasOwn ? join(paths.run, "values") : sharedMemoryPath(self);
-}
-
 /**
  * Removes a task's files and keys once it is to stop; its container keeps what it has mounted until
  * it exits. A daemon that only shuts down leaves them in place, as it does the containers.
  */
 function startCleanup(
   { state, self, removedBy, isSettled, clock, logger, resources }: NodeContext,
-  { grants, memory }: { readonly grants: GrantedKeys; readonly memory: MemoryFiles },
+  { grants, memory }: { readonly grants: GrantedKeys; readonly memory: TaskMemory },
 ): void {
   const cleanUp = () => {
     if (!isSettled.get()) return;

@@ -32,14 +32,18 @@ const engine = {
 /** Runs the prestart hook for the first container of the manifests' pod. */
 async function setUp(t: Test, ...manifests: readonly object[]) {
   const api = await KubeHarness.start({ nodes: ["n1"] });
-  const directory = mkdtempSync("/dev/shm/skein-test-");
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const memory = mkdtempSync("/dev/shm/skein-test-");
+  const directory = `${memory}/own`;
+  const shared = `${memory}/shared`;
+  t.teardown(() => rmSync(memory, { recursive: true, force: true }));
   t.teardown(() => api[Symbol.asyncDispose]());
   const task = await runPod(api, ...manifests);
   const containers = [{ taskId: task.id, state: { kind: "running" } } as Container];
   const runtime = { info: async () => engine, list: async () => containers };
-  const restartDaemon = () =>
-    new PodInputs({ ...api.deps, runtime, directory, signer: signerOf("n1") });
+  const restartDaemon = (prepareOwn = async () => true) => {
+    const locations = { own: directory, shared, prepareOwn };
+    return new PodInputs({ ...api.deps, runtime, locations, signer: signerOf("n1") });
+  };
   const inputs = restartDaemon();
   const template = templateOf(api.cluster.state, task);
   if (template === undefined) throw new Error("The task has no template");
@@ -51,14 +55,14 @@ async function setUp(t: Test, ...manifests: readonly object[]) {
     labels: { "skein.container": "app" },
     pod: network,
   };
-  const start = async () => {
-    const result = (await inputs.prepare(request, async (each) => each, options)).template;
+  const start = async (daemon = inputs) => {
+    const result = (await daemon.prepare(request, async (each) => each, options)).template;
     return {
       ...result,
       at: (target: string) => result.mounts.find((each) => each.target === target)?.source ?? "",
     };
   };
-  return { api, directory, containers, inputs, restartDaemon, start };
+  return { api, directory, shared, containers, inputs, restartDaemon, start };
 }
 
 const read = (path: string) => readFileSync(path, "utf8");
@@ -222,6 +226,69 @@ t.test(
     t.strictSame([await inputs.removeEnded(options), existsSync(directory)], [false, false]);
   },
 );
+
+const accountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
+const podWithConfig = pod(
+  { volumeMounts: [{ name: "v", mountPath: "/v" }] },
+  { volumes: [{ name: "v", configMap: { name: "c" } }] },
+);
+
+t.test("files and links that another program deletes come back", async (t) => {
+  const { start, inputs, restartDaemon } = await setUp(
+    t,
+    configMap("c", { a: "1" }),
+    podWithConfig,
+  );
+  const { at } = await start();
+  const repairs = {
+    "the next pass": () => inputs.refresh(options),
+    "a daemon restart": () => restartDaemon().refresh(options),
+    "a container restart": () => start(),
+  };
+  for (const [target, name] of Object.entries({ [accountPath]: "token", "/v": "a" })) {
+    const root = at(target);
+    const content = read(`${root}/${name}`);
+    for (const deleted of [`..data/${name}`, name, "..data", readlinkSync(`${root}/..data`)]) {
+      for (const [occasion, repair] of Object.entries(repairs)) {
+        rmSync(`${root}/${deleted}`, { recursive: true });
+        await repair();
+        t.equal(read(`${root}/${name}`), content, `${deleted}, after ${occasion}`);
+      }
+    }
+  }
+});
+
+t.test("a pod that started in shared memory stays there, and gets its updates", async (t) => {
+  const { api, start, restartDaemon, shared, directory, containers } = await setUp(
+    t,
+    configMap("c", { a: "1" }),
+    podWithConfig,
+  );
+  const root = (await start(restartDaemon(async () => false))).at("/v");
+  t.ok(root.startsWith(shared));
+  const upgraded = restartDaemon();
+  await api.apply(configMap("c", { a: "2" }));
+  await upgraded.refresh(options);
+  t.equal(read(`${root}/a`), "2");
+  t.equal((await start(upgraded)).at("/v"), root);
+  t.notOk(existsSync(directory));
+  await api.delete("Pod", "web");
+  containers.pop();
+  await upgraded.removeEnded(options);
+  t.notOk(existsSync(root));
+});
+
+t.test("an engine that is down at first does not send pods to shared memory", async (t) => {
+  const { start, restartDaemon, directory } = await setUp(t, pod({}));
+  let isDown = true;
+  const daemon = restartDaemon(async () => {
+    if (isDown) throw new Error("engine down");
+    return true;
+  });
+  await t.rejects(start(daemon), /engine down/);
+  isDown = false;
+  t.ok((await start(daemon)).at(accountPath).startsWith(directory));
+});
 
 t.test("the projected files of a pod are limited in number and in total size", async (t) => {
   const mounting = (length: number) =>
