@@ -69,6 +69,8 @@ export const warningCodes = {
   address_range_ignored: "`--address-range` differs from the cluster's range.",
   firewall_failed: "The firewall or its hook cannot be updated.",
   firewall_stale: "Firewall rules of a former data directory remain.",
+  keepalived_missing: "The node lacks keepalived, so it cannot hold the floating address.",
+  keepalived_failed: "The node cannot run keepalived for the floating address.",
   export_failed: "A scheduled export of a volume failed.",
   cluster_backup_failed:
     "The off-site backup of the cluster's state has failed, or is incomplete or overdue.",

@@ -114,6 +114,7 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "isolation_unenforced",
   "address_range_ignored",
   "firewall_stale",
+  "keepalived_missing",
   "certificate_failed",
   "issuer_differs",
   "cluster_backup_off",

@@ -12,13 +12,15 @@ type Constraint = { readonly key: string; readonly operator: string; readonly va
  * pass until the node has reported.
  */
 export function findUnmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
-  const unmet = spec.placement.constraints.find(({ key, operator, value }) => {
-    if (key.startsWith("node.platform.") && node.report === undefined) return false;
-    const actual = getNodeAttribute(node, key);
-    if (operator === "in") return !value.split(",").some((each) => equalsIgnoreCase(each, actual));
-    return equalsIgnoreCase(value, actual) !== (operator === "==");
-  });
+  const unmet = spec.placement.constraints.find((constraint) => !meetsConstraint(constraint, node));
   return unmet ?? findUnmetPodRequirement(spec, node);
+}
+
+export function meetsConstraint({ key, operator, value }: Constraint, node: KnownNode): boolean {
+  if (key.startsWith("node.platform.") && node.report === undefined) return true;
+  const actual = getNodeAttribute(node, key);
+  if (operator === "in") return value.split(",").some((each) => equalsIgnoreCase(each, actual));
+  return equalsIgnoreCase(value, actual) === (operator === "==");
 }
 
 /** If a node matches none of the pod's selectors, returns what it lacks for the first. */

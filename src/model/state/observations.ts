@@ -5,6 +5,7 @@ import type { FailureFields } from "../reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
 import type { WarningFields } from "../reasons/warning.ts";
 import type { NodeDevices } from "../spec/index.ts";
+import type { VrrpReport } from "./automation/public-address.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { ReplicationReport } from "./replication/replication-report.ts";
 import type { TaskStatus } from "./task.ts";
@@ -70,6 +71,8 @@ export type NodeReport = {
    */
   readonly volumes?: readonly StorageProbe[];
   readonly replication?: ReplicationReport;
+  /** Set while the node runs keepalived for the floating address. */
+  readonly vrrp?: VrrpReport;
   readonly tasks: readonly TaskStatus[];
   /** Sequence number of this node's latest event. Subscribers use it to fetch what they missed. */
   readonly eventsHead?: number;

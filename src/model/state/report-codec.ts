@@ -9,6 +9,7 @@ import { parseLegacyPending } from "../reasons/legacy/pending.ts";
 import { encodeStoredFailure } from "../reasons/legacy/state.ts";
 import { parseLegacyWarning, upgradePortProblem } from "../reasons/legacy/warnings.ts";
 import { failureSchema, nodeWarningSchema, pendingReasonSchema } from "../reasons/schemas.ts";
+import { vrrpReportSchema } from "./automation/public-address.ts";
 import {
   maxAwaitedTasks,
   maxImagePrefetches,
@@ -188,6 +189,7 @@ const reportSchema = z.object({
     .max(maxProbes)
     .optional(),
   replication: replicationReportSchema.exactOptional(),
+  vrrp: vrrpReportSchema.exactOptional(),
   tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),
   sshPorts: z.array(port).max(maxSshPorts).optional(),

@@ -110,6 +110,16 @@ const script: Script = {
     },
     {
       record: {
+        kind: "publicAddress",
+        name: "cluster",
+        spec: {
+          address: "192.0.2.100",
+          constraints: [{ key: "node.labels.edge", operator: "==", value: "true" }],
+        },
+      },
+    },
+    {
+      record: {
         kind: "nodeHook",
         name: "cluster",
         spec: {

@@ -6,6 +6,7 @@ import { ageKeySchemas } from "./age-key.ts";
 import { heartbeatSchemas } from "./heartbeat.ts";
 import { nodeHookSchemas } from "./node-hook.ts";
 import { policySchemas } from "./policy.ts";
+import { publicAddressSchemas } from "./public-address.ts";
 import { receiverSchemas } from "./receiver.ts";
 import { sourceSchemas } from "./source.ts";
 
@@ -30,6 +31,7 @@ export const automationSchema = z.discriminatedUnion("kind", [
   defineKind("heartbeat", heartbeatSchemas),
   defineKind("nodeHook", nodeHookSchemas),
   defineKind("policy", policySchemas),
+  defineKind("publicAddress", publicAddressSchemas),
   defineKind("receiver", receiverSchemas),
   defineKind("source", sourceSchemas),
 ]);

@@ -10,3 +10,10 @@ export const hookSchema = z.union([
       .regex(/^https?:\/\/[^\s/@]+(?:\/\S*)?$/),
   }),
 ]);
+
+export type Hook = z.infer<typeof hookSchema>;
+
+/** Sent to a hook's URL as a bearer token. */
+export const hookTokenSchema = z
+  .string()
+  .regex(/^[!-~]{1,4096}$/, "a token must be one word of printable ASCII");

@@ -18,12 +18,13 @@ export const automationLabels: Readonly<Record<AutomationKind, string>> = {
   heartbeat: "heartbeat",
   nodeHook: "node hook",
   policy: "policy",
+  publicAddress: "public address",
   receiver: "receiver",
   source: "source",
 };
 
 export function describeAutomation({ kind, name }: AutomationName): string {
-  return `${automationLabels[kind]} ${name}`;
+  return kind === "publicAddress" ? automationLabels[kind] : `${automationLabels[kind]} ${name}`;
 }
 
 /** Keeps its identity until a record of that kind changes. */

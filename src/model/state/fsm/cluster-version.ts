@@ -75,6 +75,8 @@ export const poolControlMinVersion = 8;
 export const shutdownMinVersion = 8;
 /** A node can extend its leases for a restart of its daemon. */
 export const leaseExtensionMinVersion = 8;
+/** The cluster can have a public address. */
+const publicAddressMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -292,6 +294,13 @@ const versionGates: readonly {
     rules: namedSourcesMinVersion,
     name: "A source's namespace, grant, age key, release, chart host or webhook host",
     appliesTo: (command) => command.kind === "put_automation" && isVersion8Source(command.record),
+  },
+  {
+    rules: publicAddressMinVersion,
+    name: "A public address",
+    appliesTo: (command) =>
+      (command.kind === "put_automation" || command.kind === "remove_automation") &&
+      command.record.kind === "publicAddress",
   },
   {
     rules: alertsMinVersion,
