@@ -27,6 +27,7 @@ export function startRouting(
       httpPort,
       httpsPort,
       webhookPort,
+      isShuttingDown: context.shutdown.isActive,
       gate,
       ports,
       engineDns: context.runtime.dns,

@@ -23,7 +23,7 @@ export const controlProtocolVersion = 1;
 /**
  * Incremented by each release that changes proxy behaviour, since a proxy can outlive an upgrade.
  */
-export const proxyRevision = 5;
+export const proxyRevision = 6;
 
 export const proxyWorkersMax = 16;
 

@@ -67,6 +67,9 @@ export type RoutingInputs = {
   readonly isBridgeIsolated?: boolean | undefined;
   /** Local tasks that are starting a container whose address is not known yet. */
   readonly starting?: ReadonlySet<TaskId> | undefined;
+  /** The node has yet to catch up with the leader, or to find that there is none. */
+  readonly isCatchingUp?: boolean | undefined;
+  readonly isShuttingDown?: boolean | undefined;
   /** Decides which certificates are valid. Without it, no route redirects to HTTPS. */
   readonly nowMs?: number | undefined;
 };

@@ -5,6 +5,7 @@ import { countIndex, groupIndex } from "../lib/map-index.ts";
 import { diffMaps, editMap } from "../lib/persistent-map.ts";
 import { parseFrontendKey } from "../model/state/frontends/frontend.ts";
 import { compareText, routeToNode, sameValue, tasksOf, tasksOnNode } from "../model/state/index.ts";
+import { findActiveAddress } from "../model/state/network/address-holders.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import {
   type DiscoveryService,
@@ -23,6 +24,7 @@ import {
   type ServicePlan,
 } from "./plan-routes.ts";
 import { planWebhooks } from "./plan-webhooks.ts";
+import type { UnreadyReason } from "./readiness.ts";
 import { findChanges } from "./route-changes.ts";
 import { hostRouteName } from "./route-names.ts";
 import type { RoutePlan } from "./route-table.ts";
@@ -210,12 +212,25 @@ function planHead({ inputs, nodeStatus }: NextPlans, all: IndexedTable["services
   const local = starting?.size ? tasksOnNode(state, self) : [];
   const services = [...new Set(local.flatMap(({ service }) => all.get(service) ?? []))];
   const expects = starting && planStartupIsolation({ services, self }, starting);
+  const unready = findUnreadyReason(inputs);
+  const publicAddress = findActiveAddress(state)?.spec.address;
   return {
     stateIndex: state.index,
+    ...(unready && { unready }),
+    ...(publicAddress && { publicAddress }),
     ...(holder && { httpsPortHolder: holder }),
     ...nodeStatus,
     ...(names && { names: { ...names, ...(expects && { expects }) } }),
   };
+}
+
+function findUnreadyReason(inputs: RoutingInputs): UnreadyReason | undefined {
+  const { state, self, previous } = inputs;
+  if (inputs.isShuttingDown) return "shutting-down";
+  // A proxy that has outlived its daemon has current routes. After a boot, they may be days old.
+  const hadCurrentRoutes = previous !== undefined && previous.head.unready !== "starting";
+  if (inputs.isCatchingUp && !hadCurrentRoutes) return "starting";
+  return state.nodes.get(self)?.eligibility === "drain" ? "drained" : undefined;
 }
 
 function haveSameRoutes(a: IndexedTable, b: IndexedTable): boolean {

@@ -4,6 +4,7 @@ import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { ProxyOptions } from "../model/spec/network/ingress-spec.ts";
 import type { DiscoveryTable, LocalityTiers } from "./discovery/index.ts";
+import type { UnreadyReason } from "./readiness.ts";
 
 /** A replica that can receive traffic. */
 export type Endpoint = {
@@ -89,6 +90,10 @@ export type RouteTable = {
   readonly version: number;
   /** Index of the cluster state that the table was planned from. */
   readonly stateIndex: number;
+  /** Fails the readiness check. As part of the table, it lasts through a daemon restart. */
+  readonly unready?: UnreadyReason | undefined;
+  /** A proxy with one listen address serves its ports on this one too, once the host has it. */
+  readonly publicAddress?: string | undefined;
   readonly publishedPorts: readonly PublishedPort[];
   /** Scoped ports. An older proxy would ignore `address` in `publishedPorts` and bind all. */
   readonly narrowPorts?: readonly ScopedPort[] | undefined;

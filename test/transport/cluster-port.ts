@@ -46,6 +46,8 @@ export async function startClusterPort(
       },
       isDaemonAttached: () => true,
       onRemovals: async () => undefined,
+      readiness: () => "ready",
+      onAddressAdded: () => undefined,
     },
   );
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {

@@ -69,6 +69,9 @@ type RouteLoopOptions = {
   readonly isBridgeIsolated?: ContainerRuntime["isBridgeIsolated"];
   /** The proxy keeps its existing table until this is true. */
   readonly isReady: ReadableCell<boolean>;
+  /** These two decide the readiness check. */
+  readonly isSettled?: ReadableCell<boolean>;
+  readonly isShuttingDown?: ReadableCell<boolean>;
   /** Notified when the proxy is ready for the containers that are about to start. */
   readonly gate?: Pick<StartGate, "starting" | "confirmed">;
   readonly clock: Clock;
@@ -160,6 +163,8 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       dnsServers: options.engineDns?.get().dnsServers,
       isBridgeIsolated: options.isBridgeIsolated?.get(),
       starting: starting.get(),
+      isCatchingUp: options.isSettled?.get() === false,
+      isShuttingDown: options.isShuttingDown?.get(),
       nowMs: clock.now(),
     };
     planned = await replan(inputs, signal);
@@ -177,6 +182,8 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       isReady,
       starting,
       options.ports?.history ?? [],
+      options.isSettled ?? [],
+      options.isShuttingDown ?? [],
       options.webhookPort ?? [],
       options.engineDns ?? [],
       options.isBridgeIsolated ?? [],

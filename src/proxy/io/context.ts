@@ -23,6 +23,8 @@ export type ProxyContext = {
   readonly middleware: MiddlewareState;
   /** Set after a hot restart. Every response then closes its connection. */
   isRetired?: boolean;
+  /** The host is about to stop. Clients are asked to reconnect, which takes them to another node. */
+  isShuttingDown?: boolean;
   /** Absent until a route has an access log. */
   accessLog?: AccessLog;
   readonly keys: KeyRing;

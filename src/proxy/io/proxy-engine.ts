@@ -34,7 +34,7 @@ import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
 import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
-import { toBinding } from "./listeners/bindings.ts";
+import { toBinding, withPublicAddress } from "./listeners/bindings.ts";
 import { ClusterPort } from "./listeners/cluster-port.ts";
 import { ConnectionLimit } from "./listeners/connection-limit.ts";
 import { Frontends } from "./listeners/frontends.ts";
@@ -101,6 +101,8 @@ export class ProxyEngine implements AsyncDisposable {
   readonly #backends: LiveBackends;
   /** Identifies the table's ports as of the last update of the listeners. */
   #listenersKey: string | undefined;
+  /** Whether the first table has been applied completely. */
+  #hasOpenedPorts = false;
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
@@ -170,6 +172,12 @@ export class ProxyEngine implements AsyncDisposable {
           usage: this.#usage,
         },
         isDaemonAttached: this.#options.isDaemonAttached,
+        readiness: () =>
+          this.#hasOpenedPorts ? (this.#current.table.head.unready ?? "ready") : "starting",
+        onAddressAdded: () => {
+          void this.#listeners.retry();
+          this.mesh.network.rebindPublishedPorts();
+        },
         serveMesh: (socket, nodes) => this.mesh.transport.serve(socket, nodes),
         onRemovals: (removedNodes, senders) => this.#onRemovalNotice(removedNodes, senders),
       });
@@ -207,6 +215,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#removedNodes = new Set(head.removedNodes);
     this.#removalNotifier.apply(head);
     await this.#applyTable(next);
+    this.#hasOpenedPorts = true;
     this.#listeners.dropInherited();
   }
 
@@ -245,6 +254,7 @@ export class ProxyEngine implements AsyncDisposable {
   async #applyTable(next: VersionedTable): Promise<void> {
     this.#current = next;
     const { table } = next;
+    this.#context.isShuttingDown = table.head.unready === "shutting-down";
     const releaseHeld = this.demands.applyTable(table);
     this.#backends.applyTable(next, this.#frontends);
     this.#clusterPort?.refuse(table.head.removedNodes ?? []);
@@ -321,7 +331,8 @@ export class ProxyEngine implements AsyncDisposable {
 
   /** Most tables change only endpoints, which needs no pass over the listeners. */
   async #updateListeners(): Promise<void> {
-    const key = `${this.tableVersion > 0} ${this.#frontends.listenersVersion} ${this.#https.port}`;
+    const { publicAddress } = this.#current.table.head;
+    const key = `${this.tableVersion > 0} ${this.#frontends.listenersVersion} ${this.#https.port} ${publicAddress}`;
     if (key === this.#listenersKey && this.#listeners.areAllOpen) return;
     this.#listenersKey = key;
     await this.#listeners.apply(this.#desiredListeners());
@@ -338,8 +349,9 @@ export class ProxyEngine implements AsyncDisposable {
     };
     // Keep ports closed until there is a table: a refused client tries another node, but not after
     // a 404.
-    const others =
+    const frontends =
       this.tableVersion === 0 ? [] : this.#frontends.listeners(configuration, this.#https.port);
+    const others = withPublicAddress(frontends, this.#current.table.head.publicAddress);
     const own = this.#options.workerRole?.selectListeners(cluster, others) ?? [cluster, ...others];
     return own.map((each) => ({ ...each, serve: this.mesh.intercept(each.serve) }));
   }

@@ -48,7 +48,13 @@ export type TableSections = { readonly [S in Section]: ReadonlyMap<string, Table
 /** The fields that do not grow with the number of services or tasks. */
 export type TableHead = Pick<
   RoutePlan,
-  "stateIndex" | "httpsPortHolder" | "silentNodes" | "removedNodes" | "unattendedNodes"
+  | "stateIndex"
+  | "unready"
+  | "publicAddress"
+  | "httpsPortHolder"
+  | "silentNodes"
+  | "removedNodes"
+  | "unattendedNodes"
 > & { readonly names?: DiscoverySettings | undefined };
 
 export type IndexedTable = TableSections & { readonly head: TableHead };

@@ -10,6 +10,7 @@ import {
   localityTiersSchema,
   nodeRouteSchema,
 } from "../discovery/index.ts";
+import { unreadyReasons } from "../readiness.ts";
 import type { RouteTable } from "../route-table.ts";
 import type { Section, TableEntries, TableHead } from "./indexed-table.ts";
 
@@ -87,6 +88,8 @@ export const entrySchemas: { readonly [S in Section]: z.ZodType<TableEntries[S]>
 
 export const headSchema = z.object({
   stateIndex: z.number().int().nonnegative(),
+  unready: z.enum(unreadyReasons).optional(),
+  publicAddress: text.optional(),
   httpsPortHolder: service.optional(),
   silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),
   removedNodes: z.array(node).readonly().optional(),

@@ -33,9 +33,16 @@ export class PublishedListeners implements Disposable {
   }
 
   /** Each call picks up changed host addresses and retries failed binds. */
-  async apply(directory: ServiceDirectory, host: string | undefined): Promise<void> {
+  async apply(
+    directory: ServiceDirectory,
+    host: string | undefined,
+    publicAddress?: string,
+  ): Promise<void> {
     const desired = new Map(
-      planBindings(directory, host).map((binding) => [JSON.stringify(binding), binding]),
+      planBindings(directory, host, publicAddress).map((binding) => [
+        JSON.stringify(binding),
+        binding,
+      ]),
     );
     this.#filesMax ??= await readOpenFilesMax();
     let capacity = this.#filesMax * socketShare;
@@ -69,6 +76,7 @@ export class PublishedListeners implements Disposable {
 function planBindings(
   { table }: ServiceDirectory,
   listenHost: string | undefined,
+  publicAddress: string | undefined,
 ): readonly RangeBinding[] {
   let addresses: readonly string[] | undefined;
   const chooseHosts = (
@@ -76,6 +84,7 @@ function planBindings(
     { port }: PublishedRange,
   ): readonly string[] => {
     if (address !== undefined) return [address];
+    if (listenHost !== undefined && publicAddress !== undefined) return [listenHost, publicAddress];
     addresses ??= listBindAddresses(listenHost);
     // A wildcard socket replies from whichever address the kernel picks, and blocks the port for
     // service listeners. Large ranges accept the former, or they would need too many sockets.

@@ -46,6 +46,8 @@ export type ServiceNetworkSettings = HostEnvironment & {
   readonly seatPath: string;
   /** The bind address of published ports. Undefined means all addresses. */
   readonly host: string | undefined;
+  /** Bound in addition to a specific `host`. */
+  readonly publicAddress?: string | undefined;
   /** Relays a pod's connection to the daemon's Kubernetes API, until it ends. */
   readonly passToApi?: (socket: Socket) => Promise<void>;
 };
@@ -70,6 +72,7 @@ export class ServiceNetworkManager {
   #steps: Promise<unknown> = Promise.resolve();
   #isClosed = false;
   #isChecking = false;
+  #isRebindQueued = false;
   #failedChecks = 0;
   #checkAtMs = 0;
   #retryAtMs = 0;
@@ -130,6 +133,18 @@ export class ServiceNetworkManager {
       }
     });
     return this.#refusals.take();
+  }
+
+  /** Picks up a new address of the host before the next check would. */
+  rebindPublishedPorts(): void {
+    if (this.#isRebindQueued) return;
+    this.#isRebindQueued = true;
+    void this.#enqueue(async () => {
+      this.#isRebindQueued = false;
+      const directory = this.#applied.get();
+      const { host, publicAddress } = this.#settings ?? {};
+      if (directory) await this.#published.apply(directory, host, publicAddress);
+    });
   }
 
   /** Must be called every second. */
@@ -207,7 +222,7 @@ export class ServiceNetworkManager {
       this.#offStatus = { way: "off", ...explainNoRoute(error, range), problems: [] };
     }
     this.#applied.set(directory);
-    await this.#published.apply(directory, settings.host);
+    await this.#published.apply(directory, settings.host, settings.publicAddress);
   }
 
   async #openHostNetwork(
@@ -250,7 +265,9 @@ export class ServiceNetworkManager {
     }
     const isInSync = (await this.#hostNetwork?.isInSync()) ?? this.#offStatus !== undefined;
     this.#failedChecks = isInSync ? 0 : this.#failedChecks + 1;
-    await (isInSync ? this.#published.apply(directory, settings.host) : this.#reconcile());
+    await (isInSync
+      ? this.#published.apply(directory, settings.host, settings.publicAddress)
+      : this.#reconcile());
   }
 }
 

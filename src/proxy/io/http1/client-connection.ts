@@ -196,7 +196,8 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
 
   #startRequest(head: RequestHead, bytes: Buffer): void {
     const exchange = dispatchRequest(head, bytes, this.#downstream, this);
-    if (this.#isDraining || this.#downstream.context.isRetired) exchange.disableKeepAlive();
+    const { isRetired, isShuttingDown } = this.#downstream.context;
+    if (this.#isDraining || isRetired || isShuttingDown) exchange.disableKeepAlive();
     const isComplete = exchange.isSent;
     const restStart = isComplete ? head.end + Math.max(0, head.contentLength) : head.end;
     if (restStart < bytes.length) this.#io.hold(bytes.subarray(restStart));

@@ -123,6 +123,8 @@ export class Http2Connection implements ServedConnection {
       if (idleMs >= lingerTimeoutMs) this.destroy();
     } else if (idleMs >= (this.#hasSettings ? clientIdleTimeoutMs : headTimeoutMs)) {
       this.drain();
+    } else if (this.#downstream.context.isShuttingDown && this.#hasSettings) {
+      this.drain();
     }
   }
 

@@ -24,6 +24,22 @@ export function toBinding(
   };
 }
 
+/** Repeats the bindings of a specific listen address on the cluster's public address. */
+export function withPublicAddress<Some extends Binding>(
+  bindings: readonly Some[],
+  publicAddress: string | undefined,
+): readonly Some[] {
+  if (publicAddress === undefined) return bindings;
+  const taken = new Set(
+    bindings.filter(({ host }) => host === publicAddress).map(({ port }) => port),
+  );
+  const repeated = bindings
+    .filter(({ address, port }) => address === undefined && !taken.has(port))
+    .filter(({ host }) => ![dualStackWildcard, "0.0.0.0", "::"].includes(host))
+    .map((binding) => ({ ...binding, address: publicAddress, host: publicAddress }));
+  return [...bindings, ...repeated];
+}
+
 /** Returns the HTTPS port, or undefined while no route uses TLS. */
 export function desiredHttpsPort(
   { httpsPort }: ProxyConfiguration,

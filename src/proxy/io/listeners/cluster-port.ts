@@ -1,5 +1,5 @@
-// Demultiplexes the cluster port into libp2p, the API, tunnels, mesh links, bulk connections and
-// MTU probes.
+// Demultiplexes the cluster port into libp2p, the API, tunnels, mesh links, bulk connections,
+// MTU probes and readiness checks.
 
 import type { Socket } from "node:net";
 import {
@@ -48,13 +48,14 @@ import {
 } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
+import { isFromThisHost, type ReadinessSource, serveReadiness } from "./readiness-endpoint.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
 /** First bytes: the length prefix of `/multistream/1.0.0`, and a TLS handshake record. */
 const libp2pFirst = 0x13;
 const tlsFirst = 0x16;
 
-type ClusterPortOptions = {
+type ClusterPortOptions = ReadinessSource & {
   readonly targets: TunnelTargets;
   /** Whether a daemon is attached and can accept connections. */
   readonly isDaemonAttached: () => boolean;
@@ -77,6 +78,11 @@ export class ClusterPort {
   #configuration: ProxyConfiguration;
   /** Limits connections whose protocol is not identified yet. */
   readonly #unclassified = new HandshakeLimiter({
+    max: unclassifiedMax,
+    maxPerSource: unclassifiedPerSourceMax,
+  });
+  /** The same for this host. A flood must not fail the check that keeps the floating address. */
+  readonly #localUnclassified = new HandshakeLimiter({
     max: unclassifiedMax,
     maxPerSource: unclassifiedPerSourceMax,
   });
@@ -125,7 +131,8 @@ export class ClusterPort {
 
   /** Serves a newly accepted connection. */
   readonly serve = (socket: Socket): ServedConnection => {
-    const release = this.#unclassified.acquire(socket.remoteAddress);
+    const limiter = isFromThisHost(socket) ? this.#localUnclassified : this.#unclassified;
+    const release = limiter.acquire(socket.remoteAddress);
     if (release === undefined) socket.destroy();
     else this.#classify(socket, release);
     return {
@@ -178,13 +185,7 @@ export class ClusterPort {
         linger(socket);
         break;
       default:
-        socket.end(
-          formatClosingResponse(
-            400,
-            "This port accepts only TLS and libp2p. Use https:// for the API.",
-          ),
-        );
-        linger(socket);
+        serveReadiness(socket, this.#options);
     }
   }
 

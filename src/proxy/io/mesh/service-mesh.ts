@@ -47,6 +47,7 @@ export class ServiceMesh implements AsyncDisposable {
       ...names,
       passToApi: (socket) => passToApi(socket, configuration.podApiSocketPath),
       host: isEverywhere === true ? undefined : listenAddress,
+      publicAddress: bindsAllAddresses ? undefined : table.head.publicAddress,
       ownPorts: new Set(bindsAllAddresses ? ports : []),
     });
   }

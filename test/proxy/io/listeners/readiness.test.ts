@@ -1,0 +1,100 @@
+import { once } from "node:events";
+import { Agent } from "node:http";
+import t from "tap";
+import { nodeId } from "../../../../src/lib/index.ts";
+import { noObservations } from "../../../../src/model/state/index.ts";
+import { writeProxyHeader } from "../../../../src/proxy/http/proxy-header.ts";
+import { planRoutes, type RoutingInputs } from "../../../../src/proxy/index.ts";
+import { parseReadinessRequest } from "../../../../src/proxy/readiness.ts";
+import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
+import { stateAfter } from "../../../model/state/states.ts";
+import {
+  backend,
+  exchangeRaw,
+  freePort,
+  local,
+  plan,
+  published,
+  sendRequest,
+  startBackend,
+  startProxyHarness,
+} from "../../fixtures/harness.ts";
+import { http2Request, openSession } from "../../fixtures/http2.ts";
+
+const check = "GET /ready HTTP/1.1\r\n\r\n";
+
+t.test(
+  "the cluster port reports the readiness of the table, without a daemon or Host",
+  async (t) => {
+    const { configuration, route } = await startProxyHarness(t);
+    const send = (text: string) => exchangeRaw(configuration.edgePort, text);
+    t.match(await send(check), /^HTTP\/1.1 503 .*\nstarting\n$/s);
+    await route({});
+    t.match(await send(check), /^HTTP\/1.1 200 .*\nready\n$/s);
+    t.match(await send("HEAD /ready?from=lb HTTP/1.0\r\n\r\n"), /^HTTP\/1.1 200 .*\r\n\r\n$/s);
+    t.match(await send("GET /readyz HTTP/1.0\r\n\r\n"), /^HTTP\/1.1 400 /);
+    await route({ unready: "drained" });
+    t.match(await send(check), /^HTTP\/1.1 503 .*\ndrained\n$/s);
+  },
+);
+
+t.test("a check may follow a PROXY header, and arrive in pieces of bounded length", async (t) => {
+  const peer = { address: "192.0.2.1", port: 1 };
+  for (const version of ["v1", "v2"] as const) {
+    const header = writeProxyHeader(version, { source: peer, destination: peer });
+    const bytes = Buffer.concat([header, Buffer.from("OPTIONS /ready HTTP/1.0\r\n")]);
+    const kinds = [...bytes.keys()].map(
+      (end) => parseReadinessRequest(bytes.subarray(0, end)).kind,
+    );
+    t.same([...new Set(kinds)], ["incomplete"]);
+    t.has(parseReadinessRequest(bytes), { kind: "check" });
+  }
+  t.has(parseReadinessRequest(Buffer.from(`GET /ready?${"x".repeat(2_000)}`)), { kind: "other" });
+});
+
+t.test("during a shutdown, requests are served and their connections are closed", async (t) => {
+  const { configuration, engine, route } = await startProxyHarness(t);
+  const replica = await startBackend(t, "a");
+  const hostRoutes = [{ host: "a.test", path: "/", backend: backend(local("a", replica.port)) }];
+  const agent = new Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  const request = () =>
+    sendRequest(configuration.httpPort, { host: "a.test", path: "/ready", agent });
+  await route({ hostRoutes });
+  t.not((await request()).headers["connection"], "close");
+  const session = await openSession(t, configuration.httpPort, "http");
+  await http2Request(session);
+  await route({ hostRoutes, unready: "shutting-down" });
+  t.has(await request(), { status: 200, headers: { connection: "close" } });
+  const goaway = once(session, "goaway");
+  engine.sweep();
+  const [errorCode] = await goaway;
+  t.equal(errorCode, 0);
+  await route({ hostRoutes });
+  t.not((await request()).headers["connection"], "close", "until it is cancelled");
+});
+
+t.test("a proxy with one listen address also serves the public one", async (t) => {
+  const { route } = await startProxyHarness(t);
+  const replica = await startBackend(t, "a");
+  const port = await freePort();
+  const publishedPorts = [published(port, [local("a", replica.port)])];
+  const publicAddress = "127.0.0.100";
+  const request = () => exchangeRaw(port, "GET / HTTP/1.0\r\nHost: a\r\n\r\n", publicAddress);
+  await route({ publishedPorts, publicAddress });
+  t.match(await request(), /^HTTP\/1.1 200 /);
+  await route({ publishedPorts });
+  t.equal(await request(), "");
+});
+
+t.test("a node is not ready while it catches up after a boot, is drained or stops", async (t) => {
+  const self = nodeId("n1");
+  const unready = (inputs: Partial<RoutingInputs>) =>
+    planRoutes({ self, state: stateAfter(), observations: noObservations, ...inputs }).unready;
+  t.equal(unready({}), undefined);
+  t.equal(unready({ isCatchingUp: true }), "starting");
+  t.equal(unready({ isCatchingUp: true, previous: indexTable(plan()) }), undefined, "a restart");
+  t.equal(unready({ isShuttingDown: true }), "shutting-down");
+  const state = stateAfter({ kind: "set_eligibility", nodeId: self, eligibility: "drain" });
+  t.equal(unready({ state }), "drained");
+});
