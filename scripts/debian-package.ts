@@ -108,7 +108,7 @@ Maintainer: ${email ? `${name} <${email}>` : name}
 Installed-Size: ${sizeKib}
 Depends: libc6 (>= 2.28), libstdc++6, libgcc-s1, libatomic1
 Recommends: nftables, iproute2
-Suggests: docker.io | docker-ce, openssh-client, git, bubblewrap
+Suggests: docker.io | docker-ce, openssh-client, git, bubblewrap, keepalived
 Section: admin
 Priority: optional
 Description: masterless container orchestrator

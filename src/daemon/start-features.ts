@@ -21,6 +21,7 @@ import { startImageChecks } from "../features/policy/images/io/start-image-check
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { labelOwnMounts } from "../features/prestart/io/label-mounts.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
+import { startPublicAddress } from "../features/public-address/io/start-public-address.ts";
 import {
   type Replication,
   startReplication,
@@ -92,9 +93,11 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     automationCredentials: secrets.automationCredentials,
     evacuateImages: images.evacuate,
   });
+  const publicAddress = startPublicAddress(context, secrets.automationCredentials);
   const all = combineFeatures([
     capacity,
     firewall,
+    publicAddress,
     workload,
     metrics,
     upgrades,
@@ -110,6 +113,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     meter: metrics.hostMeter,
     volumes: volumes.probes,
     replication: replication.report,
+    vrrp: publicAddress.report,
     eventsHead: events.journal.head,
     upgrade: upgrades.report,
     hasDiverged: digests.hasDiverged,

@@ -51,6 +51,9 @@ export type Paths = {
   readonly portHistory: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
+  /** The configuration and pid files of keepalived. Deleted when it stops. */
+  readonly keepalived: string;
+  readonly keepalivedLog: string;
   readonly watchdogSocket: string;
   readonly watchdogLog: string;
   /** A marker file, created when another program is found on port 443. */
@@ -133,6 +136,8 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     proxySocket: join(run, "proxy.sock"),
     httpsYieldedMarker: join(dataDirectory, "https-port-left"),
     proxyLog: join(dataDirectory, "proxy.log"),
+    keepalived: join(run, "skein-keepalived"),
+    keepalivedLog: join(dataDirectory, "keepalived.log"),
     watchdogSocket: join(run, "watchdog.sock"),
     watchdogLog: join(dataDirectory, "watchdog.log"),
     resolver: join(dataDirectory, "resolver"),

@@ -128,7 +128,7 @@ const loopbackByWildcard: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns the local address of this node's cluster port. */
-function localClusterAddress({ listen }: Settings): {
+export function localClusterAddress({ listen }: Settings): {
   readonly host: string;
   readonly port: number;
 } {

@@ -34,7 +34,7 @@ const hooks: readonly Hook[] = [
     inheritsEnvironment: true,
     call: (program, signal) =>
       new FirewallHook(program, `${program}.json`).notify(
-        { node: "n1", nodes: [], ports: [] },
+        { node: "n1", nodes: [], targets: [], ports: [] },
         signal,
       ),
   },

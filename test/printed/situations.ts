@@ -232,6 +232,12 @@ const serviceSituations: readonly Situation[] = [
   { pattern: /^skein policy set strict /, after: ["skein policy rm strict"] },
   { pattern: /^skein policy rm strict$/, before: ["skein policy set strict --deny-privileged"] },
   { pattern: /^skein policy (?:ls|check)\b/ },
+  {
+    pattern: /^skein node address show$/,
+    before: ["skein node address set --hook true"],
+    after: ["skein node address rm"],
+  },
+  { pattern: /^skein node address rm$/, before: ["skein node address set --hook true"] },
   { pattern: /^skein node hook set (?!--help)/, after: ["skein node hook rm"] },
   {
     pattern: /^skein node hook show$/,

@@ -18,6 +18,7 @@ import type { routes as certificates } from "./network/certificates.ts";
 import type { routes as connectivity } from "./network/connectivity.ts";
 import type { routes as firewall } from "./network/firewall.ts";
 import type { routes as ingress } from "./network/ingress.ts";
+import type { routes as publicAddress } from "./network/public-address.ts";
 import type { routes as accessLogs } from "./observability/access-logs.ts";
 import type { routes as alerts } from "./observability/alerts.ts";
 import type { routes as audit } from "./observability/audit.ts";
@@ -79,6 +80,7 @@ type Resources = {
   nodes: typeof nodes;
   notifications: typeof notifications;
   capacity: typeof capacity;
+  publicAddress: typeof publicAddress;
   offlineQueue: typeof offlineQueue;
   openapi: typeof openapi;
   owners: typeof owners;

@@ -16,6 +16,10 @@ import {
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import {
+  findActiveAddress,
+  listAddressHolders,
+} from "../../model/state/network/address-holders.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { redactMessage, redactService } from "./redact.ts";
@@ -71,6 +75,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
     ],
     closedPorts: closed,
     ...portAddresses(facts),
+    ...publicAddress(facts),
     unsettled: unsettledServices(facts, audience),
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined
@@ -206,6 +211,12 @@ function closedPorts(
         !problem.address && { isHttps: true as const }),
     })),
   );
+}
+
+function publicAddress(facts: ClusterFacts): Pick<StatusView, "publicAddress"> {
+  const address = findActiveAddress(facts.state)?.spec.address;
+  if (address === undefined) return {};
+  return { publicAddress: { address, holders: listAddressHolders(facts).map(({ name }) => name) } };
 }
 
 function portAddresses(facts: ClusterFacts): Pick<StatusView, "portAddresses"> {

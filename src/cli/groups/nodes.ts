@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import { clientAction, clusterWideAction } from "../command-action.ts";
-import { stringList, yesFlag } from "./arguments.ts";
+import { collect, stringList, yesFlag } from "./arguments.ts";
 
 const load = {
   lifecycle: () => import("../commands/deploy/lifecycle.ts"),
   node: () => import("../commands/cluster/node.ts"),
+  address: () => import("../commands/cluster/node-address.ts"),
   hook: () => import("../commands/cluster/node-hook.ts"),
   rebalance: () => import("../commands/cluster/rebalance.ts"),
   reboot: () => import("../commands/cluster/reboot.ts"),
@@ -72,6 +73,7 @@ export function addNodeCommands(program: Command): void {
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
   addRebootCommand(node);
+  addAddressCommands(node);
   addHookCommands(node);
   addRebalanceCommand(program);
 }
@@ -99,6 +101,36 @@ function addRebalanceCommand(program: Command): void {
       .description("spread stateless tasks onto emptier nodes, one at a time")
       .option("--dry-run", "list the moves without making them"),
     async (session, _, options) => (await load.rebalance()).rebalance(session, options),
+  );
+}
+
+function addAddressCommands(node: Command): void {
+  const address = node
+    .command("address")
+    .description("keep one public address on a ready node")
+    .exitOverride();
+  clientAction(
+    address
+      .command("set")
+      .description("float an address between the nodes with keepalived, or through a hook")
+      .argument("[IP]")
+      .option("--constraint <EXPRESSION>", "select nodes, as in node.labels.edge==true", collect)
+      .option("--hook <URL|COMMAND...>", "send the ready nodes here instead of running keepalived")
+      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL"),
+    async (session, [ip], options) =>
+      (await load.address()).setAddress(
+        session,
+        ip === undefined ? undefined : String(ip),
+        options,
+      ),
+  );
+  clientAction(
+    address.command("show").description("show the address, its holder and the ready nodes"),
+    async (session) => (await load.address()).showAddress(session),
+  );
+  clientAction(
+    address.command("rm").description("release the address, or stop calling its hook"),
+    async (session) => (await load.address()).removeAddress(session),
   );
 }
 

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
+import { Keepalived } from "../../features/public-address/io/keepalived.ts";
 import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { messageOf } from "../../lib/index.ts";
 import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
@@ -99,7 +100,7 @@ export async function uninstall(
       `No daemon is running, so the cluster cannot be notified.\n${formatRemovalHint(member.nodeId)}`,
     );
   }
-  if (member) steps.push(...planCleanup(settings, member, resources));
+  if (member) steps.push(...planCleanup(session, settings, member, resources));
   if (resources || flags.purge) steps.push(...planPodCleanup(session, paths.data));
   const pools = await planPoolCleanup(session, settings, flags);
   steps.push(...pools.steps);
@@ -216,12 +217,14 @@ async function planLeave(
 }
 
 function planCleanup(
+  { signal }: Session,
   { dataDirectory }: Settings,
   { nodeId }: MemberIds,
   resources: RuntimeResources | undefined,
 ): readonly InstallStep[] {
   const paths = resolveNodePaths(dataDirectory);
   const removeNetworking = async () => {
+    await new Keepalived(paths).stop({ signal });
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");

@@ -3,6 +3,7 @@
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
 import { awaitsReturn, type Explanations, explainPending } from "../../scheduler/index.ts";
+import { detectAddressAlerts } from "./address-alerts.ts";
 import {
   type ActiveAlert,
   type AlertCandidate,
@@ -150,6 +151,7 @@ export class AlertEvaluator {
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectNodeHookAlerts(context),
+      ...detectAddressAlerts(context),
       ...detectBackupAlerts(context),
       ...detectSourceAlerts(context),
       ...unschedulable,

@@ -186,6 +186,7 @@ const dedicatedReasons = [
   "mtu_black_hole",
   "cluster_backup_failed",
   "backups_paused",
+  "keepalived_missing",
 ] as const;
 const brokenReasons: ReadonlySet<AlertReason> = new Set([
   "proxy_down",

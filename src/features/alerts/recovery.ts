@@ -6,6 +6,7 @@ import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-warnings.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { poolStatusOf } from "../../model/state/replication/standby-rules.ts";
+import { hasOneHolder } from "./address-alerts.ts";
 import { type AlertReason, type OpenAlert, objectNameOf } from "./alert.ts";
 import { isBackendKnown } from "./backend-alerts.ts";
 import { type AlertContext, type EvaluatedService, toEvaluatedService } from "./context.ts";
@@ -43,6 +44,11 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
     (context, id, alert) =>
       context.state.nodes.get(id)?.eligibility !== "drain" || isViewSettled(context, alert),
   ),
+  address_unheld: hasOneHolder,
+  address_conflict: hasOneHolder,
+  address_hook_failed: durable,
+  address_suspended: durable,
+  keepalived_missing: nodeHasRechecked,
   node_hook_failed: durable,
   data_lost: durable,
   primary_down: hasVolumeRecovered,

@@ -29,6 +29,7 @@ import {
 } from "../../scheduler/index.ts";
 import { type SimulatedLoad, simulateLoad } from "../autoscale/index.ts";
 import type * as Replication from "../replication/what-if/index.ts";
+import { describeAddressOutcome } from "./address-outcome.ts";
 
 /** Dry runs of the scheduler, for `skein why` and `skein plan`. */
 
@@ -146,7 +147,13 @@ function outcomeView(
     hasQuorum,
     nowMs: now,
   });
-  const view = { services, ...(volumes && { volumes }), undecided };
+  const publicAddress = describeAddressOutcome(facts, { killed, hasQuorum });
+  const view = {
+    services,
+    ...(volumes && { volumes }),
+    ...(publicAddress && { publicAddress }),
+    undecided,
+  };
   if (!hasQuorum) return { ...view, pending: [], isComplete: true };
   const pending = [...result.explanations.values()].flat().map(pendingView);
   return { ...view, pending, isComplete: result.isComplete };

@@ -11,10 +11,14 @@ export type FirewallRules = {
   readonly ports: readonly FirewallPort[];
   /** Container bridges. Their traffic is filtered by the service discovery rules instead. */
   readonly bridges: readonly string[];
+  /** The nodes that may hold the floating address. */
+  readonly vrrpPeers?: readonly string[];
   /** If undefined, all traffic is accepted once the confirmation period ends. */
   readonly confirmed: FirewallExceptions | undefined;
   readonly unconfirmed: FirewallExceptions | undefined;
 };
+
+const vrrpProtocol = 112;
 
 const baseAcceptRules = [
   "ct state established,related accept",
@@ -33,7 +37,7 @@ const baseAcceptRules = [
  * rules are reverted even if no process is alive.
  */
 export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number): NftTable {
-  const { ports, bridges, confirmed, unconfirmed } = rules;
+  const { ports, bridges, vrrpPeers = [], confirmed, unconfirmed } = rules;
   const portSet = (protocol: string): NftSet => ({
     type: "inet_service; flags interval; auto-merge",
     elements: ports.filter((port) => port.protocol === protocol && !port.address).map(formatRange),
@@ -66,6 +70,7 @@ export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number
         "tcp dport @tcp_ports accept",
         "udp dport @udp_ports accept",
         ...ports.filter(({ address }) => address).map(acceptPort),
+        ...vrrpPeers.map((peer) => `meta l4proto ${vrrpProtocol} ${acceptSource(peer)}`),
         "meta nfproto @trial goto tried",
         "goto confirmed",
       ],

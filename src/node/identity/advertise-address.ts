@@ -42,10 +42,13 @@ export async function chooseAdvertiseAddress(
     known,
     others,
     present = listHostAddresses(),
+    publicAddress,
   }: {
     readonly known?: string | undefined;
     readonly others: readonly string[];
     readonly present?: readonly string[];
+    /** The kernel chooses it as the source on a holder that has lost its own address. */
+    readonly publicAddress?: string | undefined;
   },
 ): Promise<string> {
   const configured = configuredAddress(settings);
@@ -57,7 +60,7 @@ export async function chooseAdvertiseAddress(
   }
   for (const other of others.slice(0, maxPeersTried)) {
     const host = await findSourceAddress(other);
-    if (host !== undefined) return formatAddress({ host, port });
+    if (host !== undefined && host !== publicAddress) return formatAddress({ host, port });
   }
   // Between two DHCP leases the host has no address, so keep the known one.
   return formatAddress({ host: present[0] ?? knownHost ?? "127.0.0.1", port });

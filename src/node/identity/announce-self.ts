@@ -17,6 +17,7 @@ import {
   maxClusterVersion,
   sameValue,
 } from "../../model/state/index.ts";
+import { findActiveAddress } from "../../model/state/network/address-holders.ts";
 import { chooseAddressRange } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
@@ -69,16 +70,21 @@ export function startAnnouncing(context: NodeContext): void {
   const { paths, identity, libp2p, clock } = context;
   // A daemon also stops without its signal, for example when its node is removed.
   const signal = AbortSignal.any([context.signal, abortOnDispose(context.resources)]);
+  const listAddresses = createAddressCache({
+    list: listHostAddresses,
+    fingerprint: readRouteFingerprint,
+    links: readLinkFingerprint,
+    clock,
+  });
   announceSelf({
     ...context,
     signal,
     createToken: (request, options) => issueToken(context, request, options),
-    addresses: createAddressCache({
-      list: listHostAddresses,
-      fingerprint: readRouteFingerprint,
-      links: readLinkFingerprint,
-      clock,
-    }),
+    // The public address moves between hosts, so it is not this node's.
+    addresses: () => {
+      const publicAddress = findActiveAddress(context.state.get())?.spec.address;
+      return listAddresses().filter((address) => address !== publicAddress);
+    },
     assertNoDuplicateAt: (address) =>
       assertNoDuplicateAt(address, { dataDirectory: paths.data, identity, signal }),
     reconnect: () => libp2p.reconnect(),
@@ -176,6 +182,7 @@ async function buildNodeRecord(
       known: before?.address ?? membership.address,
       others: others.map(({ address }) => address),
       present: addresses(),
+      publicAddress: findActiveAddress(state.get())?.spec.address,
     }),
     labels: settings.labels,
     ...(assignedLabels === undefined ? {} : { assignedLabels }),

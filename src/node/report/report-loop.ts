@@ -78,6 +78,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly replication?: ReadableCell<NodeReport["replication"]>;
+  readonly vrrp?: ReadableCell<NodeReport["vrrp"]>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
   /** Polled: whether a fault requires that other nodes see this node's log index and digest. */
@@ -143,6 +144,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     const addresses = portAddresses.get();
     const used = usage.get();
     const replication = options.replication?.get();
+    const vrrp = options.vrrp?.get();
     const { appliedIndex, feeder } = log.get();
     return {
       nodeId: self,
@@ -165,6 +167,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
       ...omitIfEmpty("volumes", selectGossipedProbes(state.get(), options.volumes?.get() ?? [])),
       ...(replication && { replication }),
+      ...(vrrp && { vrrp }),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
       pending: truncatePending(pending.get()),
@@ -199,9 +202,13 @@ export function startReportLoop(options: ReportOptions): Disposable {
   }
 
   const sources = [
-    ...[options.volumes, options.replication, options.upgrade, options.discovery].filter(
-      (cell) => cell !== undefined,
-    ),
+    ...[
+      options.volumes,
+      options.replication,
+      options.vrrp,
+      options.upgrade,
+      options.discovery,
+    ].filter((cell) => cell !== undefined),
     ...(options.warningSources ?? []),
     state,
     statuses,

@@ -33,6 +33,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly meter: HostMeter;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
   readonly replication: ReadableCell<NodeReport["replication"]>;
+  readonly vrrp: ReadableCell<NodeReport["vrrp"]>;
   readonly eventsHead: ReadableCell<number>;
   readonly upgrade: ReadableCell<UpgradeReportFields>;
   readonly hasDiverged: () => boolean;
@@ -108,6 +109,7 @@ export async function startReporting(
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
       replication: sources.replication,
+      vrrp: sources.vrrp,
       upgrade: sources.upgrade,
       images,
       pending: sources.pending,

@@ -169,6 +169,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
         [
           "/v1/access-logs",
           "/v1/node-hook",
+          "/v1/public-address",
           "/v1/sources/shop",
           "/v1/volumes/none",
           "/v1/volumes/none/snapshots",

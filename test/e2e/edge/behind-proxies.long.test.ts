@@ -13,7 +13,7 @@ const skip = notLong ?? testHostsUnavailable() ?? longPackagesMissing() ?? false
 const timeout = 240_000;
 const numbers = [1, 2];
 const root = join(import.meta.dirname, "../../..");
-const guide = readFileSync(join(root, "docs/how-to/run-behind-a-proxy.md"), "utf8");
+const guide = readFileSync(join(root, "docs/how-to/public-address.md"), "utf8");
 const codeBlock = (language: string) =>
   guide.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 

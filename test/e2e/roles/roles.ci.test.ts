@@ -157,6 +157,11 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     { kind: "source", name: shop, spec: source },
     { kind: "source", name: zoo, spec: source },
     { kind: "nodeHook", name: "cluster", spec: hook },
+    {
+      kind: "publicAddress",
+      name: "cluster",
+      spec: { hook: hook.hook, constraints: Array.of<never>() },
+    },
   ] as const)
     await local.call("restoreAutomation", { body: { record }, signal });
   const createHolder = async (role: string, isScoped: boolean) => {

@@ -132,7 +132,7 @@ t.test(
     async function notify(hook: FirewallHook, numbers: readonly number[], node = "n1") {
       writeFileSync(`${program}.in`, "{}");
       const ports = numbers.map((number) => tcpPort(number, "shop/web"));
-      await hook.notify({ node, nodes: [], ports }, new AbortController().signal);
+      await hook.notify({ node, nodes: [], targets: [], ports }, new AbortController().signal);
       const { open, close } = JSON.parse(readFileSync(`${program}.in`, "utf8"));
       return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
     }

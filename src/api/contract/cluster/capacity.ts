@@ -1,6 +1,7 @@
 // API contract for the node hook and for rebalancing.
 
 import { z } from "zod";
+import { hookTokenSchema } from "../../../model/state/automation/hook.ts";
 import { nodeHookSchemas, shortageSchema } from "../../../model/state/automation/node-hook.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -43,11 +44,7 @@ export const routes = {
     summary: "Set the hook that adds and removes nodes",
     body: z.strictObject({
       spec: nodeHookSchemas.spec,
-      /** Sent to a URL as a bearer token. */
-      token: z
-        .string()
-        .regex(/^[!-~]{1,4096}$/, "a token must be one word of printable ASCII")
-        .optional(),
+      token: hookTokenSchema.optional(),
     }),
     response: z.object({ index: z.number() }),
   },

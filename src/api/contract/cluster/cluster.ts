@@ -83,6 +83,7 @@ export const statusViewSchema = z.object({
   hasPools: z.literal(true).optional(),
   /** Set if a namespace follows a Git repository. See `listSources`. */
   hasSources: z.literal(true).optional(),
+  publicAddress: z.object({ address: z.string(), holders: z.array(z.string()) }).optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });
 

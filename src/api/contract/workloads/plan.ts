@@ -51,6 +51,8 @@ export const whatIfViewSchema = z.object({
     .array(z.object({ service: z.string(), replicas: z.number(), reason: z.string() }))
     .optional(),
   isComplete: z.boolean(),
+  /** What would happen to the public address, if it leads to a killed node. */
+  publicAddress: z.string().optional(),
   /** Why the cluster could no longer commit changes. Empty if a quorum remains. */
   undecided: z.string().default(""),
 });

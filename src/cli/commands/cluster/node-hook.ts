@@ -1,15 +1,14 @@
 // Implements `skein node hook set`, `show` and `rm`.
 
 import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
-import { pluralize, shellQuoteIfNeeded } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { durationLiteral, formatBytes, formatCpus } from "../../../lib/units.ts";
-import { hookSchema } from "../../../model/state/automation/hook.ts";
 import { nodeHookSchemas } from "../../../model/state/automation/node-hook.ts";
 import { type DetailRows, formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
-import { readGivenFiles } from "../../session/text-file.ts";
+import { formatHookTarget, parseHook, readHookToken } from "./hook-flags.ts";
 
 type SetFlags = Readonly<
   Record<"maxNodes" | "addAfter" | "removeAfter" | "joinTimeout", string>
@@ -33,13 +32,7 @@ export async function setNodeHook(
   };
   if (!/^\d+$/.test(flags.maxNodes) || !shape.maxNodes.safeParse(spec.maxNodes).success)
     throw new CliError("usage", `--max-nodes is "${flags.maxNodes}". Give a number from 0 to 100.`);
-  if (flags.hookTokenFile && "command" in spec.hook)
-    throw new CliError(
-      "usage",
-      "--hook-token-file needs a URL. Let the command read the file itself.",
-    );
-  const [file] = await readGivenFiles(session, flags.hookTokenFile ? [flags.hookTokenFile] : []);
-  const body = { spec, token: file?.text.trim() };
+  const body = { spec, token: await readHookToken(session, spec.hook, flags.hookTokenFile) };
   const result = await session.client.call("setNodeHook", { body, signal: session.signal });
   show(
     session,
@@ -56,23 +49,6 @@ export async function setNodeHook(
     );
 }
 
-function parseHook(words: readonly string[]): NodeHookView["spec"]["hook"] {
-  const [first = ""] = words;
-  if (first.includes("://")) {
-    if (words.length === 1 && URL.canParse(first) && hookSchema.safeParse({ url: first }).success)
-      return { url: first };
-    throw new CliError(
-      "usage",
-      "The hook's URL is invalid. Write http(s)://HOST/PATH, without arguments or a password.",
-    );
-  }
-  if (/^(?:\/\S+|[^\s/]+)$/.test(first)) return { command: [...words] };
-  throw new CliError(
-    "usage",
-    `The leader cannot run "${first}". Give an absolute path, and each argument as a separate word.`,
-  );
-}
-
 function parseDelay(flag: string, text: string): number {
   const ms = parseDurationFlag(flag, text);
   if (shape.addAfterMs.safeParse(ms).success) return ms;
@@ -84,12 +60,8 @@ export async function showNodeHook(session: Session): Promise<void> {
 }
 
 function formatHook({ spec, isPaused, request, backoff, error, nodes }: NodeHookView): string {
-  const { hook } = spec;
   const rows: DetailRows = [
-    [
-      "hook",
-      "url" in hook ? hook.url : hook.command.map((word) => shellQuoteIfNeeded(word)).join(" "),
-    ],
+    ["hook", formatHookTarget(spec.hook)],
     ...(isPaused
       ? [
           [

@@ -136,6 +136,7 @@ function formatPlan(view: WhatIfView, project: string | undefined): string {
     formatTaskMoves(view, isOwn),
     others && `In other projects, including changes already in progress:\n${others}`,
     incomplete,
+    view.publicAddress ? `${view.publicAddress}\n` : "",
     undecided,
   ].join("");
 }

@@ -74,6 +74,7 @@ function formatStatus(
     ["leader", view.leader ?? "none"],
     ...(view.feeder === null ? [] : [["follows", view.feeder] as const]),
     ["nodes", formatNodes(view)],
+    ...addressRows(view),
     ["services", formatServices(view)],
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, see below`] as const] : []),
@@ -95,6 +96,17 @@ function formatStatus(
   if (alerts.length === 0 && key !== undefined)
     return `${facts}\nRequests are failing, although all tasks run. Check their logs: skein logs ${key}\n`;
   return `${facts}\n${formatAlerts(alerts, nowMs)}`;
+}
+
+function addressRows({ publicAddress }: StatusView): DetailRows {
+  if (publicAddress === undefined) return [];
+  const { address, holders } = publicAddress;
+  return [
+    [
+      "address",
+      holders.length > 0 ? `${address} on ${holders.join(", ")}` : `${address}, no known holder`,
+    ],
+  ];
 }
 
 function countMissingReplicas({ unsettled }: StatusView): number {

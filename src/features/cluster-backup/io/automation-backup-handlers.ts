@@ -41,7 +41,13 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
       });
       return { records, omitted: omitted.map(describeAutomation) };
     },
-    forLegacyClient: (backup) => ({ ...backup, records: backup.records.map(toLegacyRecord) }),
+    forLegacyClient: (backup) => {
+      const unknown = backup.records.filter(({ kind }) => kind === "publicAddress");
+      return {
+        records: backup.records.filter((record) => !unknown.includes(record)).map(toLegacyRecord),
+        omitted: [...backup.omitted, ...unknown.map(describeAutomation)],
+      };
+    },
   },
   restoreAutomation: {
     permission: { role: "admin" },
@@ -50,7 +56,7 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
       const { record: saved, credentials } = request.body;
       if (findAutomation(state.get(), saved.kind, saved.name)) return { isNew: false };
       const record = {
-        ...suspendSource(saved),
+        ...suspend(saved),
         credentials: credentials && automationCredentials.seal(saved, credentials),
       };
       await commit(submit, { kind: "put_automation", record, expectedVersion: 0 }, request);
@@ -77,9 +83,15 @@ function exportSourceStatus(state: ClusterState, name: string) {
   };
 }
 
-/** The newest commit may be the reason for the restore, or run a migration before the data is back. */
-function suspendSource(record: AutomationContent): AutomationContent {
-  return record.kind === "source"
-    ? { ...record, spec: { ...record.spec, isSuspended: true } }
-    : record;
+function suspend(record: AutomationContent): AutomationContent {
+  switch (record.kind) {
+    // The newest commit may be the reason for the restore, or run a migration before the data is back.
+    case "source":
+      return { ...record, spec: { ...record.spec, isSuspended: true } };
+    // The original cluster may still serve its clients there.
+    case "publicAddress":
+      return { ...record, spec: { ...record.spec, isSuspended: true } };
+    default:
+      return record;
+  }
 }

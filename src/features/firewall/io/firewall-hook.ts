@@ -13,10 +13,14 @@ import { readStateFile } from "../../../transport/io/state-file.ts";
 
 const timeoutMs = 60_000;
 
+type HookNode = { readonly name: string; readonly address: string };
+
 type HookInput = {
   readonly node: string;
-  /** All nodes of the cluster, for use as load balancer targets. */
-  readonly nodes: readonly { readonly name: string; readonly address: string }[];
+  /** All members. A firewall must admit those that are down too, or they could not return. */
+  readonly nodes: readonly HookNode[];
+  /** The nodes that a load balancer should use. */
+  readonly targets: readonly HookNode[];
   readonly ports: readonly FirewallPort[];
 };
 

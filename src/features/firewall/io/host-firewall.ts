@@ -23,7 +23,7 @@ type Options = {
   readonly clock: Pick<Clock, "monotonic">;
   /** Runs the lines as one transaction. */
   readonly nft: (lines: readonly string[]) => Promise<string>;
-  readonly requirements: () => Promise<Pick<FirewallRules, "ports" | "bridges">>;
+  readonly requirements: () => Promise<Pick<FirewallRules, "ports" | "bridges" | "vrrpPeers">>;
 };
 
 /** Holds the confirmed and the pending rules, and serializes changes to the table. */

@@ -1,4 +1,10 @@
 import type { FirewallPort } from "../../../api/contract/index.ts";
+import { ipAddressSchema } from "../../../model/state/automation/public-address.ts";
+import {
+  findFloatingAddress,
+  hostOf,
+  listAddressCandidates,
+} from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { findSshListeners, toSshPorts } from "../../../node/ports/ssh-ports.ts";
 import { findBridges } from "../../../proxy/discovery/index.ts";
@@ -33,6 +39,14 @@ export class InboundRequirements {
       ...ssh,
       ...planOpenPorts({ ...settings, ...inputs, clusterPort: settings.listen.port }),
     ];
+  }
+
+  vrrpPeers(): readonly string[] {
+    const state = this.#context.state.get();
+    if (findFloatingAddress(state) === undefined) return [];
+    return listAddressCandidates(state)
+      .map(hostOf)
+      .filter((host) => ipAddressSchema.safeParse(host).success);
   }
 
   bridges(): readonly string[] {

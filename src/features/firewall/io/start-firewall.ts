@@ -10,9 +10,11 @@ import {
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isRehearsal } from "../../../model/state/backups/rehearsal.ts";
-import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
+import { type ClusterNode, compareText } from "../../../model/state/index.ts";
+import { hostOf } from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
+import { listBalancerTargets } from "../hook-targets.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
 import { HostFirewall } from "./host-firewall.ts";
@@ -52,6 +54,7 @@ export function startFirewall(context: NodeContext): Firewall {
     requirements: async () => ({
       ports: await requirements.ports(),
       bridges: requirements.bridges(),
+      vrrpPeers: requirements.vrrpPeers(),
     }),
   });
   const hook = settings.firewallHook && new FirewallHook(settings.firewallHook, paths.hookedPorts);
@@ -70,6 +73,13 @@ export function startFirewall(context: NodeContext): Firewall {
     isReady,
     selectChanges(observations, ({ reports }) => [reports.get(self)]),
   ];
+  let targets: readonly ClusterNode[] | undefined;
+  const chooseTargets = () => {
+    // A node that is cut off sees all others as down, and must not make itself the only target.
+    if (targets === undefined || context.raft.status.get().hasQuorum)
+      targets = listBalancerTargets(state.get(), observations.get());
+    return targets;
+  };
   // Separate controllers, so that a slow cloud API does not delay the host's rules.
   const controllers = [
     startController({
@@ -89,13 +99,17 @@ export function startFirewall(context: NodeContext): Firewall {
     }),
     startController({
       ...common,
-      watch: hook ? inputs : [],
+      watch: hook ? [...inputs, selectChanges(observations, ({ members }) => [members])] : [],
       reconcile: async ({ signal }) => {
         if (!(hook && isReady.get())) return;
         // The hook may manage the firewall or load balancer of the original cluster.
         if (isRehearsal(state.get())) return;
         const ports = [...(await requirements.ports()), ...(firewall.confirmed?.allowed ?? [])];
-        await hook.notify({ node: name(), nodes: listNodeAddresses(state.get()), ports }, signal);
+        const nodes = toHookNodes([...state.get().nodes.values()]);
+        await hook.notify(
+          { node: name(), nodes, targets: toHookNodes(chooseTargets()), ports },
+          signal,
+        );
       },
     }),
   ].map((controller) => resources.use(controller));
@@ -124,8 +138,8 @@ export function startFirewall(context: NodeContext): Firewall {
   };
 }
 
-function listNodeAddresses({ nodes }: ClusterState) {
-  return [...nodes.values()]
-    .map(({ name, address }) => ({ name, address: splitAddress(address)?.host ?? address }))
+function toHookNodes(nodes: readonly ClusterNode[]) {
+  return nodes
+    .map((node) => ({ name: node.name, address: hostOf(node) }))
     .sort((a, b) => compareText(a.name, b.name));
 }

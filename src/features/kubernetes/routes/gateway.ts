@@ -6,7 +6,7 @@ import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
 import { recordsOf, type StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { attachRoute } from "../../../model/state/routes/attachment.ts";
 import type { GatewayListener } from "../../../model/state/routes/route-record.ts";
-import { listNodeAddresses } from "../cluster/facts.ts";
+import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
@@ -76,7 +76,7 @@ export const gateways: Resource<IGateway> = {
     }),
     present: presentGateway,
     inputs: (_stored, { state }) => [
-      state.nodes,
+      ingressAddressSource(state),
       recordsOf(state, "route"),
       recordsOf(state, "namespace"),
     ],
@@ -160,7 +160,7 @@ function presentGateway(gateway: IGateway, stored: StoredObject, view: View): IG
     supportedKinds: [{ group: gatewayApi.group, kind: "HTTPRoute" }],
     conditions: [...conditions, buildCondition(gateway, "ResolvedRefs")],
   }));
-  const addresses = listNodeAddresses(view).map(({ ip, hostname = "" }) =>
+  const addresses = listIngressAddresses(view).map(({ ip, hostname = "" }) =>
     ip ? { type: "IPAddress", value: ip } : { type: "Hostname", value: hostname },
   );
   return { ...gateway, status: { addresses, conditions, listeners } };

@@ -4,7 +4,7 @@ import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import type { IIngressBackend } from "kubernetes-models/networking.k8s.io/v1/IngressBackend";
 import type { IIngressClass } from "kubernetes-models/networking.k8s.io/v1/IngressClass";
 import type { IIngressRule } from "kubernetes-models/networking.k8s.io/v1/IngressRule";
-import { listNodeAddresses } from "../cluster/facts.ts";
+import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
@@ -55,9 +55,9 @@ export const ingresses: Resource<IIngress> = {
     compile: (ingress, context) => ({ record: compileIngress(ingress, context) }),
     present: (ingress, _stored, view) => ({
       ...ingress,
-      status: { loadBalancer: { ingress: listNodeAddresses(view) } },
+      status: { loadBalancer: { ingress: listIngressAddresses(view) } },
     }),
-    inputs: (_stored, { state }) => [state.nodes],
+    inputs: (_stored, { state }) => [ingressAddressSource(state)],
   },
 };
 

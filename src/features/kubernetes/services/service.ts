@@ -3,7 +3,7 @@
 import type { IService } from "kubernetes-models/v1/Service";
 import { clusterIpOf } from "../../../model/state/frontends/frontend.ts";
 import { hasRecord, type StoredObject } from "../../../model/state/objects/stored-object.ts";
-import { listNodeAddresses } from "../cluster/facts.ts";
+import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { nameOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
@@ -47,7 +47,7 @@ export const serviceResource: Resource<IService> = {
     validate: validateService,
     compile: compileService,
     present: presentService,
-    inputs: (stored, { state }) => [isPublished(stored) && state.nodes],
+    inputs: (stored, { state }) => [isPublished(stored) && ingressAddressSource(state)],
   },
   derived: {
     update: (_service, previous) => refuseWrite(previous),
@@ -96,7 +96,7 @@ function presentService(document: IService, stored: StoredObject, view: View): I
       ...(ports && { ports }),
       ...(clusterIP && { clusterIP, clusterIPs: [clusterIP] }),
     },
-    status: { loadBalancer: isPublished(stored) ? { ingress: listNodeAddresses(view) } : {} },
+    status: { loadBalancer: isPublished(stored) ? { ingress: listIngressAddresses(view) } : {} },
   };
 }
 

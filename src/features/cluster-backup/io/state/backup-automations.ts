@@ -49,9 +49,14 @@ export async function restoreAutomations(
     const name = describeAutomation(record);
     if (!isNew) note(`notice: the ${name} already exists, and is left as it is.\n`);
     if (isNew && output !== "json") print(`+ ${name}\n`);
-    if (isNew && record.kind === "source")
-      note(
-        `notice: the ${name} is suspended. When its data is back: skein source resume ${record.name}\n`,
-      );
+    const remedy = isNew && describeResumption(record);
+    if (remedy) note(`notice: the ${name} is suspended. ${remedy}\n`);
   }
+}
+
+function describeResumption(record: AutomationContent): string | undefined {
+  if (record.kind === "source") return `When its data is back: skein source resume ${record.name}`;
+  if (record.kind === "publicAddress")
+    return "Set it again once the original cluster is gone. For its settings: skein node address show";
+  return undefined;
 }

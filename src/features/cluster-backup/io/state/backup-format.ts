@@ -84,6 +84,7 @@ function chooseFormat(backup: CompleteBackup): number {
   if (backup.storage?.some(({ protection }) => protection)) return 5;
   if (owners?.some(({ kind }) => kind === "repository")) return 5;
   if (automations?.some(isVersion8Source)) return 5;
+  if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
   if (
     (objects ?? groups ?? offSite ?? automations) !== undefined ||
     services.some(hasProtectedVolume)

@@ -1,0 +1,76 @@
+// Decides this node's part in VRRP, from its last committed state. That needs no quorum.
+
+import type { NodeId } from "../../lib/index.ts";
+import {
+  ipAddressSchema,
+  maxAddressCandidates,
+} from "../../model/state/automation/public-address.ts";
+import type { ClusterState, Observations } from "../../model/state/index.ts";
+import {
+  findFloatingAddress,
+  hostOf,
+  listAddressCandidates,
+  listAvailableCandidates,
+  mayBeServing,
+} from "../../model/state/network/address-holders.ts";
+import { isInService } from "../../model/state/scheduling/shutdown.ts";
+
+/**
+ * Priorities only order the backups. High ones shorten a takeover, and the step gives each backup
+ * 25 ms to hear that the one before it has taken over.
+ */
+const highestPriority = 254;
+const priorityStep = 13;
+
+type Inputs = {
+  readonly self: NodeId;
+  readonly state: ClusterState;
+  readonly observations: Observations;
+};
+
+export type VrrpPlan = {
+  readonly address: string;
+  /** This node's advertised address. */
+  readonly source: string;
+  readonly peers: readonly string[];
+  readonly priority: number;
+  /** A drained node still proxies, so it holds the address if no other node can. */
+  readonly holdsWhileDrained: boolean;
+};
+
+/**
+ * Returns undefined if this node must not run keepalived. `formerPeers` keep getting advertisements:
+ * a node that has not learned of its removal would take their absence for the holder's death.
+ */
+export function planVrrp(inputs: Inputs, formerPeers: readonly string[]): VrrpPlan | undefined {
+  const { self, state } = inputs;
+  const address = findFloatingAddress(state);
+  const candidates = listAddressCandidates(state);
+  const own = candidates.find(({ id }) => id === self);
+  if (address === undefined || own === undefined) return undefined;
+  const source = hostOf(own);
+  const peers = [...new Set([...candidates.map(hostOf), ...formerPeers])]
+    .filter((peer) => peer !== source && isSameFamily(peer, address))
+    .slice(0, 2 * maxAddressCandidates);
+  return {
+    address,
+    source,
+    peers,
+    priority: highestPriority - priorityStep * candidates.indexOf(own),
+    holdsWhileDrained: !isInService(own) && !listAvailableCandidates(inputs).some(isInService),
+  };
+}
+
+/** Whether a holder does not advertise to this node yet, which would then become a second one. */
+export function isUnknownToHolder({ self, state, observations }: Inputs, source: string): boolean {
+  return state.nodes.values().some((node) => {
+    const vrrp = observations.reports.get(node.id)?.vrrp;
+    if (node.id === self || !vrrp?.isHolder) return false;
+    return mayBeServing(observations, node) && !vrrp.peers.includes(source);
+  });
+}
+
+/** False for a host name. */
+export function isSameFamily(host: string, address: string): boolean {
+  return ipAddressSchema.safeParse(host).success && host.includes(":") === address.includes(":");
+}
