@@ -105,6 +105,8 @@ export function startUpgrades(
   }
 
   const call = serveUnary({ network, clock }, upgradeProtocol, async (request, { from }) => {
+    // The CLI restarts the next node on this response, so this one must be back in the quorum.
+    if (request.kind === "look") await whenCell(context.isSettled, Boolean, { signal });
     if (request.kind !== "stage") return await upgrader.handle(request);
     requester = from;
     await Promise.race([upgrader.handle(request), clock.sleep(longPollMs, { signal })]);
