@@ -22,6 +22,7 @@ import {
 import { schedulabilityCommands } from "../../model/state/scheduling/schedulability.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
+import { handOverVolumes } from "./hand-over-volumes.ts";
 import { findRemovableNode } from "./removable-node.ts";
 
 /** Resolves to undefined if the node does not respond. */
@@ -76,14 +77,17 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
   removeNode: {
     permission: { role: "admin" },
     audit: "raft-log",
-    handle: async (request, { facts, submit }) => {
+    handle: async (request, { facts, submit, clock }) => {
       const { params, query } = request;
       const isForced = query.force === "true";
-      const node = findRemovableNode(facts(), params.node, {
-        isForced,
-        mayBeSelf: query.self === "true",
-      });
-      const { id, name } = node;
+      const check = () =>
+        findRemovableNode(facts(), params.node, { isForced, mayBeSelf: query.self === "true" });
+      const { id, name } = check();
+      const drain = () =>
+        commit(submit, { kind: "set_eligibility", nodeId: id, eligibility: "drain" }, request);
+      await handOverVolumes({ facts, drain, clock }, id, request);
+      // Another voter may have failed meanwhile.
+      check();
       const { state, observations } = facts();
       const volumes = neededVolumesOn(state, [id], observations);
       const storage = storageLeftOn(state, [id], observations);
