@@ -174,11 +174,11 @@ export class FailureDetector {
 
   #runRound(signal: AbortSignal): void {
     const { self, members, lastContactMs, clock, timing, onReleased } = this.#options;
-    const present = members().filter(({ status }) => status !== "left");
+    const present = members();
     const idsOf = (list: readonly MemberEntry[]) => list.map(({ nodeId }) => nodeId);
-    // Failed members are still pinged, since they may return. Their own targets pass to their
-    // neighbours on the ring.
-    const running = present.filter(({ status }) => status !== "failed");
+    // Members that have failed or left are still pinged, since they may return. Their own targets
+    // pass to their neighbours on the ring.
+    const running = present.filter(({ status }) => status !== "failed" && status !== "left");
     const suspectable = new Set(idsOf(running));
     const watched = new Set([
       ...selectWatchTargets(self, idsOf(running)),

@@ -305,12 +305,19 @@ t.test("a failed member is still pinged, but not probed indirectly", async (t) =
   t.strictSame([harness.probes, harness.suspected, harness.isolated], [[], [], []]);
 });
 
-t.test("a member that left is not pinged", async (t) => {
-  await using harness = new Harness({ others: { ...few, target: "left" }, responds: () => true });
-  await harness.clock.advance(5_000);
-  t.notOk(harness.pinged.includes(target));
-  t.ok(harness.pinged.includes(nodeId("h1")));
-});
+t.test(
+  "a member that left is still pinged, since it may not be able to dial when it returns",
+  async (t) => {
+    await using harness = new Harness({
+      others: { ...few, target: "left" },
+      responds: allButTarget,
+    });
+    await harness.clock.advance(5_000);
+    t.ok(harness.pinged.includes(target));
+    t.strictSame(harness.suspected, []);
+    t.ok(harness.pinged.includes(nodeId("h1")));
+  },
+);
 
 t.test("after a local stall, no member is suspected for several rounds", async (t) => {
   await using harness = new Harness({ others: few, responds: () => true });
