@@ -2,7 +2,7 @@
 
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
-import { drainProxy, leaveGossip } from "../features/shutdown/io/leave.ts";
+import { leaveGossip, waitForProxyExit } from "../features/shutdown/io/leave.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
 import { openRaftLog } from "../node/consensus/start-raft.ts";
 import type { DaemonOptions } from "../node/context.ts";
@@ -45,9 +45,12 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     stop: async ({ keepProxy }) => {
       await resignLeadership(context);
       await leaveGossip(context);
-      if (context.shutdown.isActive.get()) await drainProxy(context);
-      else if (!keepProxy) await context.proxy.stop();
+      const isHostShuttingDown = context.shutdown.isActive.get();
+      const proxyPid = context.proxy.pid.get();
+      if (isHostShuttingDown || !keepProxy) await context.proxy.stop();
       await resources.disposeAsync();
+      // Only now, because the daemon's own peer connections pass through the proxy.
+      if (isHostShuttingDown) await waitForProxyExit(proxyPid, context.clock);
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };

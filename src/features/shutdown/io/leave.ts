@@ -1,5 +1,6 @@
 // The last steps, when the daemon itself is stopped.
 
+import type { Clock } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { shutdownMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import { clusterVersionOf } from "../../../model/state/index.ts";
@@ -28,10 +29,9 @@ export async function leaveGossip(context: NodeContext): Promise<void> {
   await clock.sleep(sendMs, { signal: new AbortController().signal });
 }
 
-/** Waits for the proxy's requests in flight. The network stays up until the daemon has exited. */
-export async function drainProxy({ proxy, clock }: NodeContext): Promise<void> {
+/** Waits for a stopped proxy's requests in flight. The network stays up until the daemon exits. */
+export async function waitForProxyExit(pid: number | undefined, clock: Clock): Promise<void> {
   const signal = timeoutSignal(2 * shutdownDrainTimeoutMs);
-  const identity = readProcessIdentity(proxy.pid.get());
-  await proxy.stop();
+  const identity = readProcessIdentity(pid);
   while (findRunningPid(identity) !== undefined) await clock.sleep(pollMs, { signal });
 }
