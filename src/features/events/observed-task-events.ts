@@ -12,7 +12,10 @@ export function taskStatusEvents(
   before: readonly TaskStatus[],
   after: readonly TaskStatus[],
   fieldsFor: (task: TaskId) => TaskEventFields & Pick<EventDraft, "node">,
-  { startedAtMs }: { readonly startedAtMs: number },
+  {
+    startedAtMs,
+    isShuttingDown = false,
+  }: { readonly startedAtMs: number; readonly isShuttingDown?: boolean },
 ): readonly EventDraft[] {
   const known = new Map(before.map((status) => [status.taskId, status]));
   const drafts: EventDraft[] = [];
@@ -22,7 +25,8 @@ export function taskStatusEvents(
     if (previous === status) continue;
     const { placedAtMs, ...fields } = fieldsFor(status.taskId);
     const found = diffStatus(previous, status, { startedAtMs, placedAtMs });
-    for (const [reason, message, failure] of found) {
+    for (const event of found) {
+      const [reason, message, failure] = isShuttingDown ? asShutdownEvent(event) : event;
       drafts.push({ reason, ...fields, message, ...(failure && { failure }) });
     }
   }
@@ -43,6 +47,15 @@ type StatusEvent = readonly [
   message: string,
   failure?: TaskFailure | undefined,
 ];
+
+/** A container that was stopped for a shutdown restarts only after the boot. */
+function asShutdownEvent(event: StatusEvent): StatusEvent {
+  const [reason, , failure] = event;
+  const isSuspended = reason === "Restarted" && failure?.reason === "interrupted";
+  return isSuspended
+    ? ["Stopped", "The container has stopped for the shutdown of its host."]
+    : event;
+}
 
 function diffStatus(
   previous: TaskStatus | undefined,

@@ -177,7 +177,11 @@ export function taskRequirements(
 /**
  * Describes a node that is not alive, with how long it has been so and when its tasks are replaced.
  */
-function notAliveMessage({ now }: SchedulerView, { status, lostAtMs, sinceMs }: NodeInfo): string {
+function notAliveMessage(
+  { now }: SchedulerView,
+  { node, status, lostAtMs, sinceMs }: NodeInfo,
+): string {
+  if (isShuttingDown(node)) return "the node has shut down, and is expected back";
   const wait = lostAtMs === undefined ? 0 : lostAtMs - now;
   const outlook = wait > 0 ? `, and its tasks will be replaced in ${seconds(wait)} s` : "";
   // The node is treated as failed, but may just be joining.

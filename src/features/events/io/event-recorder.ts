@@ -8,6 +8,7 @@ import {
   nodeName,
   type TaskStatus,
 } from "../../../model/state/index.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Explanations } from "../../../scheduler/index.ts";
 import {
@@ -127,7 +128,8 @@ export class EventRecorder {
       const state = this.#stateWithSelf();
       const node = nodeName(state, self);
       const fieldsFor = (id: TaskStatus["taskId"]) => ({ ...taskEventFields(state, id), node });
-      this.note(...taskStatusEvents(before, after, fieldsFor, { startedAtMs }));
+      const daemon = { startedAtMs, isShuttingDown: isShuttingDown(state.nodes.get(self)) };
+      this.note(...taskStatusEvents(before, after, fieldsFor, daemon));
       before = after;
     };
     check();
