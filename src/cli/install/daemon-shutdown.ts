@@ -2,15 +2,24 @@
 
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
+import { isHostStopping } from "../../lib/io/systemd-state.ts";
 import { CliError } from "../session/cli-error.ts";
 import { findLocalSocket, parseSocketPath } from "../session/connection.ts";
 import type { Session } from "../session/session.ts";
 import { fetchLocalStatus } from "./system.ts";
 
+type ShutdownFlags = {
+  readonly host?: string;
+  readonly cancel?: boolean;
+  readonly ifHostStopping?: boolean;
+};
+
 export async function prepareShutdown(
   { environment, print, note, signal }: Session,
-  { host, cancel }: { readonly host?: string; readonly cancel?: boolean },
+  { host, cancel, ifHostStopping }: ShutdownFlags,
 ): Promise<void> {
+  // The unit that runs this also stops whenever skein.service does, which must move nothing.
+  if (ifHostStopping && !(await isHostStopping({ signal }))) return;
   const socket = parseSocketPath(host ?? `unix:${findLocalSocket(environment)}`);
   if (socket === undefined)
     throw new CliError("usage", `--host: this command acts only locally. Run it on ${host}`);

@@ -3,6 +3,7 @@
 
 import type { Abortable } from "../../../lib/index.ts";
 import { runCommand } from "../../../lib/io/run-command.ts";
+import { isHostStopping, readProperty } from "../../../lib/io/systemd-state.ts";
 import { shutdownLimitMs } from "../sequence.ts";
 
 const unit = "skein-shutdown.service";
@@ -27,30 +28,38 @@ const neededUnits = [
   "wg-quick.target",
 ];
 
-/** The unit also stops with skein.service, which must move nothing. */
-const stopScript =
-  'if systemctl is-system-running | grep -qx stopping; then exec "$NODE" "$MAIN" daemon-shutdown --host "$SOCKET"; fi';
-
 type UnitSettings = {
   readonly mainPath: string;
   readonly apiSocket: string;
   readonly poolDirectory: string | undefined;
 };
 
-/** Replaces the unit of an earlier daemon, which may name another version's program. */
+/** Replaces the unit of an earlier daemon if it names another version's program. */
 export async function startShutdownUnit(
   { mainPath, apiSocket, poolDirectory }: UnitSettings,
   options: Abortable,
 ): Promise<void> {
   if (await isHostStopping(options)) return;
-  if ((await readProperty(["LoadState", unit], options)) === "loaded")
-    await runCommand(["systemctl", "stop", unit], options);
+  // No shell script: systemd 252 garbles `$` and `;` in a transient unit at the next daemon-reload.
+  const command = [
+    process.execPath,
+    mainPath,
+    "daemon-shutdown",
+    "--if-host-stopping",
+    "--host",
+    apiSocket,
+  ];
+  if ((await readProperty(["LoadState", unit], options)) === "loaded") {
+    const isCurrent = (await readProperty(["ExecStop", unit], options)).includes(command.join(" "));
+    await runCommand(["systemctl", isCurrent ? "start" : "stop", unit], options);
+    if (isCurrent) return;
+  }
   const properties = [
     "Type=oneshot",
     "PartOf=skein.service",
     `After=${neededUnits.join(" ")}`,
     ...(poolDirectory ? [`RequiresMountsFor=${JSON.stringify(poolDirectory)}`] : []),
-    `ExecStop=-/bin/sh -c '${stopScript}'`,
+    `ExecStop=-${command.map((word) => JSON.stringify(word)).join(" ")}`,
     `TimeoutStopSec=${shutdownLimitMs}ms`,
   ];
   await runCommand(
@@ -62,9 +71,6 @@ export async function startShutdownUnit(
       "--collect",
       "--no-block",
       "--quiet",
-      `--setenv=NODE=${process.execPath}`,
-      `--setenv=MAIN=${mainPath}`,
-      `--setenv=SOCKET=${apiSocket}`,
       ...properties.map((property) => `--property=${property}`),
       "/bin/true",
     ],
@@ -76,19 +82,4 @@ export async function startShutdownUnit(
 export async function isSystemService(options: Abortable): Promise<boolean> {
   if (process.env["INVOCATION_ID"] === undefined || process.getuid?.() !== 0) return false;
   return (await readProperty(["MainPID", "skein.service"], options)) === String(process.pid);
-}
-
-export async function isHostStopping(options: Abortable): Promise<boolean> {
-  return (await readProperty(["SystemState"], options)) === "stopping";
-}
-
-async function readProperty(
-  query: readonly [name: string] | readonly [name: string, unit: string],
-  options: Abortable,
-): Promise<string> {
-  const output = await runCommand(
-    ["systemctl", "show", "--value", "--property", ...query],
-    options,
-  );
-  return output.trim();
 }

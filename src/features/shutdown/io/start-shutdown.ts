@@ -3,13 +3,14 @@ import type { Agent } from "../../../agent/index.ts";
 import { readInboundConnections } from "../../../agent/io/socket-tables.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { type Abortable, messageOf, startController } from "../../../lib/index.ts";
+import { isHostStopping } from "../../../lib/io/systemd-state.ts";
 import { tasksOnNode } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { isStillUsed } from "../../../proxy/controller/open-connections.ts";
 import { startShutdownEndLoop } from "../end-loop.ts";
 import { shutdownHandlers } from "../shutdown-handlers.ts";
 import { ShutdownRunner } from "../shutdown-runner.ts";
-import { isHostStopping, isSystemService, startShutdownUnit } from "./shutdown-unit.ts";
+import { isSystemService, startShutdownUnit } from "./shutdown-unit.ts";
 import { updateServiceUnit } from "./update-service-unit.ts";
 
 /** Lets this node prepare for its host's shutdown, and return from it. */
