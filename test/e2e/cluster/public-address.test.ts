@@ -192,8 +192,8 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
   });
 
   await step("after a partition, one node holds it, and the router knows which", async (t) => {
-    // The first holder has the highest priority, so the router's last announcement is the loser's.
     const before = holder();
+    t.equal(before, 1, "the oldest node wins, though the router last heard from another");
     hosts.cut(before);
     await until("both sides hold it", () => holders().length === 2 && answers());
     hosts.heal(before);

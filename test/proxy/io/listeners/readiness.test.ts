@@ -1,10 +1,12 @@
 import { once } from "node:events";
 import { Agent } from "node:http";
+import { connect } from "node:net";
 import t from "tap";
 import { nodeId } from "../../../../src/lib/index.ts";
 import { noObservations } from "../../../../src/model/state/index.ts";
 import { writeProxyHeader } from "../../../../src/proxy/http/proxy-header.ts";
 import { planRoutes, type RoutingInputs } from "../../../../src/proxy/index.ts";
+import { unclassifiedMax } from "../../../../src/proxy/io/limits.ts";
 import { parseReadinessRequest } from "../../../../src/proxy/readiness.ts";
 import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { stateAfter } from "../../../model/state/states.ts";
@@ -51,6 +53,21 @@ t.test("a check may follow a PROXY header, and arrive in pieces of bounded lengt
   }
   t.has(parseReadinessRequest(Buffer.from(`GET /ready?${"x".repeat(2_000)}`)), { kind: "other" });
 });
+
+t.test(
+  "a check from this host is answered while other clients fill the port's limit",
+  async (t) => {
+    const { configuration, route } = await startProxyHarness(t);
+    await route({});
+    const port = configuration.edgePort;
+    const silent = Array.from({ length: unclassifiedMax }, (_, index) =>
+      connect({ host: "127.0.0.1", port, localAddress: `127.0.0.${2 + (index % 16)}` }),
+    );
+    await Promise.all(silent.map((socket) => once(socket, "connect")));
+    t.match(await exchangeRaw(port, check), /^HTTP\/1.1 200 /);
+    for (const socket of silent) socket.destroy();
+  },
+);
 
 t.test("during a shutdown, requests are served and their connections are closed", async (t) => {
   const { configuration, engine, route } = await startProxyHarness(t);
