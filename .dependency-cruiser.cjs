@@ -258,6 +258,7 @@ const mayImport = {
     "api/views",
     "api/server",
     "node",
+    "features/shutdown",
   ],
   "features/capacity": [
     "lib",

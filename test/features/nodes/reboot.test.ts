@@ -155,7 +155,7 @@ t.test("rebootNode: a request that is repeated after the boot does nothing", asy
 });
 
 t.test("systemdHost: a process that is not the service may not reboot its host", async (t) => {
-  t.match(await systemdHost.findRefusal(), "does not run as the host's systemd service");
+  t.match(await systemdHost.findRefusal({ signal }), "does not run as the host's systemd service");
 });
 
 t.test("listRebootBlockers: names silent nodes, and a standby that is behind", async (t) => {

@@ -42,7 +42,7 @@ const rebootProtocol = unaryProtocol({
 export type RebootableHost = {
   readonly bootId: () => Promise<string>;
   /** Why the host must not be rebooted, and the remedy. */
-  readonly findRefusal: () => Promise<string | undefined>;
+  readonly findRefusal: (options: Abortable) => Promise<string | undefined>;
   /** Resolves once the shutdown has begun. */
   readonly reboot: () => Promise<void>;
 };
@@ -76,7 +76,7 @@ export function serveReboots(deps: Deps) {
   }
 
   async function decide({ bootId, ignore }: RebootRequest, options: Abortable): Promise<Outcome> {
-    const refusal = await host.findRefusal();
+    const refusal = await host.findRefusal(options);
     if (refusal !== undefined) return { kind: "refused", message: refusal };
     const hosts = new Map(await askAll(options));
     // This node's own mark is no obstacle.
@@ -94,8 +94,8 @@ export function serveReboots(deps: Deps) {
     return { kind: "started" };
   }
 
-  const check = serveUnary(deps, checkProtocol, async () => {
-    const refusal = await host.findRefusal();
+  const check = serveUnary(deps, checkProtocol, async (_, options) => {
+    const refusal = await host.findRefusal(options);
     return { bootId: await host.bootId(), ...(refusal && { refusal }) };
   });
 

@@ -78,8 +78,17 @@ export async function startShutdownUnit(
   );
 }
 
-/** Whether this process is the daemon of skein.service, and may manage units. */
+export async function isShutdownUnitActive(options: Abortable): Promise<boolean> {
+  return (await readProperty(["ActiveState", unit], options)) === "active";
+}
+
+/**
+ * Whether this process is the daemon of skein.service, and may manage units. Both IDs must match:
+ * children inherit the invocation ID, and a PID can recur in another namespace.
+ */
 export async function isSystemService(options: Abortable): Promise<boolean> {
-  if (process.env["INVOCATION_ID"] === undefined || process.getuid?.() !== 0) return false;
+  const invocation = process.env["INVOCATION_ID"];
+  if (!invocation || process.getuid?.() !== 0) return false;
+  if ((await readProperty(["InvocationID", "skein.service"], options)) !== invocation) return false;
   return (await readProperty(["MainPID", "skein.service"], options)) === String(process.pid);
 }
