@@ -172,11 +172,15 @@ async function expectNoOutage(t: Test, cluster: Cluster, work: () => Promise<unk
   const failed = direct.filter(hasFailed);
   t.comment(`${failed.length} of ${direct.length} requests to the floating address failed`);
   t.strictSame(
-    failed.filter((sample) => !spansMove(sample)),
+    failed.filter((sample) => !spansMove(sample)).slice(0, 10),
     [],
     "requests to the address fail only as it moves",
   );
-  t.strictSame(balanced.filter(hasFailed), [], `none of ${balanced.length} fails through HAProxy`);
+  t.strictSame(
+    balanced.filter(hasFailed).slice(0, 10),
+    [],
+    `none of ${balanced.length} fails through HAProxy`,
+  );
 }
 
 t.test("three hosts reboot under load", { skip, timeout }, async (t) => {

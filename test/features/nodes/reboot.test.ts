@@ -9,8 +9,9 @@ import { systemdHost } from "../../../src/features/nodes/reboot/io/systemd-host.
 import { predictPauses } from "../../../src/features/nodes/reboot/pauses.ts";
 import { rebootHandlers } from "../../../src/features/nodes/reboot/reboot-handlers.ts";
 import { serveReboots } from "../../../src/features/nodes/reboot/reboot-service.ts";
-import { nodeId } from "../../../src/lib/index.ts";
+import { assert, nodeId } from "../../../src/lib/index.ts";
 import { readBootId } from "../../../src/lib/io/boot-id.ts";
+import { publicAddressName } from "../../../src/model/state/network/address-holders.ts";
 import { createMemoryNetwork, type PeerNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { quietSession } from "../../cli/views.ts";
@@ -138,6 +139,21 @@ t.test("node reboot: waits for a service unless it is ignored", async (t) => {
   t.equal(hosts.rebooted.length, 3);
 });
 
+t.test("node reboot: the floating address needs a second node with keepalived", async (t) => {
+  const hosts = new Hosts(names);
+  const record = { ...publicAddressName, spec: { address: "192.0.2.1", constraints: [] } };
+  hosts.submit({ kind: "put_automation", record });
+  await t.rejects(hosts.rebootAll(), /too few nodes run keepalived.* --ignore 192\.0\.2\.1/);
+  const { facts } = hosts;
+  const reports = new Map(facts.observations.reports);
+  const report = reports.get(n1);
+  assert(report, "n1 has reported");
+  reports.set(n1, { ...report, vrrp: { isHolder: true, peers: [] } });
+  const withHolder = { ...facts, observations: { ...facts.observations, reports } };
+  t.has(predictPauses(withHolder, n1), { losesAddress: true });
+  t.has(predictPauses(withHolder, n2), { losesAddress: false });
+});
+
 t.test("rebootNode: concurrent requests take down one node at most", async (t) => {
   const hosts = new Hosts(names);
   for (const name of names) hosts.stuck.add(name);
@@ -176,7 +192,7 @@ t.test("listRebootBlockers: names silent nodes, and a standby that is behind", a
 t.test("predictPauses: a replicated database pauses to move, or for a lost quorum", async (t) => {
   const { facts } = new OperatedCluster(database({})).protect();
   t.match(predictPauses(facts, n1).pauses, [{ until: "moved", cause: "a standby takes over" }]);
-  t.strictSame(predictPauses(facts, n3), { losesQuorum: false, pauses: [] });
+  t.strictSame(predictPauses(facts, n3), { losesQuorum: false, losesAddress: false, pauses: [] });
   t.match(predictPauses({ ...facts, log: { ...facts.log, voters: [n1] } }, n1), {
     losesQuorum: true,
     pauses: [{ until: "returned", cause: "without a quorum" }],

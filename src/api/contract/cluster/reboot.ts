@@ -5,7 +5,7 @@ import type { RouteContracts } from "../route-contract.ts";
 
 /** Something that has to recover before any node may reboot. */
 const blockerSchema = z.object({
-  /** `cluster`, `node`, `volume` or `service`. The last two can be ignored. */
+  /** `cluster`, `node`, `address`, `volume` or `service`. The last three can be ignored. */
   kind: z.string(),
   name: z.string(),
   /** A clause, such as "n2 is shutting down". */
@@ -20,6 +20,8 @@ const planSchema = z.object({
   refusal: z.string().optional(),
   /** Whether the other voters are no majority. */
   losesQuorum: z.boolean(),
+  /** Whether no other node can hold the public address. */
+  losesAddress: z.boolean(),
   /** The services that would be without a replica, if the node rebooted now. */
   pauses: z.array(
     z.object({ service: z.string(), until: z.enum(["moved", "returned"]), cause: z.string() }),
@@ -32,7 +34,7 @@ export type RebootPlan = z.infer<typeof planSchema>;
 export const rebootRequestSchema = z.strictObject({
   /** The boot to end. A request for an earlier one does nothing, so it is safe to repeat. */
   bootId: z.string().min(1).max(64),
-  /** The names of volumes and services that may be unhealthy. */
+  /** The names of the blockers to disregard. */
   ignore: z.array(z.string().max(512)).max(1_000).default([]),
 });
 

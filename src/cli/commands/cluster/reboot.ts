@@ -136,12 +136,20 @@ function formatPlan(steps: readonly Step[]): string {
   return `${lines.join("\n")}\n`;
 }
 
-function listEffects({ name, pauses, losesQuorum, isLocal }: Step): readonly string[] {
+function listEffects({
+  name,
+  pauses,
+  losesQuorum,
+  losesAddress,
+  isLocal,
+}: Step): readonly string[] {
   const durations = { moved: "while it moves", returned: `until ${name} is back` };
   const effects = pauses.map(
     ({ service, until, cause }) => `${service} pauses ${durations[until]}: ${cause}`,
   );
   if (pauses.length === 0) effects.push("no service pauses");
+  if (losesAddress)
+    effects.push(`the public address is down ${durations.returned}: no other node can hold it`);
   if (losesQuorum)
     effects.push(`no quorum ${durations.returned}: nothing can be deployed or rescheduled`);
   if (isLocal) effects.push("this command runs there, and ends when that reboot begins");

@@ -6,6 +6,11 @@ import { type ClusterFacts, serviceViews } from "../../../api/views/service-view
 import { type NodeId, serviceKey } from "../../../lib/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
 import { type ClusterNode, memberStatus } from "../../../model/state/index.ts";
+import {
+  findFloatingAddress,
+  listAddressCandidates,
+  listAvailableCandidates,
+} from "../../../model/state/network/address-holders.ts";
 import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 
 /** What a node says about itself when asked. Unlike gossip, it is never from before a reboot. */
@@ -32,6 +37,11 @@ export function listRebootBlockers(
   }
   if (!facts.log.hasQuorum)
     blockers.push({ kind: "cluster", name: "cluster", message: "there is no leader" });
+  const address = findFloatingAddress(facts.state);
+  if (address !== undefined && lacksSpareHolder(facts)) {
+    const message = `too few nodes run keepalived for ${address}`;
+    blockers.push({ kind: "address", name: address, message });
+  }
   return [...blockers, ...listUnprotectedVolumes(facts), ...listIncompleteServices(facts)];
 }
 
@@ -48,6 +58,10 @@ function findNodeProblem(
   if (report?.isUpgrading) return "is being upgraded";
   if (report?.isEngineSilent) return "has no working container engine";
   return log.learners.includes(node.id) ? "is becoming a voter" : undefined;
+}
+
+function lacksSpareHolder(facts: ClusterFacts): boolean {
+  return listAddressCandidates(facts.state).length > 1 && listAvailableCandidates(facts).length < 2;
 }
 
 function listUnprotectedVolumes(facts: ClusterFacts): RebootBlocker[] {

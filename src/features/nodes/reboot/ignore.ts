@@ -4,7 +4,7 @@ import type { RebootBlocker } from "../../../api/contract/cluster/reboot.ts";
 
 /** Nodes and the quorum always count, so that two nodes are never down at once. */
 export function isIgnorable({ kind }: RebootBlocker): boolean {
-  return kind === "service" || kind === "volume";
+  return kind === "service" || kind === "volume" || kind === "address";
 }
 
 export function withoutIgnored(

@@ -13,6 +13,7 @@ import {
   type Task,
   tasksOf,
 } from "../../../model/state/index.ts";
+import { listAvailableCandidates } from "../../../model/state/network/address-holders.ts";
 import { groupsOfTask } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import { leaseOfTask } from "../../../model/state/task-lease.ts";
@@ -24,9 +25,11 @@ type Pause = Omit<RebootPlan["pauses"][number], "service">;
 export function predictPauses(
   facts: ClusterFacts,
   node: NodeId,
-): Pick<RebootPlan, "losesQuorum" | "pauses"> {
+): Pick<RebootPlan, "losesQuorum" | "losesAddress" | "pauses"> {
   const { state, log } = facts;
   const losesQuorum = log.voters.includes(node) && log.voters.length < 3;
+  const candidates = listAvailableCandidates(facts);
+  const losesAddress = candidates.length === 1 && candidates[0]?.id === node;
   const afterMoves = simulateMoves(facts, node);
 
   const predictTask = (service: Service, task: Task): Pause | undefined => {
@@ -48,7 +51,7 @@ export function predictPauses(
     const shortest = outcomes.find((pause) => pause?.until === "moved") ?? outcomes[0];
     if (shortest) pauses.push({ service: key, ...shortest });
   }
-  return { losesQuorum, pauses };
+  return { losesQuorum, losesAddress, pauses };
 }
 
 /** The state once the scheduler has moved what it can. Volume groups stay where they are. */
