@@ -9,10 +9,12 @@ import type { ReplicationScenario } from "./scenario.ts";
 /** Returns whether it did anything. */
 export type Action = (scenario: ReplicationScenario, host: StorageHost) => boolean;
 
+const maxFaultMs = 90_000;
+
 /** Faults end before or after a node is marked failed, and before or after a lease. */
 function later(scenario: ReplicationScenario, end: () => void): true {
   const { context } = scenario;
-  const ms = Math.round(context.random.next() * context.pickOne([8_000, 40_000, 90_000]));
+  const ms = Math.round(context.random.next() * context.pickOne([8_000, 40_000, maxFaultMs]));
   scenario.faultsEndAtMs = Math.max(scenario.faultsEndAtMs, context.now + ms);
   context.after(ms, end);
   return true;
@@ -129,6 +131,18 @@ export const faults = {
   "blocked transfers"(scenario) {
     scenario.areTransfersBlocked = true;
     return later(scenario, () => Object.assign(scenario, { areTransfersBlocked: false }));
+  },
+  /** The standbys lag by more than any failover may lose. */
+  "power loss after blocked transfers"(scenario, host) {
+    const { context } = scenario;
+    const blockedMs = 80_000;
+    scenario.areTransfersBlocked = true;
+    scenario.faultsEndAtMs = Math.max(scenario.faultsEndAtMs, context.now + blockedMs + maxFaultMs);
+    context.after(blockedMs, () => {
+      losePower(scenario, host);
+      scenario.areTransfersBlocked = false;
+    });
+    return true;
   },
   "disk errors"(scenario, { name }) {
     const pools = scenario.poolsOf(name);

@@ -113,8 +113,8 @@ export const rounds = {
     await awaitExit(scenario, primary);
     await awaitBoot(scenario);
     await scenario.context.advance(20_000);
-    if (scenario.running[0]?.containerId !== before?.containerId)
-      throw new Error("undisturbed upgrade: the database's container was replaced");
+    if (scenario.running[0]?.startedAtMs !== before?.startedAtMs)
+      throw new Error("undisturbed upgrade: the database's container was restarted");
   },
 
   /** The primary is cut off while it holds an extended lease, or gives that up. */
