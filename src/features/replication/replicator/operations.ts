@@ -23,6 +23,7 @@ import type {
   SnapshotRef,
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { fanOut } from "../../../transport/index.ts";
 import { awaitNoWriters, createLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
@@ -42,6 +43,8 @@ export const whileStopped = { failingMs: 5_000, stalledMs: 30_000 };
 /** A move stops the tasks once a cycle is this short, or after this many that were not. */
 const shortCycleMs = 2_000;
 const maxMoveCycles = 8;
+/** A host that shuts down waits only a limited time for the move. */
+const maxShutdownCycles = 2;
 /** How long a failover waits for the last writes of a primary that is alive. */
 const lastTransferMs = 5_000;
 /** How long the writers get to end, beyond their grace period. */
@@ -96,12 +99,13 @@ async function reserveSpace({ copy, group }: Step, volumes: readonly string[], o
 }
 
 async function catchUp({ copy, group, primary }: Step, to: NodeId, options: Abortable) {
-  const { clock } = copy.deps;
+  const { self, state, clock } = copy.deps;
   assert(primary, "only an active epoch is moved");
-  for (let cycle = 0; cycle < maxMoveCycles; cycle += 1) {
+  for (let cycle = 1; cycle <= maxMoveCycles; cycle += 1) {
     const startMs = clock.monotonic();
     await primary.flush(group, to, whileRunning, options);
     if (clock.monotonic() - startMs <= shortCycleMs) return;
+    if (cycle >= maxShutdownCycles && isShuttingDown(state.get().nodes.get(self))) return;
   }
 }
 

@@ -8,6 +8,7 @@ import {
   type Controller,
   type NodeId,
   type ReadableCell,
+  selectChanges,
   startController,
   Wakeup,
 } from "../../../lib/index.ts";
@@ -15,6 +16,7 @@ import { Semaphore } from "../../../lib/semaphore.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { compareSnapshots } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { Pool, Snapshot } from "../pool.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import { selectHistory } from "./retention.ts";
@@ -49,6 +51,7 @@ export class StandbyLink implements AsyncDisposable {
   readonly #epoch: number;
   readonly #checkpoint: ReadableCell<Checkpoint | undefined>;
   readonly #loop: Controller;
+  readonly #unsubscribe: () => void;
   readonly #passEnded = new Wakeup();
   /** `#passEnded` has one waiter at a time. */
   readonly #waiter = new Semaphore(1);
@@ -66,7 +69,7 @@ export class StandbyLink implements AsyncDisposable {
     target: { readonly node: NodeId; readonly epoch: number; readonly bases: readonly string[] },
     checkpoint: ReadableCell<Checkpoint | undefined>,
   ) {
-    const { clock, logger } = copy.deps;
+    const { state, clock, logger } = copy.deps;
     this.#copy = copy;
     this.#node = target.node;
     this.#epoch = target.epoch;
@@ -91,6 +94,11 @@ export class StandbyLink implements AsyncDisposable {
         }
       },
     });
+    // A standby that returns from a reboot need not wait out the backoff.
+    const shutdownChanges = selectChanges(state, ({ nodes }) => [
+      isShuttingDown(nodes.get(target.node)),
+    ]);
+    this.#unsubscribe = shutdownChanges.subscribe(() => this.#loop.retryNow());
   }
 
   /** Why the last attempt failed, unless another is making progress. */
@@ -137,6 +145,7 @@ export class StandbyLink implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#unsubscribe();
     await this.#loop[Symbol.asyncDispose]();
   }
 
