@@ -8,10 +8,21 @@ export const readinessPath = "/ready";
 /** Requested by keepalived once this host has the floating address, so that ports bind at once. */
 export const addressAddedTarget = `${readinessPath}?address-added`;
 
+/** Requested by an impaired proxy, to find one that is not. */
+export const strictTarget = `${readinessPath}?strict`;
+
 /** Why a node wants no outside traffic. Its proxy still serves whatever arrives. */
 export const unreadyReasons = ["starting", "drained", "shutting-down"] as const;
 export type UnreadyReason = (typeof unreadyReasons)[number];
-export type Readiness = "ready" | UnreadyReason;
+
+/** Why a proxy serves badly: its routes are no longer updated, or HTTP or HTTPS is not open. */
+export const impairments = ["no-daemon", "port-closed"] as const;
+export type Impairment = (typeof impairments)[number];
+
+export type Readiness = "ready" | UnreadyReason | Impairment;
+
+/** The cluster port of a node. */
+export type ProxyAddress = { readonly host: string; readonly port: number };
 
 /** HAProxy checks with `OPTIONS` unless it is given a method. */
 const methods = ["GET", "HEAD", "OPTIONS"];

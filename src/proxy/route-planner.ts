@@ -5,7 +5,11 @@ import { countIndex, groupIndex } from "../lib/map-index.ts";
 import { diffMaps, editMap } from "../lib/persistent-map.ts";
 import { parseFrontendKey } from "../model/state/frontends/frontend.ts";
 import { compareText, routeToNode, sameValue, tasksOf, tasksOnNode } from "../model/state/index.ts";
-import { findActiveAddress } from "../model/state/network/address-holders.ts";
+import {
+  findActiveAddress,
+  listAddressCandidates,
+} from "../model/state/network/address-holders.ts";
+import { splitAddress } from "../model/state/node-routes.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import {
   type DiscoveryService,
@@ -24,7 +28,7 @@ import {
   type ServicePlan,
 } from "./plan-routes.ts";
 import { planWebhooks } from "./plan-webhooks.ts";
-import type { UnreadyReason } from "./readiness.ts";
+import type { ProxyAddress, UnreadyReason } from "./readiness.ts";
 import { findChanges } from "./route-changes.ts";
 import { hostRouteName } from "./route-names.ts";
 import type { RoutePlan } from "./route-table.ts";
@@ -213,10 +217,12 @@ function planHead({ inputs, nodeStatus }: NextPlans, all: IndexedTable["services
   const services = [...new Set(local.flatMap(({ service }) => all.get(service) ?? []))];
   const expects = starting && planStartupIsolation({ services, self }, starting);
   const unready = findUnreadyReason(inputs);
+  const readinessPeers = listReadinessPeers(inputs);
   const publicAddress = findActiveAddress(state)?.spec.address;
   return {
     stateIndex: state.index,
     ...(unready && { unready }),
+    ...(readinessPeers.length > 0 && { readinessPeers }),
     ...(publicAddress && { publicAddress }),
     ...(holder && { httpsPortHolder: holder }),
     ...nodeStatus,
@@ -231,6 +237,13 @@ function findUnreadyReason(inputs: RoutingInputs): UnreadyReason | undefined {
   const hadCurrentRoutes = previous !== undefined && previous.head.unready !== "starting";
   if (inputs.isCatchingUp && !hadCurrentRoutes) return "starting";
   return state.nodes.get(self)?.eligibility === "drain" ? "drained" : undefined;
+}
+
+/** Without a public address, a load balancer may use any node. */
+function listReadinessPeers({ state, self }: RoutingInputs): readonly ProxyAddress[] {
+  return listAddressCandidates(state, findActiveAddress(state)?.spec ?? { constraints: [] })
+    .filter(({ id }) => id !== self)
+    .flatMap(({ address }) => splitAddress(address) ?? []);
 }
 
 function haveSameRoutes(a: IndexedTable, b: IndexedTable): boolean {

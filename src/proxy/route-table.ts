@@ -4,7 +4,7 @@ import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { ProxyOptions } from "../model/spec/network/ingress-spec.ts";
 import type { DiscoveryTable, LocalityTiers } from "./discovery/index.ts";
-import type { UnreadyReason } from "./readiness.ts";
+import type { ProxyAddress, UnreadyReason } from "./readiness.ts";
 
 /** A replica that can receive traffic. */
 export type Endpoint = {
@@ -92,6 +92,8 @@ export type RouteTable = {
   readonly stateIndex: number;
   /** Fails the readiness check. As part of the table, it lasts through a daemon restart. */
   readonly unready?: UnreadyReason | undefined;
+  /** The proxies to which this one leaves outside traffic while it is impaired. */
+  readonly readinessPeers?: readonly ProxyAddress[] | undefined;
   /** A proxy with one listen address serves its ports on this one too, once the host has it. */
   readonly publicAddress?: string | undefined;
   readonly publishedPorts: readonly PublishedPort[];

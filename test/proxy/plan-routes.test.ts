@@ -454,6 +454,7 @@ t.test("planRoutes gives a doubly claimed port or path to the first service by k
   const backend = { service: "shop/api", endpoints: [] };
   t.strictSame(planRoutes({ ...given, state: { ...given.state, services } }), {
     stateIndex: 7,
+    readinessPeers: ["n2", "n3"].map((host) => ({ host, port: 7946 })),
     publishedPorts: [{ port: 8080, appProtocol: "auto", backend }],
     hostRoutes: ["/a", "/b", "/c"].map((path) => ({ host: "a.example", path, backend })),
     local: [],

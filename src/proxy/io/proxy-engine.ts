@@ -39,6 +39,7 @@ import { ClusterPort } from "./listeners/cluster-port.ts";
 import { ConnectionLimit } from "./listeners/connection-limit.ts";
 import { Frontends } from "./listeners/frontends.ts";
 import { HttpsPort } from "./listeners/https-port.ts";
+import { ImpairmentMonitor } from "./listeners/impairment.ts";
 import type { InheritedPort } from "./listeners/inherited-ports.ts";
 import { KeyRing } from "./listeners/key-ring.ts";
 import { type DesiredListener, ListenerSet } from "./listeners/listener-set.ts";
@@ -87,6 +88,11 @@ export class ProxyEngine implements AsyncDisposable {
   readonly #removalNotifier = new RemovalNotifier({
     notify: (node, removedNodes) => this.#dialer.sendRemovalNotice(node, removedNodes),
     nowMs: () => performance.now(),
+  });
+  readonly #impairment = new ImpairmentMonitor({
+    isDaemonAttached: () => this.#options.isDaemonAttached(),
+    isIngressPortClosed: () => this.#isIngressPortClosed(),
+    peers: () => this.#current.table.head.readinessPeers ?? [],
   });
   readonly #timer: NodeJS.Timeout;
   readonly #context: ProxyContext;
@@ -172,8 +178,10 @@ export class ProxyEngine implements AsyncDisposable {
           usage: this.#usage,
         },
         isDaemonAttached: this.#options.isDaemonAttached,
-        readiness: () =>
-          this.#hasOpenedPorts ? (this.#current.table.head.unready ?? "ready") : "starting",
+        readiness: (isStrict) => {
+          if (!this.#hasOpenedPorts) return "starting";
+          return this.#current.table.head.unready ?? this.#impairment.check(isStrict) ?? "ready";
+        },
         onAddressAdded: () => {
           void this.#listeners.retry();
           this.mesh.network.rebindPublishedPorts();
@@ -296,10 +304,19 @@ export class ProxyEngine implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer);
+    this.#impairment[Symbol.dispose]();
     this.#context.middleware[Symbol.dispose]();
     await this.mesh[Symbol.asyncDispose]();
     await this.#listeners[Symbol.asyncDispose]();
     this.#backends[Symbol.dispose]();
+  }
+
+  #isIngressPortClosed(): boolean {
+    if (this.#current.table.hostRoutes.size === 0) return false;
+    const ports = [this.#configuration?.httpPort, this.#configuration?.httpsPort];
+    return [...this.#listeners.problems, ...this.#https.problems].some(
+      ({ port, address }) => ports.includes(port) && address === undefined,
+    );
   }
 
   #findHttpsPort(host: string): number | undefined {
@@ -366,6 +383,7 @@ export class ProxyEngine implements AsyncDisposable {
     this.#context.failures.sweep(nowMs);
     this.#options.workerRole?.sweep?.(nowMs);
     this.mesh.sweep(nowMs);
+    void this.#impairment.sweep(nowMs);
     if (!this.#listeners.areAllOpen) void this.#listeners.retry();
   }
 }

@@ -50,6 +50,7 @@ export type TableHead = Pick<
   RoutePlan,
   | "stateIndex"
   | "unready"
+  | "readinessPeers"
   | "publicAddress"
   | "httpsPortHolder"
   | "silentNodes"

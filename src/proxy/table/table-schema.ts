@@ -89,6 +89,10 @@ export const entrySchemas: { readonly [S in Section]: z.ZodType<TableEntries[S]>
 export const headSchema = z.object({
   stateIndex: z.number().int().nonnegative(),
   unready: z.enum(unreadyReasons).optional(),
+  readinessPeers: z
+    .array(z.object({ host: text, port: z.int() }))
+    .readonly()
+    .optional(),
   publicAddress: text.optional(),
   httpsPortHolder: service.optional(),
   silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),

@@ -14,6 +14,7 @@ import {
 } from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { localClusterAddress } from "../../../node/start-proxy.ts";
+import { probeReadiness } from "../../../proxy/io/listeners/probe-readiness.ts";
 import { serveUnary } from "../../../transport/index.ts";
 import { splitPeerAddress } from "../../../transport/io/peer-address.ts";
 import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
@@ -21,7 +22,6 @@ import { addressHandlers } from "../address-handlers.ts";
 import type { ProbeNode } from "../address-hook.ts";
 import { inspectionProtocol } from "../check-address.ts";
 import { awaitWithdrawal } from "../withdraw.ts";
-import { probeReadiness } from "./probe-readiness.ts";
 import type { VrrpStatus } from "./vrrp-controller.ts";
 
 /** Shorter than a planned stop waits for its `withdraw` steps. */

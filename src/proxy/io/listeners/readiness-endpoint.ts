@@ -4,13 +4,14 @@ import {
   parseReadinessRequest,
   type Readiness,
   readinessPath,
+  strictTarget,
 } from "../../readiness.ts";
 import { formatClosingResponse, formatLocalResponse } from "../http1/local-response.ts";
 import { classifyTimeoutMs } from "../limits.ts";
 import { linger } from "../sockets/linger.ts";
 
 export type ReadinessSource = {
-  readonly readiness: () => Readiness;
+  readonly readiness: (isStrict: boolean) => Readiness;
   readonly onAddressAdded: () => void;
 };
 
@@ -28,7 +29,8 @@ export function serveReadiness(socket: Socket, source: ReadinessSource): void {
     socket.off("data", onData);
     if (request.kind === "check") {
       if (isFromThisHost(socket) && request.target === addressAddedTarget) source.onAddressAdded();
-      socket.write(formatReadiness(source.readiness(), request.method));
+      const readiness = source.readiness(request.target === strictTarget);
+      socket.write(formatReadiness(readiness, request.method));
     } else {
       socket.write(formatClosingResponse(400, refusal));
     }

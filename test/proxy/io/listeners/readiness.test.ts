@@ -1,12 +1,16 @@
 import { once } from "node:events";
 import { Agent } from "node:http";
-import { connect } from "node:net";
+import { connect, createServer } from "node:net";
 import t from "tap";
 import { nodeId } from "../../../../src/lib/index.ts";
 import { noObservations } from "../../../../src/model/state/index.ts";
 import { writeProxyHeader } from "../../../../src/proxy/http/proxy-header.ts";
 import { planRoutes, type RoutingInputs } from "../../../../src/proxy/index.ts";
 import { unclassifiedMax } from "../../../../src/proxy/io/limits.ts";
+import {
+  ImpairmentMonitor,
+  unattendedLimitMs,
+} from "../../../../src/proxy/io/listeners/impairment.ts";
 import { parseReadinessRequest } from "../../../../src/proxy/readiness.ts";
 import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { stateAfter } from "../../../model/state/states.ts";
@@ -89,6 +93,48 @@ t.test("during a shutdown, requests are served and their connections are closed"
   t.equal(errorCode, 0);
   await route({ hostRoutes });
   t.not((await request()).headers["connection"], "close", "until it is cancelled");
+});
+
+t.test("a proxy that has lost its daemon is unready only while a peer is healthy", async (t) => {
+  const peer = await startProxyHarness(t);
+  await peer.route({});
+  peer.engine.sweep();
+  using monitor = new ImpairmentMonitor({
+    isDaemonAttached: () => false,
+    isIngressPortClosed: () => false,
+    peers: () => [{ host: "127.0.0.1", port: peer.configuration.edgePort }],
+  });
+  const checkAt = async (nowMs: number) => {
+    await monitor.sweep(nowMs);
+    return monitor.check(false);
+  };
+  t.equal(await checkAt(0), undefined);
+  t.equal(await checkAt(unattendedLimitMs - 1), undefined, "a restart changes nothing");
+  t.equal(await checkAt(unattendedLimitMs), "no-daemon");
+  await peer.route({ unready: "shutting-down" });
+  t.equal(await checkAt(unattendedLimitMs + 1), undefined);
+  t.equal(monitor.check(true), "no-daemon", "its peers still see the fault");
+});
+
+t.test("a proxy whose HTTP port is taken leaves the traffic to a healthy peer", async (t) => {
+  const peer = await startProxyHarness(t, "n2");
+  await peer.route({});
+  const { configuration, engine, route } = await startProxyHarness(t);
+  await using other = createServer().listen(configuration.httpPort, "127.0.0.1");
+  await once(other, "listening");
+  const hostRoutes = [{ host: "a.test", path: "/", backend: backend() }];
+  const send = (text: string) => {
+    engine.sweep();
+    return exchangeRaw(configuration.edgePort, text);
+  };
+  await route({ hostRoutes });
+  t.match(await send("GET /ready?strict HTTP/1.0\r\n\r\n"), /\nport-closed\n$/);
+  t.match(await send(check), /\nready\n$/, "without a peer, it serves what it can");
+  const readinessPeers = [{ host: "127.0.0.1", port: peer.configuration.edgePort }];
+  await route({ hostRoutes, readinessPeers });
+  let response = await send(check);
+  while (response.endsWith("\nready\n")) response = await send(check);
+  t.match(response, /^HTTP\/1.1 503 .*\nport-closed\n$/s);
 });
 
 t.test("a proxy with one listen address also serves the public one", async (t) => {
