@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { resolveNodePaths, systemDataDirectory } from "../../node/paths.ts";
 import { CliError } from "../session/cli-error.ts";
 import { findLocalSocket, parseSshUrl } from "../session/connection.ts";
-import { changeContexts, type Context, readContexts } from "../session/contexts/context-file.ts";
+import { type Context, changeContexts, readContexts } from "../session/contexts/context-file.ts";
 import { localContext } from "../session/contexts/select-context.ts";
 import type { Findings } from "./findings.ts";
 import { type Host, isMember } from "./inspect-host.ts";

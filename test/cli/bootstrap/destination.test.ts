@@ -12,6 +12,7 @@ import type { Host } from "../../../src/cli/bootstrap/inspect-host.ts";
 import { parseRequest } from "../../../src/cli/bootstrap/request.ts";
 import { changeContexts, readContexts } from "../../../src/cli/session/contexts/context-file.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { matchWhole } from "../../match-whole.ts";
 
 const production = { hosts: ["10.0.0.1"], token: "secret", namespace: "shop" };
 
@@ -87,7 +88,7 @@ t.test("node add refuses a reused host that would take another context with it",
 
 t.test("node add assigns names and addresses in order, and refuses bad arguments", async (t) => {
   const urls = ["ssh://a", "ssh://b"];
-  t.match(parseRequest(urls, { name: "x,Y", advertise: "[fd00::1],10.0.0.2:80" }, []).hosts, [
+  matchWhole(t, parseRequest(urls, { name: "x,Y", advertise: "[fd00::1],10.0.0.2:80" }, []).hosts, [
     { name: "x", advertise: "[fd00::1]:7946" },
     { name: "y", advertise: "10.0.0.2:80" },
   ]);

@@ -1,6 +1,7 @@
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { NodeView } from "../../../src/api/contract/index.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
 import { DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
@@ -89,7 +90,7 @@ t.test("node add", options, async (t) => {
       const { status, stdout } = await run(`skein node add ssh://bob@b ssh://root@a ${fixes}`);
       t.equal(status, 0);
       t.match(stdout, /Existing cluster \w+ of 1 node, context default/);
-      t.match(await query("node ls"), [
+      matchWhole(t, await query("node ls"), [
         { name: "a", address: "192.168.77.1:7946", labels: { made: "ssh" } },
         { name: "b", address: "192.168.77.2:7946", labels: { made: "ssh" } },
       ]);

@@ -15,6 +15,7 @@ import { publicAddressName } from "../../../src/model/state/network/address-hold
 import { createMemoryNetwork, type PeerNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { quietSession } from "../../cli/views.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { OperatedCluster } from "../replication/operator.ts";
 import { database, n1, n2, n3 } from "../replication/planner/planned-cluster.ts";
@@ -182,7 +183,7 @@ t.test("listRebootBlockers: names silent nodes, and a standby that is behind", a
     [n1, ready],
     [n2, { ...ready, isCaughtUp: false }],
   ]);
-  t.match(listRebootBlockers(cluster.facts, hosts), [
+  matchWhole(t, listRebootBlockers(cluster.facts, hosts), [
     { message: "n2 has not rejoined the cluster" },
     { message: "n3 does not respond" },
     { kind: "volume", message: "its standby n2 is not in sync" },
@@ -191,9 +192,11 @@ t.test("listRebootBlockers: names silent nodes, and a standby that is behind", a
 
 t.test("predictPauses: a replicated database pauses to move, or for a lost quorum", async (t) => {
   const { facts } = new OperatedCluster(database({})).protect();
-  t.match(predictPauses(facts, n1).pauses, [{ until: "moved", cause: "a standby takes over" }]);
+  matchWhole(t, predictPauses(facts, n1).pauses, [
+    { until: "moved", cause: "a standby takes over" },
+  ]);
   t.strictSame(predictPauses(facts, n3), { losesQuorum: false, losesAddress: false, pauses: [] });
-  t.match(predictPauses({ ...facts, log: { ...facts.log, voters: [n1] } }, n1), {
+  matchWhole(t, predictPauses({ ...facts, log: { ...facts.log, voters: [n1] } }, n1), {
     losesQuorum: true,
     pauses: [{ until: "returned", cause: "without a quorum" }],
   });

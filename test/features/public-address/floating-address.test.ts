@@ -15,6 +15,7 @@ import {
   publicAddressName,
 } from "../../../src/model/state/network/address-holders.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
 import { address, createCluster, hook, setAddress } from "./cluster.ts";
 
@@ -84,7 +85,7 @@ t.test("settings that would leave the address without a holder are refused", asy
   await t.rejects(check({}), /keepalived is not installed on n2, n3/);
   await t.rejects(check({ address: "192.0.2.101" }), /first run: skein node address rm/);
   await t.rejects(check({ constraints: ["n1", "n2", "n3"].flatMap(without) }), /No node meets/);
-  t.match(await check({ constraints: ["n2", "n3"].flatMap(without) }), [/cannot fail over/]);
+  matchWhole(t, await check({ constraints: ["n2", "n3"].flatMap(without) }), [/cannot fail over/]);
   const old = { state: { ...cluster.state, rules: 7 }, observations: cluster.observations };
   t.match(checkVersionGates(setAddress(), old), /requires a newer version/);
 });
