@@ -16,6 +16,11 @@ export function denyAllBut(hosts: TestHosts, number: number, ports: readonly num
   apply(hosts, number, rules);
 }
 
+/** Adds an exception to {@link denyAllBut}. */
+export function allowVrrp(hosts: TestHosts, number: number): void {
+  apply(hosts, number, "add rule inet deny input ip protocol 112 accept\n");
+}
+
 /** Drops all traffic from an address. Returns a function that restores the link. */
 export function dropAllFrom(hosts: TestHosts, number: number, address: string): () => void {
   const rules = `table inet apart {

@@ -148,6 +148,11 @@ export class TestHosts implements AsyncDisposable {
     }
   }
 
+  /** The `skein` program that the hosts run. */
+  get program(): string {
+    return this.#skein;
+  }
+
   address(number: number): string {
     return `${subnet}.${number}`;
   }

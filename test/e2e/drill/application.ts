@@ -4,7 +4,7 @@ import { isAbout, type Workload } from "./checker.ts";
 import type { DrillCluster } from "./cluster.ts";
 import { type Cost, costs } from "./costs.ts";
 import type { Deployer } from "./deployers.ts";
-import { coversAllNodes, type Observer } from "./observer.ts";
+import type { Observer } from "./observer.ts";
 import {
   type Component,
   type Format,
@@ -151,8 +151,8 @@ export class Application {
       requests.find(({ version }) => version !== web.number) ??
       commits.find(({ version }) => version !== db.number);
     if (wrong) return `expected web ${web.number} and db ${db.number}: ${JSON.stringify(wrong)}`;
-    if (!coversAllNodes(requests) || !coversAllNodes(commits))
-      return `${this.format} does not respond through every node`;
+    if (![requests, commits].every((seen) => this.#observer.coversAllAddresses(seen)))
+      return `${this.format} does not respond on every address`;
     const serving = new Set(requests.map(({ replica }) => replica)).size;
     if (serving === this.#replicas) return undefined;
     return `${serving} of ${this.#replicas} web replicas of ${this.format} serve`;
@@ -191,7 +191,7 @@ export class Application {
       const isReported = views.every(({ alerts }) =>
         alerts.some((alert) => isAbout(workload, alert) && reasons.includes(alert.reason)),
       );
-      if (isReported && coversAllNodes(views)) return undefined;
+      if (isReported && this.#observer.coversAllNodes(views)) return undefined;
       return `not every node reports "${mistake}" of ${this.format}/${workload.component}`;
     });
   }

@@ -1,6 +1,7 @@
 import t from "tap";
 import { Checker, type Observation, type Period } from "./checker.ts";
 import { costs } from "./costs.ts";
+import { floatingAddress } from "./release.ts";
 
 const helm = { format: "helm", via: "m1" } as const;
 const workload = { format: "helm", component: "web" } as const;
@@ -13,6 +14,10 @@ function judge(periods: readonly Period[], ...observations: readonly Observation
   return observations.map((seen) => checker.check(seen)).find(Boolean);
 }
 
+function failedAt(atMs: number, message = "closed") {
+  return { atMs, failure: { message, openedMs: atMs, closedMs: atMs + 10 } };
+}
+
 const drain: Period = {
   kind: "cost",
   cost: costs["draining a node"],
@@ -22,23 +27,45 @@ const drain: Period = {
 
 const down: Period = { ...drain, cost: costs["removing an application"] };
 
-t.test("only the removal of an application excuses its failed requests", async (t) => {
-  const failure = { kind: "request", ...helm, atMs: 1, error: "404" } as const;
-  t.equal(judge([down], failure), undefined);
-  t.match(judge([down], { ...failure, format: "compose" }), /request to compose/);
-  t.match(judge([drain], { kind: "request", ...helm, atMs: 1, error: "503" }), /request.*503/);
-});
+t.test(
+  "the removal of an application excuses its failed requests, and a drain does not",
+  async (t) => {
+    const failure = { kind: "request", ...helm, ...failedAt(1, "404") } as const;
+    t.equal(judge([down], failure), undefined);
+    t.match(judge([down], { ...failure, format: "compose" }), /request to compose/);
+    t.match(judge([drain], { kind: "request", ...helm, ...failedAt(1, "503") }), /request.*503/);
+  },
+);
 
 t.test(
   "a database may pause only for an operation that affects it, and not for long",
   async (t) => {
-    const failure = { kind: "commit", ...helm, atMs: 5_000, error: "closed" } as const;
+    const failure = { kind: "commit", ...helm, ...failedAt(5_000, "closed") } as const;
     t.equal(judge([drain], failure), undefined);
     t.match(judge([drain], { ...failure, format: "compose" }), /a commit to compose/);
     t.match(judge([{ ...drain, untilMs: 4_000 }], failure), /a commit to helm/);
-    t.match(judge([drain], { ...failure, atMs: 100_000 }), /failed for 100000 ms/);
+    t.match(judge([drain], { ...failure, ...failedAt(100_000) }), /failed for 100000 ms/);
   },
 );
+
+t.test(
+  "a move of the address excuses only connections that were open at one instant",
+  async (t) => {
+    const move = (): Period[] => [{ kind: "address move", fromMs: 0 }];
+    const reset = { kind: "request", ...helm, via: floatingAddress, ...failedAt(5_000) } as const;
+    t.equal(judge(move(), reset, { ...reset, ...failedAt(5_005) }), undefined);
+    t.match(judge(move(), reset, { ...reset, ...failedAt(7_000) }), /a request/);
+    t.match(judge(move(), { ...reset, failure: { ...reset.failure, status: 503 } }), /a request/);
+    t.match(judge(move(), { ...reset, via: "m1" }), /a request/);
+    t.match(judge([], reset), /a request/);
+  },
+);
+
+t.test("a power loss excuses failed requests only in its first seconds", async (t) => {
+  const loss: Period = { ...drain, cost: costs["losing a node"] };
+  t.equal(judge([loss], { kind: "request", ...helm, ...failedAt(5_000) }), undefined);
+  t.match(judge([loss], { kind: "request", ...helm, ...failedAt(20_000) }), /a request/);
+});
 
 t.test("a row must be there once it is acknowledged", async (t) => {
   const commit = { kind: "commit", ...helm, atMs: 1, row: { id: 7, atMs: 3 } } as const;

@@ -4,7 +4,14 @@
 import type { AlertView } from "../../../src/api/contract/observability/alerts.ts";
 import type { ProtectedVolumeView } from "../../../src/api/contract/storage/replication.ts";
 import type { Cost } from "./costs.ts";
-import { type Component, declaredCopies, type Format, formats, hasRows } from "./release.ts";
+import {
+  type Component,
+  declaredCopies,
+  type Format,
+  floatingAddress,
+  formats,
+  hasRows,
+} from "./release.ts";
 
 export type Alert = Pick<AlertView, "reason" | "object" | "namespace" | "cause">;
 type Volume = Pick<
@@ -13,7 +20,10 @@ type Volume = Pick<
 >;
 /** `atMs` is when its commit was acknowledged. */
 type Row = { id: number; atMs: number };
-type Attempt = { format: Format; via: string; version?: number; error?: string };
+/** The times are those of its connection. It has a status if it got an HTTP response. */
+type Failure = { message: string; openedMs: number; closedMs: number; status?: number };
+/** `via` is a node's name, or the floating address. */
+type Attempt = { format: Format; via: string; version?: number; failure?: Failure };
 
 /** `atMs` is when a request, commit or query of rows began, and when the others were seen. */
 export type Observation = { atMs: number } & (
@@ -31,6 +41,10 @@ export type Workload = { readonly format: Format; readonly component: Component 
 /** A period in which a rule is relaxed or added. It lasts until `untilMs` is set. */
 export type Period = { readonly fromMs: number; untilMs?: number } & (
   | { readonly kind: "cost"; readonly cost: Cost; readonly affected: readonly Format[] }
+  /** The node has no power, or is not ready again yet. */
+  | { readonly kind: "off"; readonly via: string }
+  /** The floating address may move once. `broken` collects the connections that this explains. */
+  | { readonly kind: "address move"; broken?: readonly Failure[] }
   /** The workload has a mistake, so its alerts are justified. */
   | { readonly kind: "may alert"; readonly workload: Workload }
   /** The mistake has been reported, and nobody has begun to correct it. */
@@ -40,6 +54,8 @@ export type Period = { readonly fromMs: number; untilMs?: number } & (
 /** Backups are due every minute. One may be cut short by an operation, and is retried in another. */
 const maxBackupAgeMs = 240_000;
 const notificationDelayMs = 45_000;
+/** From one node giving up the floating address until the next has announced it. */
+const addressMoveMs = 1_000;
 
 export function isAbout({ format, component }: Workload, alert: Alert): boolean {
   return alert.object === `service/${format}/${component}`;
@@ -57,7 +73,7 @@ export class Checker {
   readonly #acknowledged: Record<Format, Row[]> = { compose: [], helm: [] };
   /** When each client last committed, by format and node. */
   readonly #lastCommitMs = new Map<string, number>();
-  readonly totals = { requests: 0, commits: 0, longestPauseMs: 0 };
+  readonly totals = { requests: 0, failedRequests: 0, commits: 0, longestPauseMs: 0 };
 
   constructor(startedAtMs: number) {
     this.#startedAtMs = startedAtMs;
@@ -68,9 +84,7 @@ export class Checker {
     if (seen.atMs < this.#startedAtMs) return undefined;
     switch (seen.kind) {
       case "request":
-        this.totals.requests += 1;
-        if (seen.error === undefined || this.#isOffline(seen.format, seen.atMs)) return undefined;
-        return `a request to ${seen.format} through ${seen.via} failed: ${seen.error}`;
+        return this.#checkRequest(seen);
       case "commit":
         return this.#checkCommit(seen);
       case "rows":
@@ -84,9 +98,15 @@ export class Checker {
     }
   }
 
-  /** After a restore, rows that were acknowledged since its backup may be missing. */
-  forgetRowsSince(format: Format, backupAtMs: number): void {
-    this.#acknowledged[format] = this.#acknowledged[format].filter(({ atMs }) => atMs < backupAtMs);
+  /** Whether an attempt has failed because it went to a node that was off. */
+  wasOff({ via, atMs, failure }: Observed<"request" | "commit">): boolean {
+    if (failure === undefined) return false;
+    return this.#active("off", atMs, failure.closedMs).some((period) => period.via === via);
+  }
+
+  /** After a restore or a failover, the newest rows may be missing. */
+  forgetRowsSince(format: Format, sinceMs: number): void {
+    this.#acknowledged[format] = this.#acknowledged[format].filter(({ atMs }) => atMs < sinceMs);
   }
 
   #costsTo(format: Format, atMs: number): Cost[] {
@@ -99,16 +119,44 @@ export class Checker {
     return this.#costsTo(format, atMs).some(({ isOffline }) => isOffline);
   }
 
-  #active<Kind extends Period["kind"]>(kind: Kind, atMs: number) {
+  /** The periods of a kind that include an instant, or overlap an interval. */
+  #active<Kind extends Period["kind"]>(kind: Kind, fromMs: number, untilMs = fromMs) {
     return this.periods.filter(
       (period): period is Extract<Period, { kind: Kind }> =>
-        period.kind === kind && period.fromMs <= atMs && atMs < (period.untilMs ?? Infinity),
+        period.kind === kind && period.fromMs <= untilMs && fromMs < (period.untilMs ?? Infinity),
     );
   }
 
-  #checkCommit({ format, via, atMs, row, error }: Observed<"commit">): string | undefined {
+  /** Whether the loss of a node, or a move of the floating address, explains a failure. */
+  #isCutOff({ via, atMs, failure }: Observed<"request" | "commit">): boolean {
+    if (failure === undefined) return false;
+    const isDisrupted = this.#active("cost", atMs, failure.closedMs).some(
+      ({ cost, fromMs }) => cost.disruptionMs !== undefined && atMs < fromMs + cost.disruptionMs,
+    );
+    if (isDisrupted) return true;
+    const [move] = this.#active("address move", atMs, failure.closedMs);
+    if (move === undefined || via !== floatingAddress || failure.status !== undefined) return false;
+    move.broken = [...(move.broken ?? []), failure];
+    const lastOpenedMs = Math.max(...move.broken.map(({ openedMs }) => openedMs));
+    return move.broken.every(({ closedMs }) => lastOpenedMs <= closedMs + addressMoveMs);
+  }
+
+  #checkRequest(seen: Observed<"request">): string | undefined {
+    const { format, via, atMs, failure } = seen;
+    this.totals.requests += 1;
+    if (failure === undefined || this.#isOffline(format, atMs)) return undefined;
+    this.totals.failedRequests += 1;
+    if (this.#isCutOff(seen)) return undefined;
+    return `a request to ${format} through ${via} failed: ${failure.message}`;
+  }
+
+  #checkCommit(seen: Observed<"commit">): string | undefined {
+    const { format, via, atMs, row } = seen;
+    const error = seen.failure?.message;
     const client = `${format} through ${via}`;
-    const pauseMs = atMs - (this.#lastCommitMs.get(client) ?? this.#startedAtMs);
+    const outage = this.periods.findLast((period) => period.kind === "off" && period.via === via);
+    const reachableSinceMs = outage ? (outage.untilMs ?? atMs) : this.#startedAtMs;
+    const pauseMs = atMs - Math.max(this.#lastCommitMs.get(client) ?? 0, reachableSinceMs);
     this.totals.longestPauseMs = Math.max(this.totals.longestPauseMs, pauseMs);
     if (row !== undefined) {
       this.totals.commits += 1;
@@ -124,7 +172,8 @@ export class Checker {
       (sum, cost) => sum + (cost.databasePauseMs ?? 0),
       0,
     );
-    if (limitMs === 0) return `a commit to ${client} failed: ${error}`;
+    if (limitMs === 0)
+      return this.#isCutOff(seen) ? undefined : `a commit to ${client} failed: ${error}`;
     if (pauseMs <= limitMs) return undefined;
     return `commits to ${client} have failed for ${pauseMs} ms: ${error}`;
   }

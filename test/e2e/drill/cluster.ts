@@ -3,17 +3,22 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
+import { isInstalled } from "../../../scripts/test-tools.ts";
 import { s3Unavailable, startS3 } from "../../features/backups/servers.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
 import { KubeCluster, kubeClusterUnavailable, outputOf } from "../kubernetes/cluster.ts";
 import { relayFromNeighbour } from "../relay.ts";
 import { numbers, StorageCluster, skip as storageUnavailable } from "../replication/cluster.ts";
 import { collect, neighbour, type TestHosts } from "../test-hosts.ts";
-import { addresses, everyMinute, type Format, formats } from "./release.ts";
+import { build, pack } from "../upgrade/packages.ts";
+import { addresses, everyMinute, type Format, floatingAddress, formats } from "./release.ts";
 
 /** Why this host cannot run the drill, or false. */
 export const skip: string | false =
-  storageUnavailable || kubeClusterUnavailable("helm") || s3Unavailable;
+  storageUnavailable ||
+  kubeClusterUnavailable("helm") ||
+  s3Unavailable ||
+  (!isInstalled("/usr/sbin/keepalived") && "needs keepalived");
 
 export type DrillRepository = Awaited<ReturnType<typeof serveRepository>>;
 
@@ -33,6 +38,7 @@ export class DrillCluster {
   readonly storage: StorageCluster;
   readonly #kube: KubeCluster;
   readonly #bucket: string;
+  #upgrades = 0;
 
   constructor(
     storage: StorageCluster,
@@ -49,7 +55,13 @@ export class DrillCluster {
   /** Starts a cluster of the program `skein`. It is torn down with the test. */
   static async start(t: Test, skein: string): Promise<DrillCluster> {
     const openPorts = [80, 443, ...formats.map((format) => addresses[format].databasePort)];
-    const storage = await StorageCluster.start(t, { skein, openPorts, usesHostDisk: true });
+    const storage = await StorageCluster.start(t, {
+      skein,
+      openPorts,
+      allowsVrrp: true,
+      usesHostDisk: true,
+    });
+    await storage.skein(`node address set ${floatingAddress}`);
     const kube = new KubeCluster(t, storage.hosts, numbers);
     await kube.connect(t);
     const wrapper = storage.hosts.wrapperFor(neighbour.number);
@@ -73,6 +85,50 @@ export class DrillCluster {
   async restore(namespace: Format): Promise<void> {
     const source = `--from ${this.#bucket}/cluster --secret-file ${this.storage.directory}/cluster.env`;
     await this.storage.skein(`restore ${source} -n ${namespace} --detach`);
+  }
+
+  /** The nodes whose interface has the floating address. */
+  async listAddressHolders(): Promise<string[]> {
+    const holders: string[] = [];
+    for (const node of this.storage.running) {
+      const found = await this.storage.sh(node, `ip address show to ${floatingAddress}`);
+      if (found !== "") holders.push(`m${node}`);
+    }
+    return holders;
+  }
+
+  async prepareShutdown(node: number): Promise<void> {
+    const args = ["daemon-shutdown"];
+    outputOf(args, await this.storage.hosts.skein(node, ...args));
+  }
+
+  /** Resolves when a load balancer would send traffic to the node again. */
+  async boot(node: number): Promise<void> {
+    const { hosts } = this.storage;
+    await this.storage.boot(node);
+    const check = [
+      "busybox",
+      "wget",
+      "-Y",
+      "off",
+      "-qO-",
+      `http://${hosts.address(node)}:7946/ready`,
+    ];
+    const isReady = async () => (await hosts.execAsync(neighbour.number, check)).status === 0;
+    await this.storage.until(`m${node} is ready`, isReady);
+  }
+
+  /** Upgrades to this checkout, under a new version number. */
+  async upgrade(): Promise<void> {
+    const { directory, hosts, target } = this.storage;
+    this.#upgrades += 1;
+    const built = await build(join(directory, `upgrade${this.#upgrades}`));
+    const tarball = pack(built, `9.0.${this.#upgrades}`);
+    // With a home directory, the command would also install a new CLI there.
+    await this.storage.sh(
+      target,
+      `env -u HOME ${hosts.program} upgrade ${tarball} --yes --watch=4s`,
+    );
   }
 
   /** `words` is split at spaces. */

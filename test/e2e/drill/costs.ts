@@ -1,9 +1,11 @@
-// What each operation may cost its users while it runs. Whatever is not listed costs nothing. Only
-// removing an application may fail its requests, and only deleting its data may end its protection.
+// What each operation may cost its users while it runs. Whatever is not listed costs nothing. A node
+// that leaves also takes its own address away, and breaks the connections to a floating one it holds.
 
 export type Cost = {
   /** How long an affected database may refuse commits. */
   readonly databasePauseMs?: number;
+  /** For how long after its start any request or commit may fail. */
+  readonly disruptionMs?: number;
   /** Whether a volume may have too few copies in sync. */
   readonly degradesCopies?: boolean;
   /** Whether the application may be unreachable. */
@@ -32,6 +34,21 @@ export const costs = {
     databasePauseMs: 60_000,
     degradesCopies: true,
     alerts: ["volume_degraded", "failover_unavailable"],
+  },
+  /** As a drain, but its standbys stay and catch up. An announced absence raises no alert. */
+  "rebooting a node": { databasePauseMs: 60_000, degradesCopies: true },
+  /** A database on that node fails over when its lease has expired, and loses up to `max_loss`. */
+  "losing a node": {
+    disruptionMs: 15_000,
+    databasePauseMs: 90_000,
+    degradesCopies: true,
+    alerts: [
+      "node_lost",
+      "primary_down",
+      "volume_degraded",
+      "failover_unavailable",
+      "data_diverged",
+    ],
   },
   /** Containers and the proxy keep running, but the node ships and receives no snapshots. */
   "restarting a daemon": {

@@ -8,14 +8,12 @@ import { outputOf } from "../kubernetes/cluster.ts";
 import { Application } from "./application.ts";
 import { isCausedBy } from "./checker.ts";
 import { DrillCluster } from "./cluster.ts";
-import { costs } from "./costs.ts";
 import { ComposeDeployer, type DirectDeployer, HelmDeployer } from "./deployers.ts";
 import { GitDeployer } from "./git-deployer.ts";
-import { coversAllNodes, Observer, receiver } from "./observer.ts";
+import { NodeOperations } from "./node-operations.ts";
+import { Observer, receiver } from "./observer.ts";
 import { describeStep, type Operation, type Plan, type Step } from "./plan.ts";
 import { type Format, formats } from "./release.ts";
-
-const drainTimeout = "5m";
 
 /**
  * Resolves with the report of the first violation, or with undefined if there is none. It throws if
@@ -59,10 +57,13 @@ class Drill {
   readonly #cluster: DrillCluster;
   readonly #observer: Observer;
   readonly #applications: Record<Format, Application>;
+  readonly #nodes: NodeOperations;
 
   constructor(cluster: DrillCluster, observer: Observer, { databaseKind, fromGit }: Plan) {
     this.#cluster = cluster;
     this.#observer = observer;
+    const whenAllServe = () => observer.until(() => this.#findDifference());
+    this.#nodes = new NodeOperations(cluster, observer, whenAllServe);
     const create = (format: Format, direct: DirectDeployer) => {
       const deployer =
         format === fromGit ? new GitDeployer(format, cluster, observer, direct) : direct;
@@ -87,7 +88,8 @@ class Drill {
     const { avoided } = this.#cluster.storage;
     // Nobody sends commands to a daemon that they are restarting.
     for (const operation of operations)
-      if (operation.kind === "daemon restart") avoided.add(operation.node);
+      if (operation.kind === "daemon restart" || operation.kind === "reboot")
+        avoided.add(operation.node);
     step.defer(() => avoided.clear());
     await Promise.all(
       operations.map(async (operation) => {
@@ -96,6 +98,8 @@ class Drill {
       }),
     );
     await this.#settle();
+    const holders = await this.#cluster.listAddressHolders();
+    if (holders.length !== 1) throw new Error(`${holders.length} nodes hold the floating address`);
     for (const format of formats) {
       const atMs = Date.now();
       const rows = await this.#query(format, "select id from commits");
@@ -126,7 +130,6 @@ class Drill {
   }
 
   async #run(step: DisposableStack, operation: Operation): Promise<void> {
-    const { storage } = this.#cluster;
     switch (operation.kind) {
       case "update": {
         const { format, component, mistake } = operation;
@@ -142,47 +145,18 @@ class Drill {
       case "scale":
         return await this.#applications[operation.format].scale(operation.replicas);
       case "skein node drain":
-        return await this.#drain(step, operation.node, {
-          drain: (name) => storage.skein(`node drain ${name} --wait ${drainTimeout}`),
-          resume: (name) => storage.skein(`node resume ${name}`),
-        });
+        return await this.#nodes.drain(step, operation.node);
       case "kubectl drain":
-        return await this.#drain(step, operation.node, {
-          drain: (name) => this.#cluster.kubectl(`drain ${name} --timeout=${drainTimeout}`),
-          resume: (name) => this.#cluster.kubectl(`uncordon ${name}`),
-        });
+        return await this.#nodes.drainWithKubectl(step, operation.node);
       case "daemon restart":
-        return await this.#restartDaemon(step, operation.node);
+        return await this.#nodes.restartDaemon(step, operation.node);
+      case "reboot":
+        return await this.#nodes.reboot(step, operation.node);
+      case "power loss":
+        return await this.#nodes.cutPower(step, operation.node);
+      case "upgrade":
+        return await this.#nodes.upgrade(step);
     }
-  }
-
-  async #drain(
-    step: DisposableStack,
-    node: number,
-    commands: Record<"drain" | "resume", (name: string) => Promise<string>>,
-  ): Promise<void> {
-    const name = `m${node}`;
-    const { storage } = this.#cluster;
-    const volumes = await storage.api().call("listProtectedVolumes", this.#observer);
-    const affected = formats.filter((format) =>
-      volumes.some(({ namespace, primary }) => namespace === format && primary === name),
-    );
-    const cost = costs["draining a node"];
-    step.defer(this.#observer.begin({ kind: "cost", cost, affected, fromMs: Date.now() }));
-    await commands.drain(name);
-    // Everything must serve without the node, before it returns.
-    await this.#observer.until(() => this.#findDifference());
-    await commands.resume(name);
-  }
-
-  async #restartDaemon(step: DisposableStack, node: number): Promise<void> {
-    const { storage } = this.#cluster;
-    const cost = costs["restarting a daemon"];
-    step.defer(this.#observer.begin({ kind: "cost", cost, affected: [], fromMs: Date.now() }));
-    this.#observer.restarting.add(node);
-    await storage.hosts.signalDaemon(node, "SIGTERM");
-    await storage.startDaemon(node);
-    this.#observer.restarting.delete(node);
   }
 
   async #settle(): Promise<void> {
@@ -197,7 +171,7 @@ class Drill {
 
   #findUnprotectedVolume(): string | undefined {
     const views = this.#observer.recent("volumes");
-    if (!coversAllNodes(views)) return "not every daemon responds";
+    if (!this.#observer.coversAllNodes(views)) return "not every daemon responds";
     const volume = views.flatMap((view) => view.volumes).find(({ state }) => state !== "protected");
     return volume && `${volume.name} is ${volume.state}: ${volume.cause}`;
   }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { numbers, type StorageCluster } from "../replication/cluster.ts";
 import { neighbour } from "../test-hosts.ts";
 import { Checker, type Observation, type Observed, type Period } from "./checker.ts";
-import { addresses } from "./release.ts";
+import { addresses, floatingAddress } from "./release.ts";
 
 export const receiver = { host: neighbour.address, port: 9093 };
 
@@ -32,7 +32,8 @@ export class Observer implements Disposable {
   constructor(cluster: StorageCluster) {
     this.#cluster = cluster;
     const { hosts } = cluster;
-    const job = { nodes: numbers.map((node) => hosts.address(node)), addresses, receiver };
+    const nodes = Object.fromEntries(numbers.map((node) => [`m${node}`, hosts.address(node)]));
+    const job = { hosts: { ...nodes, [floatingAddress]: floatingAddress }, addresses, receiver };
     const program = join(import.meta.dirname, "users.mjs");
     this.#users = hosts.open(neighbour.number, [process.execPath, program, JSON.stringify(job)]);
     this.#users.stderr.pipe(process.stderr);
@@ -62,6 +63,7 @@ export class Observer implements Disposable {
   }
 
   record(seen: Observation): void {
+    if ("failure" in seen && this.checker.wasOff(seen)) return;
     this.#recent = [...this.#recent.filter(({ atMs }) => atMs > Date.now() - recentMs), seen];
     const violation = this.checker.check(seen);
     if (violation) this.fail(new Error(`${new Date(seen.atMs).toISOString()}: ${violation}`));
@@ -70,6 +72,18 @@ export class Observer implements Disposable {
   /** The observations of the last seconds. */
   recent<Kind extends Observation["kind"]>(kind: Kind): Observed<Kind>[] {
     return this.#recent.filter((seen): seen is Observed<Kind> => seen.kind === kind);
+  }
+
+  /** Whether there is an observation through each node that has power. */
+  coversAllNodes(observations: readonly { via: string }[]): boolean {
+    const seen = new Set(observations.map(({ via }) => via));
+    return [...this.#cluster.running].every((node) => seen.has(`m${node}`));
+  }
+
+  /** Whether there is also one through the floating address. */
+  coversAllAddresses(observations: readonly { via: string }[]): boolean {
+    const hasFloating = observations.some(({ via }) => via === floatingAddress);
+    return hasFloating && this.coversAllNodes(observations);
   }
 
   /**
@@ -93,12 +107,12 @@ export class Observer implements Disposable {
   }
 
   async #poll(node: number): Promise<void> {
-    const api = this.#cluster.api(node);
     const via = `m${node}`;
     while (!this.signal.aborted) {
       const wasRestarting = this.restarting.has(node);
       const signal = AbortSignal.timeout(queryTimeoutMs);
       try {
+        const api = this.#cluster.api(node);
         const listed = await api.call("listAttention", { signal });
         const alerts = listed.filter(({ id }) => !id.includes(slowDiskWarning));
         this.record({ kind: "alerts", via, atMs: Date.now(), alerts });
@@ -111,9 +125,4 @@ export class Observer implements Disposable {
       await sleep(pollMs);
     }
   }
-}
-
-/** Whether there is an observation through each node. */
-export function coversAllNodes(observations: readonly { via: string }[]): boolean {
-  return new Set(observations.map(({ via }) => via)).size === numbers.length;
 }

@@ -11,11 +11,20 @@ import {
   mistakes,
 } from "./release.ts";
 
+const nodeOperations = [
+  "skein node drain",
+  "kubectl drain",
+  "daemon restart",
+  "reboot",
+  "power loss",
+] as const;
+
 export type Operation =
   | { kind: "update"; format: Format; component: Component; mistake?: Mistake }
   | { kind: "rollback" | "down and up" | "namespace restore"; format: Format }
   | { kind: "scale"; format: Format; replicas: number }
-  | { kind: "skein node drain" | "kubectl drain" | "daemon restart"; node: number };
+  | { kind: (typeof nodeOperations)[number]; node: number }
+  | { kind: "upgrade" };
 
 /** The operations of a step overlap. Each starts `delayMs` after the step. */
 export type Step = readonly (Operation & { delayMs?: number })[];
@@ -31,8 +40,8 @@ export type Plan = {
 
 /** The runs of each tier. */
 export const standardRuns = {
-  full: { seeds: [5], operations: 10 },
-  long: { seeds: [1, 2, 4, 11, 12], operations: 25 },
+  full: { seeds: [1], operations: 10 },
+  long: { seeds: [1, 2, 3, 4, 11], operations: 25 },
 };
 
 const overlapChance = 0.5;
@@ -40,7 +49,7 @@ const maxDelayMs = 4_000;
 
 /** A plan draws from these without replacement, so that a few seeds cover all of them. */
 export function listOperations(): Operation[] {
-  const operations: Operation[] = [];
+  const operations: Operation[] = [{ kind: "upgrade" }];
   for (const format of formats) {
     for (const component of ["web", "db"] as const) {
       operations.push({ kind: "update", format, component });
@@ -55,8 +64,7 @@ export function listOperations(): Operation[] {
     }
   }
   for (const node of numbers) {
-    for (const kind of ["skein node drain", "kubectl drain", "daemon restart"] as const)
-      operations.push({ kind, node });
+    for (const kind of nodeOperations) operations.push({ kind, node });
   }
   return operations;
 }
@@ -67,11 +75,14 @@ function subjectOf(operation: Operation): string {
   return operation.kind === "daemon restart" ? "daemons" : "drains";
 }
 
-/** A restore fails if a node that it uses goes away, and has to be repeated. */
 function mayOverlap(a: Operation, b: Operation): boolean {
-  const restores = [a, b].some(({ kind }) => kind === "namespace restore");
-  const affectsNode = "node" in a || "node" in b;
-  return subjectOf(a) !== subjectOf(b) && !(restores && affectsNode);
+  const kinds = new Set([a.kind, b.kind]);
+  // These can interrupt the other operation's command, which would have to be repeated.
+  if (kinds.has("power loss") || kinds.has("upgrade")) return false;
+  if (kinds.has("namespace restore") && ("node" in a || "node" in b)) return false;
+  // Two of three daemons would be down.
+  if (kinds.has("reboot") && kinds.has("daemon restart")) return false;
+  return subjectOf(a) !== subjectOf(b);
 }
 
 /** Whether an operation would change something after the earlier ones. */
@@ -122,6 +133,8 @@ export function describeOperation(operation: Operation): string {
       return `${operation.kind} of ${operation.format}`;
     case "scale":
       return `scale ${operation.format}/web to ${operation.replicas}`;
+    case "upgrade":
+      return "upgrade";
     default:
       return `${operation.kind} m${operation.node}`;
   }

@@ -19,8 +19,12 @@ export const addresses = {
   helm: { host: "helm.test", databasePort: 5433 },
 } as const;
 
+export const floatingAddress = "10.98.0.100";
+
 export const initialReplicas = 3;
 export const declaredCopies = 2;
+/** The default of `max_loss`. */
+export const maxLossMs = 60_000;
 /** The schedule of the cron job and of the backups. */
 export const everyMinute = "* * * * *";
 

@@ -1,5 +1,6 @@
 // users.mjs JSON: the users outside the cluster. They request pages and commit rows through every
-// node, and receive notifications. Each result is a line of JSON: see `Observation` in checker.ts.
+// node and the floating address, and receive notifications. Each result is a line of JSON: see
+// `Observation` in checker.ts.
 
 import { once } from "node:events";
 import { createServer, get } from "node:http";
@@ -13,41 +14,58 @@ import {
   postgresGreeting,
 } from "../replication/sql-session.mjs";
 
-const { nodes, addresses, receiver } = JSON.parse(process.argv[2]);
+const { hosts, addresses, receiver } = JSON.parse(process.argv[2]);
 const requestIntervalMs = 200;
 const commitIntervalMs = 500;
 const timeoutMs = 10_000;
+/** After an upgrade, the old proxy keeps a connection for twice as long. */
+const connectionLifetimeMs = 300_000;
 let lastId = 0;
 
 function report(observation) {
   process.stdout.write(`${JSON.stringify(observation)}\n`);
 }
 
+function describeFailure(error, openedMs) {
+  return { message: error.message, openedMs, closedMs: Date.now(), status: error.cause?.status };
+}
+
 async function requestPage(format, via) {
   const request = { kind: "request", format, via, atMs: Date.now() };
   const headers = { host: addresses[format].host };
-  const options = { host: via, headers, agent: false, signal: AbortSignal.timeout(timeoutMs) };
+  const options = {
+    host: hosts[via],
+    headers,
+    agent: false,
+    signal: AbortSignal.timeout(timeoutMs),
+  };
   try {
     const [response] = await once(get(options), "response");
     const body = await text(response);
-    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body}`);
+    const status = response.statusCode;
+    if (status !== 200) throw new Error(`${status} ${body}`, { cause: { status } });
     const [version, replica] = body.trim().split(" ");
     report({ ...request, version: Number(version), replica });
   } catch (error) {
-    report({ ...request, error: error.message });
+    report({ ...request, failure: describeFailure(error, request.atMs) });
   }
 }
 
-/** Keeps one connection for as long as it works, as a connection pool would. */
+/** Keeps one connection until it fails or is old, as a connection pool would. */
 async function commitRows(format, via) {
   for (;;) {
-    const socket = connect({ host: via, port: addresses[format].databasePort, timeout: timeoutMs });
+    const socket = connect({
+      host: hosts[via],
+      port: addresses[format].databasePort,
+      timeout: timeoutMs,
+    });
     socket.on("timeout", () => socket.destroy(new Error("timed out")));
     const send = openSession(socket, postgresEnd);
-    let atMs = Date.now();
+    const openedMs = Date.now();
+    let atMs = openedMs;
     try {
       await send(postgresGreeting);
-      for (;;) {
+      while (atMs < openedMs + connectionLifetimeMs) {
         atMs = Date.now();
         lastId += 1;
         const id = lastId;
@@ -60,7 +78,7 @@ async function commitRows(format, via) {
         await sleep(commitIntervalMs);
       }
     } catch (error) {
-      report({ kind: "commit", format, via, atMs, error: error.message });
+      report({ kind: "commit", format, via, atMs, failure: describeFailure(error, openedMs) });
     }
     socket.destroy();
     await sleep(commitIntervalMs);
@@ -80,7 +98,7 @@ setInterval(() => {
 }, 1_000);
 
 for (const format of Object.keys(addresses)) {
-  for (const via of nodes) {
+  for (const via of Object.keys(hosts)) {
     setInterval(() => requestPage(format, via), requestIntervalMs);
     void commitRows(format, via);
   }

@@ -9,7 +9,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { findMissingSupport } from "../../../src/features/replication/io/btrfs/host-support.ts";
 import { ClusterObserver, defaultSocket } from "../cluster-observer.ts";
 import { shortDirectory, type TestScope } from "../directory.ts";
-import { denyAllBut } from "../firewall.ts";
+import { allowVrrp, denyAllBut } from "../firewall.ts";
 import { buildImage } from "../images/build.ts";
 import { outputOf } from "../kubernetes/cluster.ts";
 import { type CommandResult, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
@@ -30,6 +30,8 @@ type Options = {
   readonly dialOutOnly?: number;
   /** Besides the cluster port. */
   readonly openPorts?: readonly number[];
+  /** For a floating address. */
+  readonly allowsVrrp?: boolean;
   /** The program that the hosts run. */
   readonly skein?: string;
 };
@@ -148,5 +150,6 @@ export class StorageCluster {
   #closePorts(number: number): void {
     const { dialOutOnly, openPorts = [] } = this.#options;
     denyAllBut(this.hosts, number, number === dialOutOnly ? [] : [7946, ...openPorts]);
+    if (this.#options.allowsVrrp) allowVrrp(this.hosts, number);
   }
 }
