@@ -187,7 +187,17 @@ t.test("listRebootBlockers: names silent nodes, and a standby that is behind", a
     { message: "n2 has not rejoined the cluster" },
     { message: "n3 does not respond" },
     { kind: "volume", message: "its standby n2 is not in sync" },
+    { kind: "service", message: "has 0 of 1 replicas ready" },
   ]);
+});
+
+t.test("listRebootBlockers: waits until a returned standby has opened its pool", async (t) => {
+  const cluster = new OperatedCluster(database({})).protect();
+  const findBlocker = () =>
+    listRebootBlockers(cluster.facts, new Map()).find(({ kind }) => kind === "volume");
+  t.equal(findBlocker(), undefined);
+  cluster.report(n2, { replication: { freeBytes: 2 ** 40, pools: [] } });
+  t.match(findBlocker(), { message: "has no open pool on n2" });
 });
 
 t.test("predictPauses: a replicated database pauses to move, or for a lost quorum", async (t) => {

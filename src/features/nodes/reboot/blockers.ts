@@ -1,6 +1,7 @@
 // Decides whether the cluster is healthy enough for a node to reboot.
 
 import type { RebootBlocker } from "../../../api/contract/cluster/reboot.ts";
+import type { ProtectedVolumeView } from "../../../api/contract/storage/replication.ts";
 import { protectedVolumeViews } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, serviceViews } from "../../../api/views/service-views.ts";
 import { type NodeId, serviceKey } from "../../../lib/index.ts";
@@ -65,12 +66,20 @@ function lacksSpareHolder(facts: ClusterFacts): boolean {
 }
 
 function listUnprotectedVolumes(facts: ClusterFacts): RebootBlocker[] {
-  return protectedVolumeViews(facts)
-    .filter(({ state }) => !restingStates.includes(state))
-    .map(({ name, state, cause }) => {
-      const status = `volume ${name} is ${state.replaceAll("_", " ")}`;
-      return { kind: "volume", name, message: cause ? `${status} (${cause})` : status };
-    });
+  return protectedVolumeViews(facts).flatMap((view) => {
+    const problem = findVolumeProblem(view);
+    return problem
+      ? { kind: "volume", name: view.name, message: `volume ${view.name} ${problem}` }
+      : [];
+  });
+}
+
+function findVolumeProblem({ state, cause, copies }: ProtectedVolumeView): string | undefined {
+  const status = `is ${state.replaceAll("_", " ")}`;
+  if (!restingStates.includes(state)) return cause ? `${status} (${cause})` : status;
+  // After a short reboot, a standby still counts as in sync before it has opened its pool.
+  const closed = copies.find(({ role, pool }) => role !== "retired" && pool === null);
+  return closed && `has no open pool on ${closed.node}`;
 }
 
 function listIncompleteServices(facts: ClusterFacts): RebootBlocker[] {
