@@ -1,7 +1,7 @@
 // The replicator's dependencies, including the calls from a primary to its standbys.
 
 import type { Abortable, Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
-import type { ClusterState, Outcome } from "../../../model/state/index.ts";
+import type { ClusterState, Observations, Outcome } from "../../../model/state/index.ts";
 import type { GroupCommand } from "../../../model/state/replication/group-commands.ts";
 import type { ReplicationHost } from "../host.ts";
 import type { PoolStore, Snapshot } from "../pool.ts";
@@ -45,6 +45,7 @@ export interface ReplicationPeers {
 export type ReplicatorDeps = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
+  readonly observations: ReadableCell<Observations>;
   readonly store: PoolStore;
   readonly host: ReplicationHost;
   readonly peers: ReplicationPeers;

@@ -34,6 +34,7 @@ const barrierTimeoutMs = 5_000;
 export function startReplicator({
   self,
   state,
+  observations,
   store,
   host,
   peers,
@@ -42,7 +43,7 @@ export function startReplicator({
   submit,
   barrier,
 }: ReplicatorDeps): Replicator {
-  const deps = { self, state, store, host, peers, clock, logger, submit, barrier };
+  const deps = { self, state, observations, store, host, peers, clock, logger, submit, barrier };
   const isCurrent = new Cell(false);
   const report = new Cell<ReplicationReport | undefined>(undefined);
   const copies = new Map<string, LocalCopy>();

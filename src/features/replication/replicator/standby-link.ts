@@ -6,7 +6,9 @@ import {
   assert,
   Cell,
   type Controller,
+  messageOf,
   type NodeId,
+  onAbort,
   type ReadableCell,
   selectChanges,
   startController,
@@ -14,9 +16,9 @@ import {
 } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { formatSeconds } from "../../../lib/units.ts";
+import { availabilityOf } from "../../../model/state/index.ts";
 import { compareSnapshots } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
-import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { Pool, Snapshot } from "../pool.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import { selectHistory } from "./retention.ts";
@@ -42,6 +44,11 @@ type Transfer = {
 /** How long an operation waits for a standby whose attempts fail, or that makes no progress. */
 export type LinkTimeouts = { readonly failingMs: number; readonly stalledMs: number };
 
+/** A standby that has just returned refuses calls until its daemon has started. */
+const startup = { timeoutMs: 15_000, retryMs: 500 };
+/** A transfer that has sent this much is worth resuming after a partition. */
+const resumableBytes = 64 * 1024 ** 2;
+
 export class StandbyLink implements AsyncDisposable {
   /** The uuids of the snapshots from which the next transfer may start. */
   readonly bases: Cell<readonly string[]>;
@@ -60,6 +67,9 @@ export class StandbyLink implements AsyncDisposable {
   /** The older snapshots that were sent. The standby's retention may have deleted them since. */
   #backfilled = new Set<string>();
   #hasBacklog = false;
+  #attempt: AbortController | undefined;
+  #returnedAtMs = Number.NEGATIVE_INFINITY;
+  #failuresInRow = 0;
   #succeededAtMs = Number.NEGATIVE_INFINITY;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #failedAtMs = Number.NEGATIVE_INFINITY;
@@ -69,7 +79,7 @@ export class StandbyLink implements AsyncDisposable {
     target: { readonly node: NodeId; readonly epoch: number; readonly bases: readonly string[] },
     checkpoint: ReadableCell<Checkpoint | undefined>,
   ) {
-    const { state, clock, logger } = copy.deps;
+    const { observations, clock, logger } = copy.deps;
     this.#copy = copy;
     this.#node = target.node;
     this.#epoch = target.epoch;
@@ -82,23 +92,10 @@ export class StandbyLink implements AsyncDisposable {
       resyncMs: 10_000,
       retryMaxMs: 10_000,
       failureMessage: "replicating to a standby failed",
-      reconcile: async (options) => {
-        try {
-          await this.#reconcile(options);
-          this.#succeededAtMs = clock.monotonic();
-        } catch (error) {
-          this.#failedAtMs = clock.monotonic();
-          throw error;
-        } finally {
-          this.#passEnded.wake();
-        }
-      },
+      reconcile: (options) => this.#runAttempt(options),
     });
-    // A standby that returns from a reboot need not wait out the backoff.
-    const shutdownChanges = selectChanges(state, ({ nodes }) => [
-      isShuttingDown(nodes.get(target.node)),
-    ]);
-    this.#unsubscribe = shutdownChanges.subscribe(() => this.#loop.retryNow());
+    const presenceChanges = selectChanges(observations, () => [this.#presence()]);
+    this.#unsubscribe = presenceChanges.subscribe(() => this.#onPresenceChange());
   }
 
   /** Why the last attempt failed, unless another is making progress. */
@@ -147,6 +144,52 @@ export class StandbyLink implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#unsubscribe();
     await this.#loop[Symbol.asyncDispose]();
+  }
+
+  #presence(): "up" | "ended" | "unreachable" {
+    const availability = availabilityOf(this.#copy.deps.observations.get().members.get(this.#node));
+    if (availability === undefined) return "unreachable";
+    return availability === "ended" ? "ended" : "up";
+  }
+
+  /** A call to a host that went off would otherwise hang until its timeout, long after the boot. */
+  #onPresenceChange(): void {
+    const presence = this.#presence();
+    const isResumable = presence !== "ended" && (this.transfer?.sentBytes ?? 0) >= resumableBytes;
+    if (!isResumable)
+      this.#attempt?.abort(new Error("The standby went down. Check its daemon and network."));
+    if (presence !== "up") return;
+    this.#returnedAtMs = this.#copy.deps.clock.monotonic();
+    this.#loop.retryNow();
+    this.#loop.wake();
+  }
+
+  /** Reports no failure that is expected to pass: a single one, or that of a starting standby. */
+  async #runAttempt({ signal }: Abortable): Promise<void> {
+    const { clock, logger } = this.#copy.deps;
+    const attempt = new AbortController();
+    using _stop = onAbort(signal, () => attempt.abort(signal.reason));
+    this.#attempt = attempt;
+    try {
+      await this.#reconcile({ signal: attempt.signal });
+      this.#succeededAtMs = clock.monotonic();
+      this.#failuresInRow = 0;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#failedAtMs = clock.monotonic();
+      this.#failuresInRow += 1;
+      if (this.#failuresInRow === 1) {
+        logger.info({ standby: this.#node, error: messageOf(error) }, "replication starts again");
+        this.#loop.wake();
+      } else if (this.#failedAtMs - this.#returnedAtMs < startup.timeoutMs) {
+        this.#loop.wakeAfter(startup.retryMs);
+      } else {
+        throw error;
+      }
+    } finally {
+      this.#attempt = undefined;
+      this.#passEnded.wake();
+    }
   }
 
   /** Ships the latest checkpoint and then one older snapshot, so that a backlog adds little lag. */

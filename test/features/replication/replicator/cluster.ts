@@ -14,7 +14,13 @@ import {
   whenCell,
 } from "../../../../src/lib/index.ts";
 import { defaultReplication } from "../../../../src/model/spec/storage/protection-spec.ts";
-import { apply, type ClusterState, type Command } from "../../../../src/model/state/index.ts";
+import {
+  apply,
+  type ClusterState,
+  type Command,
+  type Member,
+  type Observations,
+} from "../../../../src/model/state/index.ts";
 import {
   type GroupChange,
   updateGroup,
@@ -105,6 +111,7 @@ export class TestNode {
       self,
       state,
       store,
+      observations: this.#cluster.observations,
       clock: this.#cluster.clock,
       logger: silentLogger,
       barrier: async () => this.#reach(self),
@@ -138,6 +145,7 @@ export class TestNode {
 
 export class TestCluster {
   readonly clock = new VirtualClock();
+  readonly observations = new Cell<Observations>(new PlannedCluster().observations);
   readonly nodes: readonly [TestNode, TestNode, TestNode];
   state: ClusterState;
   beforeSubmit: (command: Command) => void = () => undefined;
@@ -164,6 +172,11 @@ export class TestCluster {
     const { state, outcome } = apply(this.state, this.state.index + 1, command);
     this.setState(state);
     return outcome;
+  }
+
+  setStatus(node: NodeId, status: Member["status"]): void {
+    const { members, reports } = this.observations.get();
+    this.observations.set({ reports, members: new Map(members).set(node, { status, sinceMs: 0 }) });
   }
 
   setState(state: ClusterState): void {

@@ -38,6 +38,30 @@ t.test("a standby that hangs drops out after max_loss, and delays no other", asy
   t.same(cluster.group.inSync, [n3]);
 });
 
+for (const status of ["left", "failed"] as const) {
+  t.test(
+    `a standby that has ${status} in mid-transfer catches up once it has started`,
+    async (t) => {
+      const { cluster, clock, a, b } = await protectedCluster(t);
+      b.store.beforeChange = (_method, limit) => hang(limit);
+      await cluster.write("b");
+      b.isConnected = false;
+      b.store.beforeChange = () => undefined;
+      cluster.setStatus(n2, status);
+      await clock.advance(40_000);
+      t.ok(a.status?.standbys?.[0]?.error, "the transfer has ended");
+
+      cluster.setStatus(n2, "alive");
+      await clock.advance(3_000);
+      t.equal(a.status?.standbys?.[0]?.error, undefined, "a daemon that is starting is no failure");
+      b.reconnect();
+      await clock.advance(500);
+      t.same(b.copied, ["a", "b"]);
+      t.equal(b.fullCopies, 1);
+    },
+  );
+}
+
 t.test("standbys drop out when the primary's snapshots hang", async (t) => {
   const { cluster, clock, a } = await protectedCluster(t);
   a.store.beforeChange = (_method, limit) => hang(limit);
