@@ -54,7 +54,8 @@ export function hasFailedPrefetch(view: SchedulerView, task: Task): boolean {
 export function isPrefetching(view: SchedulerView, { leaving }: SlotState): boolean {
   return leaving.some(
     ({ task }) =>
-      // Without an engine the pull never even fails, and would block all other slots forever.
+      // Without a node or engine the pull never even fails, and would block all other slots.
+      view.isAlive(task.nodeId) &&
       view.node(task.nodeId)?.report?.isEngineSilent !== true &&
       missingImages(view, task).some(({ failures }) => failures < maxPullFailures),
   );

@@ -58,7 +58,7 @@ export type FakeClusterOptions = {
   /** How long a `dies` task runs before it restarts. Defaults to 3 s. */
   readonly livesMs?: number;
   /** The prefetch status that nodes report for an image. By default it is present. */
-  readonly imageOf?: (image: string) => Omit<ImagePrefetch, "image">;
+  readonly imageOf?: (image: string, node: NodeId) => Omit<ImagePrefetch, "image">;
   /** How long a `completes` task runs. Defaults to 1 s. */
   readonly workMs?: number;
   /** The wall clock error of each node, and of the leader over time. */
@@ -428,7 +428,7 @@ export class FakeCluster {
       }),
       images: [...prefetched].map((image) => ({
         image,
-        ...(this.#options.imageOf?.(image) ?? { isThere: true, failures: 0 }),
+        ...(this.#options.imageOf?.(image, id) ?? { isThere: true, failures: 0 }),
       })),
       tasks,
     };

@@ -82,3 +82,17 @@ t.test("an emptied slot is refilled on the node that prefetched the image", (t) 
   t.ok(all(cluster.running(), ({ revision }) => revision === 2));
   t.end();
 });
+
+t.test("a failed node does not hold up the stop-first update of a global service", async (t) => {
+  const cluster = new FakeCluster(["n1", "n2", "n3"], {
+    imageOf: (_image, node) => ({ isThere: node !== "n1", failures: 0 }),
+  });
+  const spec = { ...stopFirst, mode: { kind: "global" } } as const;
+  cluster.put(spec);
+  cluster.run(10_000);
+  cluster.setMember("n1", "failed");
+  cluster.put({ ...spec, template: next });
+  cluster.run(60_000);
+  const updated = cluster.running().filter(({ revision }) => revision === 2);
+  t.strictSame(updated.map(({ nodeId }) => nodeId).sort(), ["n2", "n3"]);
+});
