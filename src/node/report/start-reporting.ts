@@ -62,7 +62,12 @@ export async function startReporting(
   const { agent, routes, meter } = sources;
   const info = await context.runtime.info({ signal: context.signal });
   const signal = abortOnDispose(resources);
-  const reachability = watchReachability({ ...context, network: context.libp2p, signal });
+  const reachability = watchReachability({
+    ...context,
+    network: context.libp2p,
+    // A stopping daemon may have closed its cluster port, which says nothing about its network.
+    signal: AbortSignal.any([signal, context.signal]),
+  });
   const { clockAheadMs, isDialOutOnly } = reachability;
   resources.defer(clockAheadMs.subscribe(() => tokenClock.setSkew(clockAheadMs.get())));
   const mtuWarnings = watchPathMtu({
