@@ -1,0 +1,65 @@
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { notLong } from "../../tier.ts";
+import { DebianHosts } from "../debian-host.ts";
+import { shortDirectory } from "../directory.ts";
+import { build, buildOlder, pack } from "../upgrade/packages.ts";
+
+const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
+t.setTimeout(options.timeout);
+
+const release03 = "98ce1d67";
+const isArmed = "systemctl is-active --quiet skein-shutdown";
+const script =
+  'trap "busybox sleep 2; echo stop >>/data/log; exit" TERM; echo start >>/data/log; busybox sleep 9999 & wait';
+const project = JSON.stringify({
+  name: "shop",
+  services: {
+    db: {
+      image: "hello:1",
+      command: ["sh", "-c", script],
+      restart: "on-failure",
+      volumes: ["data:/data"],
+    },
+  },
+  volumes: { data: {} },
+});
+
+t.test("an upgrade from 0.3 adds a unit that acts only at a shutdown", options, async (t) => {
+  const directory = shortDirectory(t);
+  const older = await buildOlder(join(directory, "older"), release03);
+  if (older === undefined) throw new Error("This test needs the git history.");
+  cpSync(process.execPath, join(older, `node_modules/node-linux-${process.arch}/bin/node`));
+  await using hosts = new DebianHosts("server");
+  const host = await hosts.add("a");
+  await host.copy(older, "/root/older");
+  await host.copy(pack(await build(join(directory, "newer")), "9.0.0"), "/root/newer.tgz");
+  await host.must("apt-get install --yes libatomic1 nftables; older/bin/skein install");
+  await host.must(`echo '${project}' | skein up -f -`);
+  const readLog = () => host.eventually("skein exec shop/db busybox cat /data/log");
+  const listShutdownEvents = async () =>
+    (await host.must("skein events -A")).match(/NodeShuttingDown|NodeReturned/g) ?? [];
+
+  await host.must("skein upgrade --yes ./newer.tgz --watch 1s");
+  await host.eventually(isArmed);
+  await host.eventually("systemctl cat skein | grep OOMScoreAdjust");
+  t.match(await host.must("skein install"), "nothing to change");
+
+  await host.must("systemctl restart skein-shutdown; systemctl restart skein");
+  t.equal(await readLog(), "start", "restarts of the units stop no task");
+  await host.eventually(isArmed);
+  await host.must("systemctl restart docker; systemctl daemon-reload");
+  const before = await readLog();
+  t.strictSame(await listShutdownEvents(), []);
+
+  await host.rebootFromInside();
+  t.equal(await readLog(), `${before}\nstop\nstart`);
+  await host.eventually("! skein node ls | grep shutdown");
+  t.strictSame(await listShutdownEvents(), ["NodeShuttingDown", "NodeReturned"]);
+  await host.eventually(isArmed);
+
+  await host.must("older/bin/skein uninstall --yes");
+  t.equal(await host.must("systemctl list-units --all --plain --no-legend 'skein*'"), "");
+});
