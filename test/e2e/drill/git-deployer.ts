@@ -63,6 +63,8 @@ export class GitDeployer implements Deployer {
   async remove(): Promise<void> {
     await this.#source("suspend");
     await this.#direct.remove();
+    // `down` removes a namespace with its source, while `helm uninstall` leaves both.
+    if (this.#format === "compose") this.#committed = undefined;
   }
 
   async destroy(): Promise<void> {
