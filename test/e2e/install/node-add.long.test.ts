@@ -3,7 +3,7 @@ import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { NodeView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
-import { DebianHosts } from "../debian-host.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { addWorkstation, grantLogin, notAmd64 } from "./workstation.ts";
 
@@ -15,6 +15,11 @@ t.setTimeout(options.timeout);
 const password = "two words";
 const fixes = "--install-missing --sudo-password-file password --issuer local --label made=ssh";
 const dropClusterPort = "INPUT -p tcp --dport 7946 -j DROP";
+
+/** In the same subnet, because the test network carries no other. */
+function secondAddress({ address }: DebianHost): string {
+  return address.replace(/\d+$/, (last) => String(Number(last) + 100));
+}
 
 t.test("node add", options, async (t) => {
   await using pool = new DebianHosts("server");
@@ -75,9 +80,9 @@ t.test("node add", options, async (t) => {
   await t.test(
     "resumes in another order after it was killed while creating the cluster",
     async (t) => {
-      // The cluster port is closed on the addresses that SSH uses, and open on a second network.
-      for (const [index, server] of [a, b, c].entries())
-        await server.must(`ip address add 192.168.77.${index + 1}/24 dev eth0
+      // The cluster port is closed on the address that SSH uses, and open on a second one.
+      for (const server of [a, b, c])
+        await server.must(`ip address add ${secondAddress(server)}/24 dev eth0
         iptables -I INPUT -d ${server.address} -p tcp --dport 7946 -j REJECT`);
       const first = run(
         `exec setsid -w sh -c 'echo $$ >pid; exec skein node add ssh://root@a ssh://bob@b ${fixes}'`,
@@ -91,8 +96,8 @@ t.test("node add", options, async (t) => {
       t.equal(status, 0);
       t.match(stdout, /Existing cluster \w+ of 1 node, context default/);
       matchWhole(t, await query("node ls"), [
-        { name: "a", address: "192.168.77.1:7946", labels: { made: "ssh" } },
-        { name: "b", address: "192.168.77.2:7946", labels: { made: "ssh" } },
+        { name: "a", address: `${secondAddress(a)}:7946`, labels: { made: "ssh" } },
+        { name: "b", address: `${secondAddress(b)}:7946`, labels: { made: "ssh" } },
       ]);
       const traces = await b.must("journalctl; cat /etc/skein/daemon.env; ls /usr/local/lib");
       t.notMatch(traces, new RegExp(`skein1_|${password}|^skein-upload`, "m"));
@@ -132,9 +137,11 @@ t.test("node add", options, async (t) => {
       const daemon = () => a.must("systemctl show --property MainPID skein");
       const before = await daemon();
       await c.must("systemctl stop skein");
-      const outcome = await run(
-        "SKEIN_CONFIG=other.json skein node add ssh://c ssh://root@b ssh://root@a",
-      );
+      const outcome = await run(`export SKEIN_CONFIG=other.json
+        answer() { timeout 60 sh -c "until grep -qs '$1' screen; do sleep 0.2; done"; echo "$2"; }
+        { answer 'Password for sudo' '${password}'; answer 'existing cluster?' y; } |
+          script -qfec 'skein node add ssh://c ssh://bob@b ssh://root@a' screen`);
+      t.notMatch(outcome.stdout, password, "the terminal does not show the password");
       t.match(outcome, { status: 0, stdout: /c: starting Skein.*as context default/s });
       t.equal(await daemon(), before);
     },
