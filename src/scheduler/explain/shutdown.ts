@@ -1,7 +1,7 @@
 // What a node that shuts down has to wait for, and what waits for its return.
 
 import type { NodeId } from "../../lib/index.ts";
-import { hasStableNames, runsAtMostOnce } from "../../model/spec/pods/pod-update.ts";
+import { isRepeatableJob } from "../../model/spec/pods/pod-update.ts";
 import {
   type ClusterState,
   isFinal,
@@ -26,7 +26,7 @@ export function listTasksWorthWaitingFor(input: Input, node: NodeId): readonly T
     const spec = view.service(task.service)?.spec;
     const status = view.status(task);
     if (spec === undefined || status === undefined || task.desired !== "running") return false;
-    if (task.run !== undefined) return hasStableNames(spec) || runsAtMostOnce(spec);
+    if (task.run !== undefined) return !isRepeatableJob(spec);
     return spec.mode.kind === "replicated" && isServing(status);
   });
 }

@@ -4,7 +4,7 @@ import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { encodeRunFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
-import { hasStableNames, runsAtMostOnce } from "../../model/spec/pods/pod-update.ts";
+import { isRepeatableJob } from "../../model/spec/pods/pod-update.ts";
 import { atRevision } from "../../model/state/at-revision.ts";
 import {
   countResults,
@@ -105,7 +105,7 @@ function recordResult(draft: PlanDraft, task: Task): void {
   const node = view.node(task.nodeId);
   const spec = view.service(task.service)?.spec;
   // A drain waits for a pod that cannot run again elsewhere.
-  const isRepeatable = !spec || !(hasStableNames(spec) || runsAtMostOnce(spec));
+  const isRepeatable = !spec || isRepeatableJob(spec);
   if (rescheduleFailedStart(draft, task)) return;
   if (status !== undefined && isFinal(status)) {
     draft.finish(task, status);

@@ -14,6 +14,7 @@ import { readBootId } from "../../../src/lib/io/boot-id.ts";
 import { publicAddressName } from "../../../src/model/state/network/address-holders.ts";
 import { createMemoryNetwork, type PeerNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
@@ -115,6 +116,26 @@ t.test("node reboot: stops at a node that does not return", async (t) => {
   });
   await t.rejects(hosts.request("n2", ["n3"]), /while n3 is shutting down/);
   t.strictSame(hosts.rebooted, ["n3"]);
+});
+
+t.test("node reboot: the command that continues ignores the same blockers", async (t) => {
+  const hosts = new Hosts(names);
+  hosts.stuck.add("n3");
+  await t.rejects(hosts.rebootAll({ ignore: "a,b" }), /skein node reboot n2 n1 --ignore a,b$/);
+});
+
+t.test("node reboot: the plan names running jobs, but no finished one", async (t) => {
+  const planWithJob = async (hosts: Hosts) => {
+    hosts.put({
+      mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
+      template: template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } }),
+    });
+    hosts.run(60_000);
+    await hosts.rebootAll({ dryRun: true });
+    return hosts.output.match(/the running job.*/g);
+  };
+  t.strictSame(await planWithJob(new Hosts(names)), ["the running job shop/web starts again"]);
+  t.equal(await planWithJob(new Hosts(names, { behaviourOf: () => "completes" })), null);
 });
 
 t.test("node reboot: a dry run or any refusal reboots no node", async (t) => {

@@ -26,6 +26,8 @@ const planSchema = z.object({
   pauses: z.array(
     z.object({ service: z.string(), until: z.enum(["moved", "returned"]), cause: z.string() }),
   ),
+  /** The jobs that run on the node now. One that cannot be repeated fails unless it ends in time. */
+  jobs: z.array(z.object({ service: z.string(), isRepeatable: z.boolean() })),
 });
 
 export type RebootBlocker = z.infer<typeof blockerSchema>;

@@ -104,7 +104,7 @@ async function rebootInTurn(
       session.note(`${step.name}: ready\n`);
     }
   } catch (cause) {
-    throw rebootStoppedError(session, cause, steps.slice(started));
+    throw rebootStoppedError(session, cause, steps.slice(started), settings);
   }
 }
 
@@ -112,11 +112,13 @@ function rebootStoppedError(
   { signal }: Session,
   cause: unknown,
   remaining: readonly Step[],
+  { ignore }: RebootSettings,
 ): Error {
   const reason = signal.aborted
     ? "Interrupted. A node that is rebooting returns on its own."
     : messageOf(cause);
-  const nodes = remaining.map(({ name }) => name).join(" ");
+  const flags = ignore.length > 0 ? ["--ignore", ignore.join(",")] : [];
+  const nodes = [...remaining.map(({ name }) => name), ...flags].join(" ");
   const next =
     remaining.length === 0
       ? "No other node is left to reboot."
@@ -139,6 +141,7 @@ function formatPlan(steps: readonly Step[]): string {
 function listEffects({
   name,
   pauses,
+  jobs,
   losesQuorum,
   losesAddress,
   isLocal,
@@ -148,6 +151,10 @@ function listEffects({
     ({ service, until, cause }) => `${service} pauses ${durations[until]}: ${cause}`,
   );
   if (pauses.length === 0) effects.push("no service pauses");
+  for (const { service, isRepeatable } of jobs) {
+    const outcome = isRepeatable ? "starts again" : "fails unless it ends during the shutdown";
+    effects.push(`the running job ${service} ${outcome}`);
+  }
   if (losesAddress)
     effects.push(`the public address is down ${durations.returned}: no other node can hold it`);
   if (losesQuorum)

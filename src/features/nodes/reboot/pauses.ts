@@ -1,10 +1,11 @@
-// Predicts which services a node's reboot leaves without a replica.
+// Predicts which services a node's reboot leaves without a replica, and which jobs it interrupts.
 
 import type { RebootPlan } from "../../../api/contract/cluster/reboot.ts";
 import { explainPinnedStorage } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, isServingNow } from "../../../api/views/service-views.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
+import { isRepeatableJob } from "../../../model/spec/pods/pod-update.ts";
 import {
   type ClusterState,
   describeData,
@@ -12,6 +13,7 @@ import {
   type Service,
   type Task,
   tasksOf,
+  tasksOnNode,
 } from "../../../model/state/index.ts";
 import { listAvailableCandidates } from "../../../model/state/network/address-holders.ts";
 import { groupsOfTask } from "../../../model/state/replication/groups.ts";
@@ -52,6 +54,17 @@ export function predictPauses(
     if (shortest) pauses.push({ service: key, ...shortest });
   }
   return { losesQuorum, losesAddress, pauses };
+}
+
+export function listInterruptedJobs(state: ClusterState, node: NodeId): RebootPlan["jobs"] {
+  const unfinished = tasksOnNode(state, node).filter(
+    ({ run, desired, result }) =>
+      run !== undefined && desired === "running" && result === undefined,
+  );
+  return [...new Set(unfinished.map(({ service }) => service))].flatMap((service) => {
+    const spec = state.services.get(service)?.spec;
+    return spec ? { service, isRepeatable: isRepeatableJob(spec) } : [];
+  });
 }
 
 /** The state once the scheduler has moved what it can. Volume groups stay where they are. */

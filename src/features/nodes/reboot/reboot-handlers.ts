@@ -10,7 +10,7 @@ import type { FactsSource } from "../../../node/facts.ts";
 import { describeRpcFailure } from "../../../transport/index.ts";
 import { findNode } from "../node-handlers.ts";
 import { listRebootBlockers } from "./blockers.ts";
-import { predictPauses } from "./pauses.ts";
+import { listInterruptedJobs, predictPauses } from "./pauses.ts";
 import type { RebootService } from "./reboot-service.ts";
 
 type Deps = FactsSource & { readonly reboots: RebootService };
@@ -33,7 +33,8 @@ export const rebootHandlers: Handlers<"reboot", Deps> = {
       const node = findNode(facts(), params.node);
       requirePlannedStops(facts());
       const host = await reboots.check(node.id, undefined, { signal }).catch(rethrowFor(node));
-      return { name: node.name, ...host, ...predictPauses(facts(), node.id) };
+      const jobs = listInterruptedJobs(facts().state, node.id);
+      return { name: node.name, ...host, ...predictPauses(facts(), node.id), jobs };
     },
   },
   rebootNode: {

@@ -43,3 +43,8 @@ export function isExemptFromUpdate({ update: { pods } }: ServiceSpec, slot: numb
 export function runsAtMostOnce({ batch }: ServiceSpec): boolean {
   return batch?.backoffLimit === 0;
 }
+
+/** Whether a job's task starts again when its node drains or shuts down. */
+export function isRepeatableJob(spec: ServiceSpec): boolean {
+  return !hasStableNames(spec) && !runsAtMostOnce(spec);
+}
