@@ -13,6 +13,7 @@ import {
   type Task,
   templateOf,
 } from "../model/state/index.ts";
+import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import { findUnmetDependency } from "./dependencies.ts";
 import { awaitsBudget } from "./drain.ts";
 import {
@@ -148,10 +149,8 @@ export function replaceSlotTask(
     }
     return true;
   }
-  if (isFenced(service) && first.cause === "lost") {
-    for (const { task } of slotState.leaving) draft.stopLost(task);
-    return true;
-  }
+  if (isFenced(service) && first.cause === "lost")
+    return stopLostFencedTasks(draft, service, slotState, all);
   const preferred = chooseSuccessorRevision(draft, service, first);
   const target = withFallback(draft, service, slotState, all, preferred);
   if (isBackingOff(draft, slotState, target)) return false;
@@ -180,6 +179,28 @@ export function replaceSlotTask(
   }
   draft.explain(explainUnplaceable(slotState, placement.refusals));
   return false;
+}
+
+/**
+ * Starts their leases running out, and returns whether it did. A task that can only wait for its
+ * node's reboot is kept: the node may be cordoned, and would then refuse a new one.
+ */
+function stopLostFencedTasks(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  all: readonly SlotState[],
+): boolean {
+  const tasks = slotState.leaving.map(({ task }) => task);
+  if (tasks.every(({ nodeId }) => isShuttingDown(draft.view.node(nodeId)?.node))) {
+    const placement = placeSlot(draft, service, slotState, all, newestRevision(service), tasks);
+    if (placement.kind === "unplaceable") {
+      draft.explain(explainUnplaceable(slotState, placement.refusals));
+      return false;
+    }
+  }
+  for (const task of tasks) draft.stopLost(task);
+  return true;
 }
 
 /**

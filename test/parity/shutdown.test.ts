@@ -62,4 +62,24 @@ testParity([
     },
     expected: { whileExpected: [""], isReported: true, isSameTask: true },
   },
+  {
+    situation: "a fenced replica with a local volume returns with its cordoned node",
+    run: async (web) => {
+      const { cluster } = web;
+      await web.deploy({
+        volume: "data",
+        service: { "x-failover": { after: "40s", fence: true } },
+      });
+      const { nodeId } = firstServing(web);
+      cluster.submit({ kind: "cordon_node", nodeId, isCordoned: true });
+      announce(web, nodeId, "stopping");
+      cluster.setMember(nodeId, "left");
+      cluster.run(120_000);
+      cluster.setMember(nodeId, "alive");
+      cluster.submit({ kind: "end_shutdown", nodeId, sinceMs, cause: "returned" });
+      web.run();
+      return cluster.serving(web.key).length;
+    },
+    expected: 1,
+  },
 ]);
