@@ -10,6 +10,7 @@ import {
   findFloatingAddress,
   hostOf,
   listAddressCandidates,
+  listAddressHolders,
   listAvailableCandidates,
   mayBeServing,
 } from "../../model/state/network/address-holders.ts";
@@ -63,7 +64,10 @@ export function planVrrp(inputs: Inputs, formerPeers: readonly string[]): VrrpPl
 
 /** Whether a holder does not advertise to this node yet, which would then become a second one. */
 export function isUnknownToHolder({ self, state, observations }: Inputs, source: string): boolean {
-  return state.nodes.values().some((node) => {
+  // Once a live node holds the address, the last reports of stopped daemons are outdated.
+  const liveHolders = listAddressHolders({ state, observations });
+  const nodes = liveHolders.length > 0 ? liveHolders : [...state.nodes.values()];
+  return nodes.some((node) => {
     const vrrp = observations.reports.get(node.id)?.vrrp;
     if (node.id === self || !vrrp?.isHolder) return false;
     return mayBeServing(observations, node) && !vrrp.peers.includes(source);

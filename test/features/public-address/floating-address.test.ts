@@ -53,6 +53,15 @@ t.test("a new node waits until the holder advertises to it, or is dead", async (
   t.notOk(isUnknownToHolder(harness.inputs, "192.0.2.1"));
 });
 
+t.test("a holder whose daemon announced its stop counts until another takes over", async (t) => {
+  const { cluster, harness } = setUp();
+  cluster.setMember("n2", "left");
+  t.notMatch(harness.record(30).join(), "address_unheld");
+  t.ok(isUnknownToHolder(harness.inputs, "192.0.2.1"));
+  harness.reportOverrides.set("n3", { vrrp: { isHolder: true, peers: ["192.0.2.1"] } });
+  t.notOk(isUnknownToHolder(harness.inputs, "192.0.2.1"));
+});
+
 t.test("a drained node holds the address only if no other can", async (t) => {
   const { cluster, harness } = setUp();
   cluster.drain("n1");

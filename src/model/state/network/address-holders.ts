@@ -77,7 +77,9 @@ export function listAvailableCandidates({ state, observations }: Cluster): reado
 }
 
 /** Whether a node's proxy and keepalived may be running. Both outlive its daemon. */
-export function mayBeServing({ members }: Observations, { id }: ClusterNode): boolean {
+export function mayBeServing({ members, reports }: Observations, { id }: ClusterNode): boolean {
   const member = members.get(id);
+  // A primary announces every stop of its daemon. A host that shuts down releases the address first.
+  if (member?.status === "left") return reports.get(id)?.vrrp?.isHolder === true;
   return member?.status === "alive" || member?.status === "suspect" || member?.isGone === true;
 }
