@@ -129,8 +129,11 @@ function addAddressCommands(node: Command): void {
     async (session) => (await load.address()).showAddress(session),
   );
   clientAction(
-    address.command("rm").description("release the address, or stop calling its hook"),
-    async (session) => (await load.address()).removeAddress(session),
+    address
+      .command("rm")
+      .description("release the address, or stop calling its hook")
+      .option(...yesFlag),
+    async (session, _, options) => (await load.address()).removeAddress(session, options),
   );
 }
 

@@ -1,4 +1,6 @@
 import t from "tap";
+import { removeAddress } from "../../../src/cli/commands/cluster/node-address.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
 import { automationBackupHandlers } from "../../../src/features/cluster-backup/io/automation-backup-handlers.ts";
 import { describeAddressOutcome } from "../../../src/features/diagnostics/address-outcome.ts";
 import { listBalancerTargets } from "../../../src/features/firewall/hook-targets.ts";
@@ -15,6 +17,7 @@ import {
   publicAddressName,
 } from "../../../src/model/state/network/address-holders.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
 import { address, createCluster, hook, setAddress } from "./cluster.ts";
@@ -97,6 +100,24 @@ t.test("settings that would leave the address without a holder are refused", asy
   matchWhole(t, await check({ constraints: ["n2", "n3"].flatMap(without) }), [/cannot fail over/]);
   const old = { state: { ...cluster.state, rules: 7 }, observations: cluster.observations };
   t.match(checkVersionGates(setAddress(), old), /requires a newer version/);
+});
+
+t.test("on a terminal, the address is removed only after a confirmation", async (t) => {
+  const responses: Record<string, object> = {
+    getPublicAddress: { address },
+    status: { clusterId: "c", node: { name: "n1" }, nodes: { total: 3 } },
+    removePublicAddress: { warnings: [] },
+  };
+  const called: string[] = [];
+  const call = async (route: string): Promise<unknown> => {
+    called.push(route);
+    return responses[route];
+  };
+  const session = quietSession({ call } as Session["client"], { ask: async () => "n" });
+  await t.rejects(removeAddress(session, {}), /Nothing was changed/);
+  t.notOk(called.includes("removePublicAddress"));
+  await removeAddress(session, { yes: true });
+  t.ok(called.includes("removePublicAddress"));
 });
 
 t.test("no holder and two holders raise alerts, but a move does not", async (t) => {

@@ -8,6 +8,8 @@ import {
 } from "../../../model/state/automation/public-address.ts";
 import { formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { type Session, show } from "../../session/session.ts";
 import { formatHookTarget, parseHook, readHookToken } from "./hook-flags.ts";
 
@@ -101,7 +103,14 @@ function formatAddress(view: PublicAddressView): string {
   return `${formatDetails(rows, 12)}\n${table}`;
 }
 
-export async function removeAddress(session: Session): Promise<void> {
+export async function removeAddress(session: Session, flags: YesFlag): Promise<void> {
+  await confirmDestructive(session, flags, "removes", async () => {
+    const view = await session.client.call("getPublicAddress", { signal: session.signal });
+    if (view.isSuspended) return [];
+    return view.hook
+      ? ["the address hook; clients will no longer be directed away from a failed node"]
+      : [`the floating address ${view.address}; clients can no longer connect to it`];
+  });
   const result = await session.client.call("removePublicAddress", { signal: session.signal });
   show(session, result, () => "Removed the public address.\n");
   for (const warning of result.warnings) session.note(`warning: ${warning}\n`);
