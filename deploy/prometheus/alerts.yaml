@@ -10,8 +10,11 @@ groups:
         annotations:
           summary: The cluster has no quorum. Tasks keep running, but nothing is replaced or changed.
           description: Bring the missing voters back. See `skein status`.
+      # A node that reboots has ten minutes to return. Service discovery names instances after nodes.
       - alert: SkeinMachineDown
-        expr: up{job="skein"} == 0
+        expr: |
+          up{job="skein"} == 0 unless on (job, instance)
+            label_replace(max by (job, node) (skein_cluster_node_shutdown) == 1, "instance", "$1", "node", "(.+)")
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -22,6 +22,8 @@ const day = 86_400;
 /** Healthy series, close to the thresholds: each with its first value and its gain per minute. */
 const healthy = {
   up: [`up{${nodeLabels("n1")}}`, 1],
+  shutdown: ['skein_cluster_node_shutdown{job="skein",instance="n2",node="n1"}', 0],
+  otherShutdown: [`skein_cluster_node_shutdown{${nodeLabels("n2")}}`, 0],
   quorum: [`skein_node_has_quorum{${nodeLabels("n1")}}`, 1],
   otherQuorum: [`skein_node_has_quorum{${nodeLabels("n2")}}`, 1],
   voters: [`skein_cluster_voters{${nodeLabels("n1")}}`, 3],
@@ -72,6 +74,8 @@ const cases: readonly (readonly [Change, string?])[] = [
   [{ quorum: [0], otherQuorum: [0] }, "SkeinNoQuorum"],
   [{ quorum: [0] }, "SkeinMachineCutOff"],
   [{ up: [0] }, "SkeinMachineDown"],
+  [{ up: [0], shutdown: [1] }],
+  [{ up: [0], otherShutdown: [1] }, "SkeinMachineDown"],
   [{ votersAlive: [2] }, "SkeinVoterMissing"],
   [{ engine: [0] }, "SkeinEngineDown"],
   [{ proxy: [0] }, "SkeinProxyDown"],

@@ -17,6 +17,7 @@ import {
   sourcePhases,
 } from "../../../model/state/automation/source-phase.ts";
 import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { type VolumeScrape, volumeFamilies } from "./volume-families.ts";
 
 export type MetricLabels = Readonly<Record<string, string>>;
@@ -262,6 +263,15 @@ const clusterFamilies: readonly MetricFamily[] = [
         { status },
         [...state.nodes.keys()].filter((id) => memberStatus(observations, id) === status).length,
       ]),
+  },
+  {
+    name: "skein_cluster_node_shutdown",
+    help: "1 from a node's planned stop until it returns or is overdue. Exported by the leader only.",
+    labelNames: ["node"],
+    samples: ({ node: self, facts }) =>
+      self.role === "leader"
+        ? [...facts.state.nodes.values()].map((node) => [{ node: node.name }, isShuttingDown(node)])
+        : [],
   },
   {
     name: "skein_cluster_voters",
