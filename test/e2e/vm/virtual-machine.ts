@@ -1,0 +1,139 @@
+// A Debian 13 server under QEMU. Unlike the other test hosts, it has a kernel of its own.
+
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { vmImageDirectory } from "../../../scripts/vm/image.ts";
+import { messageOf } from "../../../src/lib/index.ts";
+import { freePort } from "../../proxy/fixtures/harness.ts";
+import { shortDirectory, type TestScope } from "../directory.ts";
+
+const execute = promisify(execFile);
+
+/** Long enough for emulation on a busy host. */
+const timeoutMs = 480_000;
+const pollMs = 3_000;
+
+export class VirtualMachine {
+  readonly #qemu: ChildProcess;
+  readonly #consoleLog: string;
+  readonly #controlPath: string;
+  readonly #sshOptions: readonly string[];
+
+  private constructor(directory: string, port: number) {
+    this.#consoleLog = join(directory, "console.log");
+    this.#controlPath = join(directory, "ssh.sock");
+    this.#sshOptions = listSshOptions(port);
+    const command = ["qemu-system-x86_64", ...listQemuOptions(port, this.#consoleLog)];
+    this.#qemu = spawn("setpriv", ["--pdeathsig", "KILL", ...command], {
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+  }
+
+  /** Boots the image. What the guest writes is discarded when the test ends. */
+  static async boot(t: TestScope): Promise<VirtualMachine> {
+    const vm = new VirtualMachine(shortDirectory(t), await freePort());
+    const exited = once(vm.#qemu, "exit");
+    t.teardown(async () => {
+      vm.#qemu.kill("SIGKILL");
+      await exited;
+    });
+    await vm.#waitForBoot();
+    return vm;
+  }
+
+  /**
+   * Runs a script and returns its output. Throws if it fails. Root stays logged in, since a login
+   * takes seconds under emulation; other users log out.
+   */
+  async must(script: string, user = "root"): Promise<string> {
+    const sharing =
+      user === "root"
+        ? ["-S", this.#controlPath, "-oControlMaster=auto", "-oControlPersist=60"]
+        : [];
+    const args = [...this.#sshOptions, ...sharing, `${user}@127.0.0.1`, `set -e; ${script}`];
+    const running = execute("ssh", ["-n", ...args], { timeout: timeoutMs });
+    const { stdout } = await running.catch(({ code, stdout, stderr }) => {
+      throw new Error(`${script}: status ${code}\n${stdout}${stderr}`);
+    });
+    return stdout.trim();
+  }
+
+  /** Repeats a command until it succeeds, for at most five minutes. */
+  async eventually(command: string): Promise<string> {
+    return await this.must(`until ${command}; do [ $SECONDS -lt 300 ]; sleep 5; done`);
+  }
+
+  /** Copies files and directories into root's home. */
+  async copy(...paths: readonly string[]): Promise<void> {
+    await execute("scp", ["-r", ...this.#sshOptions, ...paths, "root@127.0.0.1:"]);
+  }
+
+  async reboot(): Promise<void> {
+    const bootId = await this.must("cat /proc/sys/kernel/random/boot_id");
+    // Through a timer, because the shutdown would cut this connection.
+    await this.must("systemd-run --on-active=2 --timer-property=AccuracySec=1 reboot");
+    await this.#waitForBoot(bootId);
+  }
+
+  async #waitForBoot(previousId = ""): Promise<void> {
+    const deadline = AbortSignal.timeout(timeoutMs);
+    const hasBooted = `[ "$(cat /proc/sys/kernel/random/boot_id)" != "${previousId}" ]
+      systemctl is-active multi-user.target`;
+    let failure = "";
+    while (!deadline.aborted && this.#qemu.exitCode === null) {
+      try {
+        await this.must(hasBooted);
+        return;
+      } catch (error) {
+        failure = messageOf(error);
+      }
+      await sleep(pollMs);
+    }
+    const output = existsSync(this.#consoleLog) ? readFileSync(this.#consoleLog, "utf8") : "";
+    throw new Error(`The guest did not boot. ${failure}\n${output.slice(-4_000)}`);
+  }
+}
+
+function listQemuOptions(port: number, consoleLog: string): readonly string[] {
+  const options = {
+    accel: existsSync("/dev/kvm") ? "kvm" : "tcg",
+    // A plain model that both the emulator and any current host provide.
+    cpu: "Westmere",
+    smp: "2",
+    m: "3G",
+    display: "none",
+    kernel: join(vmImageDirectory, "kernel"),
+    initrd: join(vmImageDirectory, "initrd"),
+    append: "root=/dev/vda rw console=ttyS0 mitigations=off",
+    drive: `file=${join(vmImageDirectory, "disk.img")},format=raw,if=virtio,snapshot=on`,
+    device: "virtio-rng-pci",
+    // With `restrict`, the guest reaches neither the host nor its network.
+    nic: `user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${port}-10.0.2.15:22`,
+    serial: `file:${consoleLog}`,
+  };
+  return [
+    "-nodefaults",
+    ...Object.entries(options).flatMap(([name, value]) => [`-${name}`, value]),
+  ];
+}
+
+function listSshOptions(port: number): readonly string[] {
+  const options = {
+    Port: port,
+    IdentityFile: join(vmImageDirectory, "key"),
+    IdentitiesOnly: "yes",
+    BatchMode: "yes",
+    StrictHostKeyChecking: "no",
+    UserKnownHostsFile: "/dev/null",
+    LogLevel: "ERROR",
+    ConnectTimeout: 30,
+    ServerAliveInterval: 15,
+    // Cheaper to emulate than the post-quantum default.
+    KexAlgorithms: "curve25519-sha256",
+  };
+  return ["-F/dev/null", ...Object.entries(options).map(([name, value]) => `-o${name}=${value}`)];
+}
