@@ -147,6 +147,11 @@ function checkCluster(
 ): void {
   if (hosts.every(isMember)) return;
   const subject = `cluster ${status.clusterName ?? status.clusterId}`;
+  if (!hosts.some(isMember))
+    findings.warn(
+      subject,
+      "Its connections to the new hosts are not tested, and a host that blocks them joins as outbound-only. To test them, also name one of its nodes.",
+    );
   const startsMember = hosts.some((host) => isMember(host) && host.service !== "running");
   if (!status.quorum.hasQuorum && !startsMember)
     findings.refuse(
