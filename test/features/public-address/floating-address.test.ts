@@ -113,7 +113,7 @@ t.test("on a terminal, the address is removed only after a confirmation", async 
     called.push(route);
     return responses[route];
   };
-  const session = quietSession({ call } as Session["client"], { ask: async () => "n" });
+  const session = quietSession({ call } as unknown as Session["client"], { ask: async () => "n" });
   await t.rejects(removeAddress(session, {}), /Nothing was changed/);
   t.notOk(called.includes("removePublicAddress"));
   await removeAddress(session, { yes: true });
