@@ -221,6 +221,16 @@ t.test("listRebootBlockers: waits until a returned standby has opened its pool",
   t.match(findBlocker(), { message: "has no open pool on n2" });
 });
 
+t.test("predictPauses: a one-off service that has completed does not pause", async (t) => {
+  const hosts = new Hosts(names, { behaviourOf: () => "completes" });
+  hosts.put({ template: template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } }) });
+  hosts.run(60_000);
+  t.strictSame(
+    [n1, n2, n3].flatMap((node) => predictPauses(hosts.facts, node).pauses),
+    [],
+  );
+});
+
 t.test("predictPauses: a replicated database pauses to move, or for a lost quorum", async (t) => {
   const { facts } = new OperatedCluster(database({})).protect();
   matchWhole(t, predictPauses(facts, n1).pauses, [

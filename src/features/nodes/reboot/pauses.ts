@@ -2,7 +2,7 @@
 
 import type { RebootPlan } from "../../../api/contract/cluster/reboot.ts";
 import { explainPinnedStorage } from "../../../api/views/protected-volumes.ts";
-import { type ClusterFacts, isServingNow } from "../../../api/views/service-views.ts";
+import { type ClusterFacts, hasCompleted, isServingNow } from "../../../api/views/service-views.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
 import { isRepeatableJob } from "../../../model/spec/pods/pod-update.ts";
@@ -46,6 +46,7 @@ export function predictPauses(
     if (isJobMode(service.spec.mode)) continue;
     const outcomes = tasksOf(state, key)
       .filter((task) => task.desired === "running" && getsTraffic(service, task.revision))
+      .filter((task) => !hasCompleted(facts, task))
       // A replica of this node that is not ready yet will be by the time of the reboot.
       .filter((task) => task.nodeId === node || isServingNow(facts, task))
       .map((task) => predictTask(service, task));
