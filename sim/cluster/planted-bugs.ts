@@ -102,7 +102,7 @@ const scheduler: readonly Bug[] = [
     name: "leaves tasks on a draining node",
     seeds: 80,
     file: "scheduler/slots.ts",
-    find: 'if (node?.node.eligibility === "drain") return "drain";',
+    find: 'if (mustLeaveNode(view, task)) return "drain";',
     replace: "",
   },
   {
