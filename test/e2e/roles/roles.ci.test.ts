@@ -230,7 +230,10 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     const routeCase = routeCases[name] as (typeof routeCases)["status"];
     if (routeCase === "admin") {
       const { method, path } = endpoints[name];
-      const { status } = await sendRaw(holder, method, path, method === "GET" ? undefined : "{");
+      const { status } =
+        method === "GET"
+          ? await sendRaw(holder, method, path.replace(":node", "n1"))
+          : await sendRaw(holder, method, path, "{");
       const expected = holder.role !== "admin" ? 403 : method === "GET" ? 200 : 400;
       return status === expected ? [] : [`status ${status}`];
     }
