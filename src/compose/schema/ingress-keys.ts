@@ -104,6 +104,16 @@ export const ingressKeys: SectionSchema = {
     '["ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="]',
     "Users for HTTP basic authentication: `NAME:HASH` as `htpasswd -nB NAME` prints it, with each `$` written `$$`. bcrypt up to cost 17, Argon2id, MD5 or SHA-1.",
   ),
+  allow: supported(
+    texts,
+    "[10.0.0.0/8]",
+    "Addresses, networks or `private`: the only clients that are served. Others get 403.",
+  ),
+  forward_auth: supported(
+    { kind: "short", section: "forward_auth", shape: "URL" },
+    "http://auth:9091/verify",
+    "Asks another service about each request. A 2xx admits it; any other response goes to the client.",
+  ),
   compress: supported(
     boolean,
     "true",
@@ -139,6 +149,24 @@ export const redirectKeys: SectionSchema = {
     boolean,
     "false",
     "Whether the query and the rest of the path are appended to a `to` without `?` or `#`. Default true.",
+  ),
+};
+
+export const forwardAuthKeys: SectionSchema = {
+  url: supported(
+    text,
+    "http://auth:4180/oauth2/auth",
+    "A service that this one may reach, or a route of its namespace. Required.",
+  ),
+  headers: supported(
+    texts,
+    "[Remote-User]",
+    "Headers to copy from the authenticator's response to the request. The client's own are removed.",
+  ),
+  sign_in: supported(
+    text,
+    "https://login.example.com/",
+    "Where to redirect the client when the authenticator responds with 401.",
   ),
 };
 

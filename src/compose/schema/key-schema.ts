@@ -28,6 +28,7 @@ export type SectionName =
   | "redirect"
   | "rate_limit"
   | "hsts"
+  | "forward_auth"
   | "healthcheck"
   | "x-healthcheck"
   | "depends_on"

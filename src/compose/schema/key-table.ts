@@ -32,7 +32,13 @@ import {
 } from "./device-request-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys } from "./hook-keys.ts";
-import { hstsKeys, ingressKeys, rateLimitKeys, redirectKeys } from "./ingress-keys.ts";
+import {
+  forwardAuthKeys,
+  hstsKeys,
+  ingressKeys,
+  rateLimitKeys,
+  redirectKeys,
+} from "./ingress-keys.ts";
 import {
   choice,
   noEffect,
@@ -210,6 +216,7 @@ export const keyTable: Readonly<Record<SectionName, SectionSchema>> = withExtens
   redirect: redirectKeys,
   rate_limit: rateLimitKeys,
   hsts: hstsKeys,
+  forward_auth: forwardAuthKeys,
   healthcheck: healthcheckKeys,
   "x-healthcheck": daemonHealthcheckKeys,
   depends_on: dependsOnKeys,

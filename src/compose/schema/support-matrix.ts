@@ -27,6 +27,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["ingress", "Entries of `x-ingress`"],
   ["redirect", "`redirect` of a route"],
   ["rate_limit", "`rate_limit` of a route"],
+  ["forward_auth", "`forward_auth` of a route"],
   ["hsts", "`hsts` of a route"],
   ["healthcheck", "`healthcheck`"],
   ["x-healthcheck", "`x-healthcheck`"],

@@ -188,7 +188,9 @@ const ingressRules: FieldRules<IngressRule> = {
   options: {
     ...allow("isSticky", "weight", "isH2c", "stripsPrefix", "rewrite", "maxBodyBytes", "timeoutMs"),
     ...allow("idleTimeoutMs", "compresses", "isInMaintenance", "maintenancePage", "trustedProxies"),
-    ...allow("logsAccess"),
+    ...allow("logsAccess", "allow"),
+    // The URL resolves only to what the service itself may reach.
+    forwardAuth: allow("url", "headers", "signIn"),
     redirect: allow("to", "isPermanent", "dropsPath"),
     requestHeaders: allow("name", "value"),
     responseHeaders: allow("name", "value"),

@@ -1,7 +1,12 @@
 // Reads the middleware options of an `x-ingress` entry: rewrites, redirects, headers, rate limits
-// and basic auth.
+// and access restrictions.
 
 import { addressRangeSyntax, isAddressRange } from "../../../model/spec/network/address-ranges.ts";
+import {
+  authUrlVariables,
+  isSignInUrl,
+  parseAuthUrl,
+} from "../../../model/spec/network/auth-url.ts";
 import {
   detectHashKind,
   framingHeaderPattern,
@@ -120,6 +125,40 @@ export function readUsers(entry: Section, key: string): RouteOptions["users"] {
     users.set(name, hash);
   }
   return [...users].map(([name, hash]) => ({ name, hash }));
+}
+
+/** An empty list is an error, since an unset variable must not make the route public. */
+export function readAllowList(entry: Section, key: string): RouteOptions["allow"] {
+  if (!entry.has(key)) return undefined;
+  const ranges = readRanges(entry, key);
+  if (ranges === undefined) {
+    const hint = "list the clients' networks, or remove the key to admit everyone";
+    entry.diagnostics.problem(entry.positionOf(key), `\`${key}\` has no addresses`, hint);
+  }
+  return ranges;
+}
+
+export function readForwardAuth(entry: Section, key: string): RouteOptions["forwardAuth"] {
+  if (!entry.has(key)) return undefined;
+  const value = entry.short(key);
+  const long = value instanceof Section ? value : undefined;
+  const url = (value instanceof Section ? value.text("url") : value?.text) ?? "";
+  if (parseAuthUrl(url) === undefined) {
+    const hint = "write `http://SERVICE:PORT/PATH`";
+    (long ?? entry).reject(long ? "url" : key, "the URL of a service", hint);
+  }
+  const signIn = long?.text("sign_in");
+  if (signIn !== undefined && !isSignInUrl(signIn))
+    long?.reject("sign_in", "a URL or a path", `its variables are ${authUrlVariables}`);
+  const headers = (long?.texts("headers") ?? []).map(({ text, position }) => {
+    const problem = validateHeader(text, "");
+    if (problem) {
+      const message = `\`${excerpt(text)}\` in \`${key}.headers\` ${problem}`;
+      entry.diagnostics.problem(position, message, "change or remove this header");
+    }
+    return text;
+  });
+  return { url, ...(headers.length > 0 && { headers }), ...(signIn && { signIn }) };
 }
 
 export function readMaintenancePage(entry: Section, key: string): string | undefined {

@@ -5,6 +5,8 @@ import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";
 import {
+  readAllowList,
+  readForwardAuth,
   readHeaders,
   readHsts,
   readMaintenancePage,
@@ -36,6 +38,8 @@ const readers: {
   idleTimeoutMs: readDuration,
   rateLimit: readRateLimit,
   users: readUsers,
+  allow: readAllowList,
+  forwardAuth: readForwardAuth,
   compresses: readFlag,
   isInMaintenance: readFlag,
   maintenancePage: readMaintenancePage,

@@ -84,6 +84,11 @@ export const routeOptionTable: { readonly [F in Field]: Option<NonNullable<Route
     key: "basic_auth",
     render: (users) => users.map(({ name, hash }) => `${name}:${hash}`),
   },
+  allow: { key: "allow" },
+  forwardAuth: {
+    key: "forward_auth",
+    render: ({ url, headers, signIn }) => omitEmpty({ url, headers, sign_in: signIn }),
+  },
   compresses: { key: "compress" },
   isInMaintenance: { key: "maintenance" },
   maintenancePage: { key: "maintenance_page" },

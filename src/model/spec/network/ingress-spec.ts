@@ -1,6 +1,8 @@
 // Schemas of an ingress rule and its middleware options.
 
 import { z } from "zod";
+import { addressRangeSyntax, isAddressRange } from "./address-ranges.ts";
+import { authUrlVariables, isSignInUrl, parseAuthUrl } from "./auth-url.ts";
 import {
   framingHeaderPattern,
   headerNamePattern,
@@ -26,6 +28,20 @@ const headerRule = z.strictObject({
   value: text.regex(headerValuePattern),
 });
 const headerRules = z.array(headerRule).optional();
+
+/** The client addresses that may connect. An empty list admits nobody. */
+export const allowListSpec = z.array(text.refine(isAddressRange, `must be ${addressRangeSyntax}`));
+
+const urlSyntax = `must be an HTTP URL with no other variables than ${authUrlVariables}`;
+
+const forwardAuthSpec = z.strictObject({
+  /** Names a service or a route of the cluster, never an outside server. */
+  url: text.refine(parseAuthUrl, urlSyntax),
+  /** Copied from the authenticator's response to the request. The client's own are removed. */
+  headers: z.array(headerRule.shape.name).optional(),
+  /** Where a client is redirected when the authenticator responds with 401. */
+  signIn: text.refine(isSignInUrl, urlSyntax).optional(),
+});
 
 /**
  * The middleware options of an ingress rule. They are copied unchanged into the route table, and
@@ -60,6 +76,8 @@ export const routeOptionsSpec = z.strictObject({
   rateLimit: z.strictObject({ requests: positive, perMs: positive, burst: positive }).optional(),
   /** Basic auth users. A hash of an unknown type matches no password. */
   users: z.array(z.strictObject({ name: text, hash: text })).optional(),
+  allow: allowListSpec.optional(),
+  forwardAuth: forwardAuthSpec.optional(),
   compresses: optionalTrue,
   isInMaintenance: optionalTrue,
   maintenancePage: text.max(maxMaintenancePageLength).optional(),

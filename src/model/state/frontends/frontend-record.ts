@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { balanceLocalities } from "../../spec/limits.ts";
+import { allowListSpec } from "../../spec/network/ingress-spec.ts";
 
 const text = z.string();
 const port = z.int().min(1).max(65_535);
@@ -32,6 +33,8 @@ export const frontendRecordSchema = z.object({
   /** The labels of its pods. An empty selector selects none. */
   selector: z.record(text, text),
   ports: z.array(frontendPortSchema),
+  /** Restricts its published ports. */
+  allow: allowListSpec.optional(),
   includesUnready: optionalTrue,
   /** Routes all connections from one client address to the same pod. */
   isSticky: optionalTrue,

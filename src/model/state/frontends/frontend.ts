@@ -71,6 +71,14 @@ export function listPublishedPorts({ ports }: FrontendRecord): readonly PortSpec
   );
 }
 
+/** The client addresses that may use a frontend's published ports. Undefined for everyone. */
+export function allowedSourcesOf(
+  _state: ClusterState,
+  { record }: Frontend,
+): readonly string[] | undefined {
+  return record.allow;
+}
+
 type PublishedPort = {
   readonly key: ServiceKey;
   readonly frontend: Frontend;

@@ -10,6 +10,7 @@ import { hasProtectedVolume } from "../../spec/storage/protection.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { StoredObject } from "../objects/stored-object.ts";
 import type { Observations } from "../observations.ts";
+import type { RouteTarget } from "../routes/route-record.ts";
 import type { Command } from "./command.ts";
 
 /**
@@ -77,6 +78,8 @@ export const shutdownMinVersion = 8;
 export const leaseExtensionMinVersion = 8;
 /** The cluster can have a public address. */
 const publicAddressMinVersion = 8;
+/** Routes and ports can have allow-lists, and routes forward authentication. */
+const restrictionsMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -284,6 +287,11 @@ const versionGates: readonly {
       Object.values(volumes).some(({ coverage }) => coverage),
     ),
   },
+  {
+    rules: restrictionsMinVersion,
+    name: "An address allow-list or forward authentication",
+    appliesTo: hasRestriction,
+  },
   { rules: retentionMinVersion, name: "Thinning out backups", appliesTo: hasThinning },
   {
     rules: retentionMinVersion,
@@ -389,6 +397,16 @@ const versionGates: readonly {
 function hasThinning(value: unknown): boolean {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return false;
   return ("keepMs" in value && "thinning" in value) || Object.values(value).some(hasThinning);
+}
+
+function hasRestriction(command: Command): boolean {
+  const isRestricted = ({ options }: RouteTarget) =>
+    options?.allow !== undefined || options?.forwardAuth !== undefined;
+  if (command.kind === "put_services")
+    return command.specs.some(({ ingress }) => ingress.some(isRestricted));
+  const record = command.kind === "put_object" ? command.record : undefined;
+  if (record?.type === "frontend") return record.allow !== undefined;
+  return record?.type === "route" && record.rules.some(({ targets }) => targets.some(isRestricted));
 }
 
 function hasCoverage(record: StoredObject["record"]): boolean {
