@@ -1,6 +1,7 @@
 // The interface through which the API server authenticates tokens.
 
-import type { AccessRequest, AccountName } from "../../model/state/accounts/accounts.ts";
+import type { AccountName } from "../../model/state/accounts/account-name.ts";
+import type { AccessRequest } from "../../model/state/accounts/accounts.ts";
 import type { Grant, TokenRefusal } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 
@@ -23,6 +24,8 @@ export interface ApiAccess {
 /** A pod that calls the Kubernetes API. Its roles decide each request, in place of a token's grant. */
 export interface PodCaller {
   readonly account: AccountName;
+  /** Why no pod may write yet, in a cluster with older nodes. */
+  checkWritesEnabled(): string | undefined;
   authorize(request: AccessRequest): Grant | undefined;
   /** Like `authorize`, but also ends the current response when the result changes. */
   begin(request: AccessRequest): Grant | undefined;

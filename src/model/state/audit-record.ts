@@ -2,7 +2,8 @@
 
 import { z } from "zod";
 
-const name = z.string().max(300);
+export const maxActorNameLength = 300;
+const name = z.string().max(maxActorNameLength);
 
 export const maxAuditDetails = 100;
 export const maxAuditDetailLength = 300;
@@ -14,8 +15,9 @@ export const maxAuditDetailLength = 300;
 export const actorSchema = z.object({
   /** The name of the receiving node. */
   node: name,
-  /** Absent for a request over the local socket. */
+  /** Absent for a request over the local socket. For a pod, the user name of its service account. */
   tokenId: name.optional(),
+  /** For a pod, `pod/NAME`. */
   tokenName: name.optional(),
   /** Set instead of a token for the sync of a Git source. */
   source: z.object({ name, commit: name }).optional(),

@@ -1,7 +1,8 @@
 // Token roles and validity, and the identity of the actor behind a request.
 
-import type { NodeId } from "../../lib/index.ts";
-import type { Actor } from "./audit-record.ts";
+import { type NodeId, type TaskId, taskId } from "../../lib/index.ts";
+import { type AccountName, userNameOf } from "./accounts/account-name.ts";
+import { type Actor, maxActorNameLength } from "./audit-record.ts";
 import { findSourceGrant } from "./automation/source-grant.ts";
 import type { ClusterState, Token } from "./cluster-state.ts";
 import { nodeName } from "./task-name.ts";
@@ -21,6 +22,14 @@ export type SourceAuthority = {
   readonly generation: number;
   readonly term: number;
 };
+
+/** The pod whose service account token authorizes a command. */
+export type PodAuthority = { readonly taskId: TaskId };
+
+export type Authority = TokenAuthority | SourceAuthority | PodAuthority;
+
+/** It has the names too, since an exec session may be recorded after its pod is gone. */
+type PodAuthor = PodAuthority & { readonly account: AccountName; readonly podName: string };
 
 /** Client roles in ascending order. Each includes the permissions of those before it. */
 export const roles = ["viewer", "deploy", "admin"] as const;
@@ -45,6 +54,16 @@ export function parseSourceAuthor(author: string): SourceAuthority | undefined {
   return { name, commit, generation: Number(generation), term: Number(term) };
 }
 
+export function formatPodAuthor(pod: PodAuthor): string {
+  return `pod ${pod.taskId} ${pod.account.namespace} ${pod.account.name} ${pod.podName}`;
+}
+
+export function parsePodAuthor(author: string): PodAuthor | undefined {
+  const [kind, id = "", namespace = "", name = "", podName = ""] = author.split(" ");
+  if (kind !== "pod") return undefined;
+  return { taskId: taskId(id), account: { namespace, name }, podName };
+}
+
 const tokenAuthor = "token ";
 
 /**
@@ -60,10 +79,23 @@ export function parseAuthorToken(author: string): string | undefined {
   return author.startsWith(tokenAuthor) ? author.slice(tokenAuthor.length) : undefined;
 }
 
+/** What the state machine checks a command of this author against. */
+export function authorityOf(
+  author: string,
+  tokenNow: (tokenId: string) => number,
+): Authority | undefined {
+  const tokenId = parseAuthorToken(author);
+  if (tokenId !== undefined) return { tokenId, nowMs: tokenNow(tokenId) };
+  const pod = parsePodAuthor(author);
+  return pod ? { taskId: pod.taskId } : parseSourceAuthor(author);
+}
+
 /** The namespaces to which the author of a request is limited. Undefined means all. */
 export function namespacesOfAuthor(state: ClusterState, author: string): Grant["namespaces"] {
   const source = parseSourceAuthor(author);
   if (source !== undefined) return findSourceGrant(state, source.name).namespaces;
+  const pod = parsePodAuthor(author);
+  if (pod !== undefined) return [pod.account.namespace];
   const tokenId = parseAuthorToken(author);
   if (tokenId === undefined) return undefined;
   const grant = grantOf(state.tokens.get(tokenId));
@@ -72,7 +104,7 @@ export function namespacesOfAuthor(state: ClusterState, author: string): Grant["
 
 /** The origin of a request, as known to the node that received it. */
 export type ActorOrigin = {
-  /** See {@link formatAuthor} and {@link formatSourceAuthor}. */
+  /** See {@link formatAuthor}, {@link formatPodAuthor} and {@link formatSourceAuthor}. */
   readonly author: string;
   /** The client's IP address, if the request came over the network. */
   readonly from?: string | undefined;
@@ -89,8 +121,11 @@ export function resolveActor(
   origin: ActorOrigin & { readonly self: NodeId },
 ): Actor {
   const { self, author, from, queuedAtMs } = origin;
-  const tokenId = parseAuthorToken(author);
-  const tokenName = state.tokens.get(tokenId ?? "")?.name;
+  const pod = parsePodAuthor(author);
+  const tokenId = pod
+    ? userNameOf(pod.account).slice(0, maxActorNameLength)
+    : parseAuthorToken(author);
+  const tokenName = pod ? `pod/${pod.podName}` : state.tokens.get(tokenId ?? "")?.name;
   const source = parseSourceAuthor(author);
   return {
     node: nodeName(state, self),

@@ -1,13 +1,8 @@
 import { admitAuthor } from "../../model/state/admission/admit.ts";
 import { checkReservedPorts } from "../../model/state/admission/reserved-ports.ts";
-import { parseSourceAuthor } from "../../model/state/authority.ts";
+import { authorityOf } from "../../model/state/authority.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
-import {
-  type CommandLog,
-  checkVersionGates,
-  parseAuthorToken,
-  resolveActor,
-} from "../../model/state/index.ts";
+import { type CommandLog, checkVersionGates, resolveActor } from "../../model/state/index.ts";
 import type { NodeContext, Submit } from "../context.ts";
 
 /**
@@ -30,7 +25,6 @@ export function createSubmit(
     const facts = { state: store.state.get(), observations: observations.get() };
     const message = checkVersionGates(command, facts);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
-    const tokenId = parseAuthorToken(author);
     // A queued change may be in the log already. Only the state machine can tell, so it decides.
     const isReplay = queuedAtMs !== undefined && clusterVersionOf(facts.state) >= storageMinVersion;
     const denial = isReplay ? undefined : admitAuthor(author, command, facts);
@@ -38,8 +32,7 @@ export function createSubmit(
       return { kind: "rejected", code: denial.code, message: denial.message };
     const portRefusal = checkReservedPorts(command, facts);
     if (portRefusal !== undefined) return portRefusal;
-    const authority =
-      tokenId === undefined ? parseSourceAuthor(author) : { tokenId, nowMs: tokenNow(tokenId) };
+    const authority = authorityOf(author, tokenNow);
     const origin = { self, author, from, queuedAtMs };
     const actor = author === "" ? undefined : resolveActor(facts.state, origin);
     const propose = () =>

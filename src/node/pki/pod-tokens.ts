@@ -2,9 +2,10 @@
 // They need no key distribution, and a node cannot make one for a pod that runs elsewhere.
 
 import { z } from "zod";
-import { type NodeId, splitServiceKey, type TaskId, taskId } from "../../lib/index.ts";
-import { type AccountName, findAccount, userNameOf } from "../../model/state/accounts/accounts.ts";
-import { type ClusterState, type Task, templateOf } from "../../model/state/index.ts";
+import { type NodeId, type TaskId, taskId } from "../../lib/index.ts";
+import { type AccountName, userNameOf } from "../../model/state/accounts/account-name.ts";
+import { findAccountOfTask } from "../../model/state/accounts/accounts.ts";
+import type { ClusterState, Task } from "../../model/state/index.ts";
 import type { NodeSigner } from "../../transport/node-signer.ts";
 
 const issuer = "https://kubernetes.default.svc.cluster.local";
@@ -54,8 +55,7 @@ export function findTokenHolder(
   id: TaskId | undefined,
 ): { readonly task: Task; readonly account: AccountName } | undefined {
   const task = id && state.tasks.get(id);
-  const name = task && templateOf(state, task)?.sandbox?.serviceAccount;
-  if (!task || !name || task.nodeId !== node || task.result) return undefined;
-  const account = { namespace: splitServiceKey(task.service).namespace, name };
-  return findAccount(state, account) && { task, account };
+  if (!task || task.nodeId !== node) return undefined;
+  const account = findAccountOfTask(state, task);
+  return account && { task, account };
 }

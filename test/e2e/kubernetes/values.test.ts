@@ -145,7 +145,8 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
     await cluster.kubectl("create secret generic unused --from-literal v=8");
     t.equal(await kubectl("get secret unused -o jsonpath={.data.v}"), btoa("8"));
     t.equal((await cluster.get("secret unused")).data.v, btoa("8"));
-    t.match(await kubectl("delete pod app"), /pods can only read/);
+    t.match(await kubectl("annotate secret unused by=pod"), /annotated/);
+    t.match(await kubectl("create configmap c -n kube-system"), /only in its own namespace/);
     t.match(await sh("busybox nslookup kubernetes.default.svc.cluster.local"), host);
     const curl = `curl -sS --cacert ${account}/ca.crt -H "Authorization: Bearer $(cat ${account}/token)"`;
     t.match(

@@ -25,19 +25,14 @@ import {
   silentLogger,
 } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
+import { authorityOf } from "../../../src/model/state/authority.ts";
+import { applyEntry } from "../../../src/model/state/fsm/apply-entry.ts";
 import {
   decodeCommand,
   encodeCommand,
   validateProposal,
 } from "../../../src/model/state/fsm/command-codec.ts";
-import {
-  type AuditRecord,
-  type Command,
-  type Grant,
-  type Outcome,
-  parseAuthorToken,
-} from "../../../src/model/state/index.ts";
+import type { AuditRecord, Command, Grant, Outcome } from "../../../src/model/state/index.ts";
 import { TokenAccess } from "../../../src/node/pki/token-access.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
 import { toPendingReasons } from "../../../src/node/start-scheduler.ts";
@@ -140,7 +135,7 @@ export class KubeHarness implements AsyncDisposable {
         },
       },
       submit: (command, { author = "", signal }) => {
-        const propose = async () => this.#commit(command, parseAuthorToken(author));
+        const propose = async () => this.#commit(command, author);
         return deployGate.admit(command, propose, { author, signal });
       },
       valueSets: {
@@ -289,13 +284,17 @@ export class KubeHarness implements AsyncDisposable {
     await this.#stack.disposeAsync();
   }
 
-  #commit(proposed: Command, tokenId?: string): Outcome {
+  #commit(proposed: Command, author = ""): Outcome {
     const command = validateProposal(proposed) ? undefined : decodeCommand(encodeCommand(proposed));
     if (command === undefined)
       throw new Error(`The log would not take ${JSON.stringify(proposed)}`);
     const before = this.cluster.state;
-    const authority = tokenId === undefined ? undefined : { tokenId, nowMs: 0 };
-    const { state, outcome } = applyAuthorized(authority, before, before.index + 1, command);
+    const authority = authorityOf(author, () => 0);
+    const { state, outcome } = applyEntry(
+      before,
+      { index: before.index + 1 },
+      { command, authority },
+    );
     this.cluster.state = state;
     this.sync();
     return outcome;

@@ -41,17 +41,28 @@ export function addKubernetesEndpoint(app: FastifyInstance, options: EndpointOpt
   });
   app.server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     if (!isKubernetesPath(request.url)) return;
-    socket.on("error", () => undefined);
-    // A client may pipeline an upgrade behind a request whose response still holds the socket.
-    try {
-      const response = new http.ServerResponse(request);
-      response.assignSocket(request.socket);
-      response.setHeader("connection", "close").once("finish", () => request.socket.destroySoon());
-      start({ request, response, upgrade: { socket, head } });
-    } catch {
-      socket.destroy();
-    }
+    const exchange = toUpgradeExchange(request, socket, head);
+    if (exchange !== undefined) start(exchange);
   });
+}
+
+/** Gives an upgrade request a response, for errors. If it cannot, it closes the connection. */
+export function toUpgradeExchange(
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): Omit<KubernetesExchange, "caller"> | undefined {
+  socket.on("error", () => undefined);
+  // A client may pipeline an upgrade behind a request whose response still holds the socket.
+  try {
+    const response = new http.ServerResponse(request);
+    response.assignSocket(request.socket);
+    response.setHeader("connection", "close").once("finish", () => request.socket.destroySoon());
+    return { request, response, upgrade: { socket, head } };
+  } catch {
+    socket.destroy();
+    return undefined;
+  }
 }
 
 async function authenticateAndServe(

@@ -1,11 +1,13 @@
-// Roles and their bindings. They apply only to pods, and only to reads.
+// Roles and their bindings. They apply only to pods.
 
 import type { IClusterRole } from "kubernetes-models/rbac.authorization.k8s.io/v1/ClusterRole";
 import type { IRole } from "kubernetes-models/rbac.authorization.k8s.io/v1/Role";
 import type { IRoleBinding } from "kubernetes-models/rbac.authorization.k8s.io/v1/RoleBinding";
 import type { ISubject } from "kubernetes-models/rbac.authorization.k8s.io/v1/Subject";
 import { deriveUuid } from "../../../lib/text-hash.ts";
-import { builtInRoles, userNameOf } from "../../../model/state/accounts/accounts.ts";
+import { userNameOf } from "../../../model/state/accounts/account-name.ts";
+import { findRoleRules } from "../../../model/state/accounts/accounts.ts";
+import { builtInRoles } from "../../../model/state/accounts/built-in-roles.ts";
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { type KubeObject, namespaceOf } from "../object.ts";
@@ -18,16 +20,7 @@ const writeVerbs = ["*", "create", "update", "patch", "delete", "deletecollectio
 
 const role: StoredKind<IRole> = {
   nameRule: "pathSegment",
-  validate(object, context) {
-    validateRole(object, context);
-    const [{ rules = [] }, { findings }] = [object, context];
-    const writes = writeVerbs.filter((verb) => rules.some(({ verbs }) => verbs?.includes(verb)));
-    if (writes.length > 0)
-      findings.warn(
-        "rules",
-        `pods can only read the API, so their writes (${writes.join(", ")}) will be refused`,
-      );
-  },
+  validate: validateRole,
   compile: ({ rules = [] }) => ({
     record: {
       type: "role",
@@ -75,22 +68,15 @@ const binding: StoredKind<IRoleBinding> = {
   setDefaults: setBindingDefaults,
   validate(object, context) {
     validateBinding(object, context);
-    const { roleRef, subjects = [] } = object;
+    const { subjects = [] } = object;
     for (const [i, subject] of subjects.entries())
       warnOfSubject(context, `subjects[${i}]`, subject, namespaceOf(object));
-    if (roleRef.kind === "ClusterRole" && roleRef.name !== "view" && builtInRoles.has(roleRef.name))
-      context.findings.warn(
-        "roleRef",
-        "pods can only read the API, so their writes will be refused",
-      );
+    warnOfForeignWrites(object, context);
   },
   compile: (object) => ({
     record: {
       type: "binding",
-      role: {
-        kind: object.roleRef.kind === "Role" ? "Role" : "ClusterRole",
-        name: object.roleRef.name,
-      },
+      role: roleOf(object),
       users: [
         ...subjectsOf(object, "User").map(({ name }) => name),
         ...subjectsOf(object, "ServiceAccount").map(({ name, namespace }) =>
@@ -101,6 +87,20 @@ const binding: StoredKind<IRoleBinding> = {
     },
   }),
 };
+
+function roleOf({ roleRef }: IRoleBinding) {
+  return { kind: roleRef.kind === "Role" ? "Role" : "ClusterRole", name: roleRef.name } as const;
+}
+
+function warnOfForeignWrites(object: IRoleBinding, { findings, view }: RequestContext) {
+  const scope = namespaceOf(object);
+  const isForeign = subjectsOf(object, "ServiceAccount").some(
+    ({ namespace }) => namespace && namespace !== scope,
+  );
+  const verbs = findRoleRules(view.state, scope, roleOf(object))?.flatMap((rule) => rule.verbs);
+  if (isForeign && verbs?.some((verb) => writeVerbs.includes(verb)))
+    findings.warn("roleRef", "a pod can write only in its own namespace, and read elsewhere");
+}
 
 function subjectsOf({ subjects = [] }: IRoleBinding, kind: string): readonly ISubject[] {
   return subjects.filter((each) => each.kind === kind);

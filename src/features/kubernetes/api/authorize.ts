@@ -2,18 +2,20 @@
 
 import type { PodCaller } from "../../../api/server/access.ts";
 import { mask } from "../../../model/reasons/mask.ts";
-import { type AccessRequest, userNameOf } from "../../../model/state/accounts/accounts.ts";
+import { userNameOf } from "../../../model/state/accounts/account-name.ts";
+import { type AccessRequest, isReadAccess } from "../../../model/state/accounts/accounts.ts";
 import { parseSourceAuthor } from "../../../model/state/authority.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Caller, Resource, View } from "../resource.ts";
+import { objectError } from "../status.ts";
 import type { Target, Verb } from "./request.ts";
 
 export const readVerbs: readonly Verb[] = ["get", "list", "watch"];
 
-/** Every other subresource, such as `exec`, acts on the object even when the method is GET. */
-const readableSubresources = ["", "status", "scale", "log"];
+/** A WebSocket opens these with GET, but a role that may `get` everything must not allow them. */
+const sessionSubresources = ["attach", "exec", "portforward"];
 
 /** The cluster-scoped kinds that a token for some namespaces may read. */
 const sharedKinds = [
@@ -38,6 +40,13 @@ export function authorize({ grant, pod, author }: Caller, target: Target): strin
     : checkGrant(grant, target, parseSourceAuthor(author) !== undefined);
 }
 
+/** @throws StatusError unless the caller may do this. */
+export function requireAccess(caller: Caller, target: Target): void {
+  const denial = authorize(caller, target);
+  if (denial)
+    throw objectError("Forbidden", target.resource, target.name, `is forbidden: ${denial}`);
+}
+
 /** Gives a pod the grant under which its roles allow the request. */
 export function resolveCaller(caller: Caller, target: Target): Caller {
   const grant = caller.pod?.begin(toAccessRequest(target));
@@ -45,13 +54,23 @@ export function resolveCaller(caller: Caller, target: Target): Caller {
 }
 
 function checkPod(pod: PodCaller, target: Target): string | undefined {
-  if (!isRead(target))
-    return "pods can only read the API of Skein, whatever their roles say. Turn this feature of the program off, or give it a kubeconfig with a deploy token";
   const request = toAccessRequest(target);
+  const denial = isReadAccess(request) ? undefined : checkPodWrite(pod, target, request);
+  if (denial !== undefined) return denial;
   const grant = pod.authorize(request);
   if (grant !== undefined) return checkGrant(grant, target);
   const scope = request.namespace ? `in the namespace ${request.namespace}` : "cluster-wide";
   return `no role lets ${userNameOf(pod.account)} ${request.verb} ${request.resource} ${scope}. Bind one to that service account`;
+}
+
+/** The limits that no role lifts. */
+function checkPodWrite(pod: PodCaller, target: Target, { namespace }: AccessRequest) {
+  const remedy = "Turn this feature of the program off, or give it a kubeconfig with a token";
+  if (requiredRole(target) === "admin")
+    return `only an admin may change ${target.resource.plural}, whatever a pod's roles say. ${remedy}`;
+  if (namespace !== pod.account.namespace)
+    return `a pod may write only in its own namespace, ${pod.account.namespace}, whatever its roles say. ${remedy}`;
+  return pod.checkWritesEnabled();
 }
 
 function toAccessRequest({
@@ -62,11 +81,13 @@ function toAccessRequest({
   name,
 }: Target): AccessRequest {
   const resource = subresource ? `${plural}/${subresource}` : plural;
-  return { verb, group, resource, namespace: kind === "Namespace" ? name : namespace, name };
-}
-
-function isRead({ verb, subresource }: Target): boolean {
-  return readVerbs.includes(verb) && readableSubresources.includes(subresource);
+  return {
+    verb: sessionSubresources.includes(subresource) ? "create" : verb,
+    group,
+    resource,
+    namespace: kind === "Namespace" && verb !== "create" ? name : namespace,
+    name,
+  };
 }
 
 /** Helm quotes the refusal of a Git source, which cannot take another token. */
@@ -93,7 +114,7 @@ function checkGrant(grant: Grant, target: Target, isSource = false): string | un
 
 function requiredRole(target: Target): Grant["role"] {
   const { resource } = target;
-  if (isRead(target)) return resource.readRole ?? "viewer";
+  if (isReadAccess(toAccessRequest(target))) return resource.readRole ?? "viewer";
   if (resource.kind === "ResourceQuota") return "admin";
   return resource.isNamespaced || resource.kind === "Namespace" ? "deploy" : "admin";
 }

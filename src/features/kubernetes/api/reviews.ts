@@ -2,7 +2,7 @@
 
 import type { ISelfSubjectAccessReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectAccessReview";
 import type { ISelfSubjectRulesReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectRulesReview";
-import { groupsOf, userNameOf } from "../../../model/state/accounts/accounts.ts";
+import { groupsOf, userNameOf } from "../../../model/state/accounts/account-name.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import type { Caller, Resource } from "../resource.ts";
 import { authorize } from "./authorize.ts";

@@ -6,7 +6,7 @@ import { Projection } from "../projection/projection.ts";
 import type { DeleteOptions, Resource } from "../resource.ts";
 import { decodeBody } from "../schema/decode.ts";
 import { objectError, StatusError } from "../status.ts";
-import { authorize, readVerbs, resolveCaller } from "./authorize.ts";
+import { readVerbs, requireAccess, resolveCaller } from "./authorize.ts";
 import { deleteCollection, deleteObject } from "./delete.ts";
 import { apiPathOf, createDiscovery } from "./discovery.ts";
 import { endpointsOf } from "./endpoints.ts";
@@ -70,13 +70,14 @@ export function createRouter(
     const target = withSelectedName(parseTarget(request, byPath), request);
     const caller = resolveCaller(request.caller, target);
     const operation = { ...request, ...target, caller, backend, projection };
-    const { resource, name, subresource, verb } = operation;
-    const denial = authorize(caller, operation);
-    if (denial) throw objectError("Forbidden", resource, name, `is forbidden: ${denial}`);
+    const { subresource, verb } = operation;
+    requireAccess(caller, operation);
     checkServed(operation);
     const stream = streams.get(subresource);
     if (stream || readVerbs.includes(verb)) await catchUp(operation);
     else await requireQuorum(operation);
+    // This node may only now have learned that a role was taken away.
+    if (caller.pod) requireAccess(caller, operation);
     if (stream) return await stream(operation);
     if (subresource === "scale") return await (verb === "get" ? getScale : updateScale)(operation);
     return (await runAction(operation)) ?? (await intercept(operation, runVerb));
@@ -110,7 +111,8 @@ function parseTarget(request: ApiRequest, byPath: ReadonlyMap<string, Resource>)
 /** A role that names objects lets a pod list and watch one of them by a field selector. */
 function withSelectedName(target: Target, { caller, query }: ApiRequest): Target {
   const name = /^metadata\.name==?([\w.:-]+)$/.exec(query.get("fieldSelector") ?? "")?.[1];
-  return caller.pod && name && !target.name ? { ...target, name } : target;
+  const isListing = readVerbs.includes(target.verb) && !target.name;
+  return caller.pod && name && isListing ? { ...target, name } : target;
 }
 
 function verbOf(request: ApiRequest, name: string, subresource: string): Verb {

@@ -5,7 +5,7 @@ import type { GroupVersionKind, KubeObject } from "../object.ts";
 import { mutate } from "../patch/mutate.ts";
 import { notFound, objectError } from "../status.ts";
 import { formatTime } from "../time.ts";
-import { authorize } from "./authorize.ts";
+import { requireAccess } from "./authorize.ts";
 import { identify } from "./metadata.ts";
 import { findEntry, withContent } from "./read.ts";
 import { jsonReply, mediaTypeOf, type Operation, type Reply, readFlag } from "./request.ts";
@@ -42,9 +42,8 @@ async function create(request: Operation): Promise<Reply> {
   const { resource, namespace, caller } = request;
   const object = await applyBody(request, resource, undefined);
   const operation = { ...request, name: identify(request, object) };
-  // The name of a new namespace is known only now.
-  const denial = authorize(caller, operation);
-  if (denial) throw objectError("Forbidden", resource, operation.name, `is forbidden: ${denial}`);
+  // The name of a new namespace is known only now, and so is whether an apply creates its object.
+  requireAccess(caller, { ...operation, verb: "create" });
   const { entry, view } = await findEntry(operation);
   if (resource.isNamespaced) checkNamespaceExists(view.state, namespace);
   // If a concurrent apply has just stored it, the commit fails and this one becomes an update.

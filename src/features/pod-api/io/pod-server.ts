@@ -1,25 +1,24 @@
 // The HTTPS server of `kubernetes.default`. It takes only the tokens of this node's pods, and leads
 // only to the Kubernetes API. The other servers do not know these tokens.
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { ServerResponse } from "node:http";
 import type { PodCaller } from "../../../api/server/access.ts";
 import {
+  type KubernetesExchange,
   type ServeKubernetes,
   sendUnauthorized,
+  toUpgradeExchange,
 } from "../../../api/server/io/kubernetes-endpoint.ts";
 import { selectChanges, type TaskId } from "../../../lib/index.ts";
+import { type AccessRequest, authorizeAccount } from "../../../model/state/accounts/accounts.ts";
+import { formatPodAuthor } from "../../../model/state/authority.ts";
 import {
-  type AccessRequest,
-  authorizeAccount,
-  userNameOf,
-} from "../../../model/state/accounts/accounts.ts";
-import {
-  formatAuthor,
-  isFinal,
-  sameValue,
-  statusOf,
-  tasksOnNode,
-} from "../../../model/state/index.ts";
+  clusterVersionOf,
+  podWritesMinVersion,
+  upgradeRemedy,
+} from "../../../model/state/fsm/cluster-version.ts";
+import { isFinal, sameValue, statusOf, tasksOnNode } from "../../../model/state/index.ts";
+import { podIdentity } from "../../../model/state/objects/pod-identity.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { findTokenHolder, verifyPodToken } from "../../../node/pki/pod-tokens.ts";
 import type { NodeSigner } from "../../../transport/node-signer.ts";
@@ -32,32 +31,41 @@ export type PodServerDeps = Pick<NodeContext, "self" | "state" | "observations">
 const timeouts = { handshakeTimeout: 10_000, keepAliveTimeout: 120_000 };
 /** Watches send a heartbeat, and a followed log may be silent for this long. */
 const idleTimeoutMs = 3_600_000;
-/** The limit of an actor's name in the audit log. */
-const maxActorLength = 300;
+
+type Exchange = Omit<KubernetesExchange, "caller">;
 
 export function createPodServer(
   deps: PodServerDeps,
   tls: { readonly cert: string; readonly key: string },
 ) {
   const { createServer } = process.getBuiltinModule("node:https");
+  const start = (exchange: Exchange) =>
+    void servePod(deps, exchange).catch(() => exchange.response.destroy());
   const server = createServer({ ...tls, ...timeouts }, (request, response) => {
     // A pipelined request has no socket yet. It would evade the limit on connections.
     if (response.socket === null) request.socket.destroy();
-    else void servePod(deps, request, response).catch(() => response.destroy());
+    else start({ request, response });
+  });
+  server.on("upgrade", (request, socket, head) => {
+    const exchange = toUpgradeExchange(request, socket, head);
+    if (exchange !== undefined) start(exchange);
   });
   return server.setTimeout(idleTimeoutMs);
 }
 
-async function servePod(deps: PodServerDeps, request: IncomingMessage, response: ServerResponse) {
+async function servePod(deps: PodServerDeps, exchange: Exchange) {
+  const { request, response, upgrade } = exchange;
   const { self, state, observations, signer, serve } = deps;
   const proof = /^bearer (\S+)$/i.exec(request.headers.authorization ?? "")?.[1] ?? "";
   const task = verifyPodToken(signer, self, proof);
-  const account = findLiveAccount(deps, task);
-  if (account === undefined) return refuseToken(response);
+  const holder = findLiveHolder(deps, task);
+  if (holder === undefined) return refuseToken(response);
+  const { account } = holder;
   const authorize = (access: AccessRequest) => authorizeAccount(state.get(), account, access);
   let isStillAllowed = () => true;
   const pod: PodCaller = {
     account,
+    checkWritesEnabled: () => checkWritesEnabled(deps),
     authorize,
     begin(access) {
       const grant = authorize(access);
@@ -66,9 +74,14 @@ async function servePod(deps: PodServerDeps, request: IncomingMessage, response:
     },
   };
   const ended = new AbortController();
-  response.once("close", () => ended.abort());
+  const connection = upgrade?.socket ?? response;
+  connection.once("close", () => ended.abort());
   const check = () => {
-    if (!findLiveAccount(deps, task) || !isStillAllowed()) response.destroy();
+    // A write may end its own rights, as when a hook deletes its Job. It still gets its response.
+    if (isWriteReceived(exchange)) return;
+    if (findLiveHolder(deps, task) && isStillAllowed()) return;
+    ended.abort();
+    connection.destroy();
   };
   using watches = new DisposableStack();
   watches.defer(
@@ -77,20 +90,32 @@ async function servePod(deps: PodServerDeps, request: IncomingMessage, response:
   watches.defer(
     selectChanges(observations, ({ reports }) => [reports.get(self)?.tasks]).subscribe(check),
   );
-  // No stored token has this id, so the state machine would also refuse any command.
-  const author = formatAuthor(userNameOf(account).slice(0, maxActorLength));
+  const podName = podIdentity(state.get(), holder.task)?.name ?? holder.task.id;
+  const author = formatPodAuthor({ taskId: holder.task.id, account, podName });
   const grant = { role: "viewer", namespaces: [account.namespace] } as const;
-  await serve({ request, response, caller: { author, grant, proof, pod, signal: ended.signal } });
+  await serve({ ...exchange, caller: { author, grant, proof, pod, signal: ended.signal } });
+}
+
+function isWriteReceived({ request, response, upgrade }: Exchange): boolean {
+  return request.method !== "GET" && request.complete && !upgrade && !response.headersSent;
+}
+
+function checkWritesEnabled({ state, observations }: PodServerDeps): string | undefined {
+  if (clusterVersionOf(state.get()) >= podWritesMinVersion) return undefined;
+  const remedy = upgradeRemedy(podWritesMinVersion, {
+    state: state.get(),
+    observations: observations.get(),
+  });
+  return `a write by a pod requires a newer version of Skein on every node. ${remedy}`;
 }
 
 /** A stopping pod keeps its access until it has exited. */
-function findLiveAccount({ self, state, observations }: PodServerDeps, id: TaskId | undefined) {
+function findLiveHolder({ self, state, observations }: PodServerDeps, id: TaskId | undefined) {
   const holder = findTokenHolder(state.get(), self, id);
   if (holder === undefined) return undefined;
   const status = statusOf(observations.get(), holder.task);
-  return (status ? !isFinal(status) : holder.task.desired === "running")
-    ? holder.account
-    : undefined;
+  const isLive = status ? !isFinal(status) : holder.task.desired === "running";
+  return isLive ? holder : undefined;
 }
 
 function refuseToken(response: ServerResponse): void {

@@ -27,7 +27,8 @@ export function mayReadSecret(
     const request = { group: "", resource: "secrets", namespace, name };
     return (
       mayStartContainers(pod.task) &&
-      ["get", "list", "watch"].some((verb) =>
+      // A change starts from the current content.
+      ["get", "list", "watch", "update", "patch"].some((verb) =>
         authorizeAccount(state, pod.account, { ...request, verb }),
       )
     );

@@ -1,4 +1,4 @@
-// Records of service accounts, and of what their pods may read through the Kubernetes API.
+// Records of service accounts, and of what their pods may do through the Kubernetes API.
 
 import { z } from "zod";
 

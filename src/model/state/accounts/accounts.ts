@@ -1,12 +1,14 @@
 // Service accounts, and what their roles allow.
 
+import { splitServiceKey } from "../../../lib/index.ts";
 import type { Grant } from "../authority.ts";
-import type { ClusterState } from "../cluster-state.ts";
+import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { RecordOf } from "../objects/records.ts";
-import { findObject, hasRecord, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { findObject, hasRecord, recordsOf } from "../objects/stored-object.ts";
+import type { Task } from "../task.ts";
+import { type AccountName, groupsOf, userNameOf } from "./account-name.ts";
 import type { AccessRule } from "./account-records.ts";
-
-export type AccountName = { readonly namespace: string; readonly name: string };
+import { builtInRoles } from "./built-in-roles.ts";
 
 /** Absent parts are empty. */
 export type AccessRequest = {
@@ -21,40 +23,6 @@ export type AccessRequest = {
 /** Exists in every namespace. Each node fills it with the CA certificate of its own API. */
 export const apiAuthoritySet = { kind: "ConfigMap", name: "kube-root-ca.crt" } as const;
 
-const verbs = ["get", "list", "watch"];
-const viewRules: AccessRule[] = [
-  {
-    verbs,
-    groups: [""],
-    resources:
-      "configmaps endpoints events namespaces persistentvolumeclaims pods pods/log pods/status replicationcontrollers resourcequotas serviceaccounts services".split(
-        " ",
-      ),
-  },
-  {
-    verbs,
-    groups:
-      "apps autoscaling batch discovery.k8s.io events.k8s.io metrics.k8s.io networking.k8s.io policy".split(
-        " ",
-      ),
-    resources: ["*"],
-  },
-];
-const editRules = [...viewRules, { verbs, groups: [""], resources: ["secrets"] }];
-const roleRule = {
-  verbs,
-  groups: ["rbac.authorization.k8s.io"],
-  resources: ["roles", "rolebindings"],
-};
-
-/** The cluster roles that manifests expect to exist, as far as they read. */
-export const builtInRoles: ReadonlyMap<string, readonly AccessRule[]> = new Map([
-  ["view", viewRules],
-  ["edit", editRules],
-  ["admin", [...editRules, roleRule]],
-  ["cluster-admin", [{ verbs, groups: ["*"], resources: ["*"] }]],
-]);
-
 /** Every namespace has the account `default`. */
 export function findAccount(
   state: ClusterState,
@@ -65,57 +33,85 @@ export function findAccount(
   return name.name === "default" ? { type: "account" } : undefined;
 }
 
-export function userNameOf({ namespace, name }: AccountName): string {
-  return `system:serviceaccount:${namespace}:${name}`;
+/** Undefined once the task has ended, or its workload or account was deleted. */
+export function findAccountOfTask(state: ClusterState, task: Task): AccountName | undefined {
+  const name = templateOf(state, task)?.sandbox?.serviceAccount;
+  if (!name || task.result) return undefined;
+  const account = { namespace: splitServiceKey(task.service).namespace, name };
+  return findAccount(state, account) && account;
 }
 
-export function groupsOf({ namespace }: AccountName): readonly string[] {
-  return ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"];
+/** The most that a pod may change, whatever its roles say. */
+export function writeGrantOf({ namespace }: AccountName): Grant {
+  return { role: "deploy", namespaces: [namespace] };
+}
+
+/** Other subresources, such as `exec`, act on the object even when the verb is `get`. */
+export function isReadAccess({ verb, resource }: AccessRequest): boolean {
+  const [, subresource = ""] = resource.split("/");
+  return (
+    ["get", "list", "watch"].includes(verb) && ["", "status", "scale", "log"].includes(subresource)
+  );
 }
 
 /**
- * Returns the grant under which an account's request is served, or undefined if no role allows it.
- * It never exceeds the rights of the binding's author: a binding in a namespace takes a deploy token
- * for that namespace, and a cluster-wide one takes an admin.
+ * Returns the grant under which an account's request is served, or undefined if it is not allowed.
+ * A read never exceeds the rights of the binding's author: a binding in a namespace takes a deploy
+ * token for that namespace, and a cluster-wide one takes an admin.
  */
 export function authorizeAccount(
   state: ClusterState,
   account: AccountName,
   request: AccessRequest,
 ): Grant | undefined {
-  if (!verbs.includes(request.verb)) return undefined;
-  const [user, groups] = [userNameOf(account), groupsOf(account)];
-  const isAllowedIn = (namespace: string) =>
-    recordsOf(state, "binding", namespace)
-      .values()
-      .filter(
-        ({ record }) =>
-          record.users.includes(user) || groups.some((each) => record.groups.includes(each)),
-      )
-      .some((binding) => rulesOfBinding(state, binding).some((rule) => allows(rule, request)));
-  if (isAllowedIn("")) return { role: "deploy" };
-  return isAllowedIn(request.namespace)
-    ? { role: "deploy", namespaces: [request.namespace] }
-    : undefined;
+  const { namespace } = request;
+  const isAllowedIn = (scope: string) =>
+    listBoundRules(state, account, scope).some((rule) => allows(rule, request));
+  if (!isAllowedIn(namespace)) return undefined;
+  if (!isReadAccess(request))
+    return namespace === account.namespace ? writeGrantOf(account) : undefined;
+  return isAllowedIn("") ? { role: "deploy" } : { role: "deploy", namespaces: [namespace] };
 }
 
-function rulesOfBinding(
+/** The rules that an account has in a namespace, including the cluster-wide ones. */
+export function listBoundRules(
   state: ClusterState,
-  { namespace, record: { role } }: ObjectWith<"binding">,
-) {
+  account: AccountName,
+  namespace: string,
+): readonly AccessRule[] {
+  const user = userNameOf(account);
+  const groups = groupsOf(account);
+  return [...new Set(["", namespace])]
+    .flatMap((scope) => [...recordsOf(state, "binding", scope).values()])
+    .filter(
+      ({ record }) =>
+        record.users.includes(user) || groups.some((group) => record.groups.includes(group)),
+    )
+    .flatMap((binding) => findRoleRules(state, binding.namespace, binding.record.role) ?? []);
+}
+
+/** The rules of the role that a binding in `namespace` refers to, if it exists. */
+export function findRoleRules(
+  state: ClusterState,
+  namespace: string,
+  role: RecordOf<"binding">["role"],
+): readonly AccessRule[] | undefined {
   const isLocal = role.kind === "Role";
   const object = findObject(state, { ...role, namespace: isLocal ? namespace : "" });
   if (hasRecord(object, "role")) return object.record.rules;
-  return isLocal ? [] : (builtInRoles.get(role.name) ?? []);
+  return isLocal ? undefined : builtInRoles.get(role.name);
 }
 
-function allows(rule: AccessRule, { verb, group, resource, name }: AccessRequest): boolean {
+export function allows(
+  rule: AccessRule,
+  { verb, group, resource, name }: Omit<AccessRequest, "namespace">,
+): boolean {
   const has = (list: readonly string[], value: string) =>
     list.includes("*") || list.includes(value);
   return (
     has(rule.verbs, verb) &&
     has(rule.groups, group) &&
     (has(rule.resources, resource) || rule.resources.includes(resource.replace(/^[^/]+/, "*"))) &&
-    (rule.names?.includes(name) ?? true)
+    (rule.names === undefined || (name !== "" && rule.names.includes(name)))
   );
 }

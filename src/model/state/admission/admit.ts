@@ -5,12 +5,21 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
-import { grantOf, parseAuthorToken, parseSourceAuthor } from "../authority.ts";
+import { findAccountOfTask, writeGrantOf } from "../accounts/accounts.ts";
+import { checkEscalation } from "../accounts/escalation.ts";
+import {
+  grantOf,
+  type PodAuthority,
+  parseAuthorToken,
+  parsePodAuthor,
+  parseSourceAuthor,
+} from "../authority.ts";
 import { findSourceGrant } from "../automation/source-grant.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
+import { clusterVersionOf, podWritesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { allocatePorts } from "../network/allocate-ports.ts";
 import type { Observations } from "../observations.ts";
@@ -142,12 +151,33 @@ export function admitToken(
   return admit(new Tenant(grant, state), command, observations);
 }
 
-/** {@link admit} for the token or Git source behind a request. */
+/** {@link admit} for a pod. The API has checked the request against its roles. */
+export function admitPod(
+  { taskId }: PodAuthority,
+  command: Command,
+  { state, observations }: Parameters<typeof admitToken>[2],
+): Denial | undefined {
+  // An older node cannot read this authority, and would apply the command as an admin's.
+  if (clusterVersionOf(state) < podWritesMinVersion)
+    return forbidden("A write by a pod requires a newer version of Skein on every node.");
+  const task = state.tasks.get(taskId);
+  const account = task && findAccountOfTask(state, task);
+  if (account === undefined)
+    return forbidden("The token has ended with its pod or its service account.");
+  const denial = admit(new Tenant(writeGrantOf(account), state), command, observations);
+  if (denial !== undefined || command.kind !== "put_object") return denial;
+  const escalation = checkEscalation(state, account, command);
+  return escalation === undefined ? undefined : forbidden(escalation);
+}
+
+/** {@link admit} for the token, pod or Git source behind a request. */
 export function admitAuthor(
   author: string,
   command: Command,
   facts: Parameters<typeof admitToken>[2],
 ): Denial | undefined {
+  const pod = parsePodAuthor(author);
+  if (pod !== undefined) return admitPod(pod, command, facts);
   const source = parseSourceAuthor(author);
   if (source === undefined) return admitToken(parseAuthorToken(author), command, facts);
   const grant = findSourceGrant(facts.state, source.name);

@@ -231,7 +231,7 @@ export function applyAuthorized(
   return rejected({ ...before, index }, "token_invalid", message);
 }
 
-/** Like {@link apply}, for an admitted command of a deploy token or Git source. */
+/** Like {@link apply}, for an admitted command of a deploy token, pod or Git source. */
 export function applyRestricted(
   before: ClusterState,
   index: number,

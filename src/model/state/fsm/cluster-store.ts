@@ -2,8 +2,8 @@
 
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
-import { applyAuthorized, applyUnreadable } from "./apply.ts";
-import { applyAsSource } from "./apply-as-source.ts";
+import { applyUnreadable } from "./apply.ts";
+import { applyEntry } from "./apply-entry.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
 import {
@@ -84,9 +84,7 @@ export class ClusterStore implements StateMachine {
     const { state, outcome } =
       entry === undefined
         ? applyUnreadable(before, index)
-        : entry.authority && "commit" in entry.authority
-          ? applyAsSource(entry.authority, before, { index, term }, entry.command)
-          : applyAuthorized(entry.authority, before, index, entry.command);
+        : applyEntry(before, { index, term }, entry);
     if (clusterVersionOf(state) > maxClusterVersion) {
       throw new Error(
         `The cluster is now at cluster version ${clusterVersionOf(state)}, but this daemon supports only up to ${maxClusterVersion}. Upgrade it.`,

@@ -72,6 +72,8 @@ export const retentionMinVersion = 8;
 export const namedSourcesMinVersion = 8;
 /** A pooled volume can declare its size, and leave its pool. */
 export const poolControlMinVersion = 8;
+/** Pods can write to the Kubernetes API, which serves Leases. */
+export const podWritesMinVersion = 8;
 /** Nodes announce the shutdown of their hosts. */
 export const shutdownMinVersion = 8;
 /** A node can extend its leases for a restart of its daemon. */

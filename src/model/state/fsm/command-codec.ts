@@ -6,7 +6,7 @@ import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { recordAlertsSchema } from "../alert-record.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
-import type { SourceAuthority, TokenAuthority } from "../authority.ts";
+import type { Authority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
@@ -313,7 +313,7 @@ export type EntryMetadata = {
   /** The proposer's wall-clock time, for display only. */
   readonly atMs?: number | undefined;
   /** Absent for internal commands and requests over the local socket. */
-  readonly authority?: TokenAuthority | SourceAuthority | undefined;
+  readonly authority?: Authority | undefined;
   /** The actor, for the audit log and events. Absent if a daemon proposed the command itself. */
   readonly asker?: Actor | undefined;
 };
@@ -343,6 +343,7 @@ const metadataSchema = z.object({
     .union([
       z.object({ tokenId: z.string().max(64), nowMs: z.number() }),
       z.object({ name: z.string(), commit: z.string(), generation: z.number(), term: z.number() }),
+      z.object({ taskId: taskIdSchema }),
     ])
     .optional(),
   asker: actorSchema.optional().catch(undefined),

@@ -1,12 +1,14 @@
-// Tries every resource and verb with every role, in the token's own namespace and in another.
+// Tries every resource and verb with every role and with pods' tokens, in the token's own namespace
+// and in another.
 
-import t from "tap";
+import t, { type Test } from "tap";
 import { endpointsOf } from "../../../../src/features/kubernetes/api/endpoints.ts";
 import { apiVersionOf } from "../../../../src/features/kubernetes/object.ts";
 import type { Grant } from "../../../../src/model/state/index.ts";
 import { template as taskTemplate } from "../../../builders.ts";
 import { type Document, KubeHarness } from "../harness.ts";
-import { template } from "../workloads/manifests.ts";
+import { connectAsPod } from "../pod-client.ts";
+import { pod as barePod, template } from "../workloads/manifests.ts";
 import { namespace, openWatch } from "./watch-client.ts";
 
 const timeout = 240_000;
@@ -151,6 +153,110 @@ function isAllowed(
   return role === "deploy" && scope !== "cluster" && path !== "resourcequotas";
 }
 
+type Request = { readonly contentType?: string; readonly body?: object | undefined };
+
+type Client = {
+  readonly name: string;
+  isAllowed(verb: string, path: string, scope: string): boolean;
+  /** Resolves with the status. */
+  send(method: string, url: string, request: Request): Promise<number>;
+  post(url: string, request: Request): Promise<{ readonly body: Document }>;
+};
+
+function createTokenClient(kube: KubeHarness, grant: Grant): Client {
+  const token = kube.createToken(grant);
+  return {
+    name: JSON.stringify(grant),
+    isAllowed: (...request) => isAllowed(grant, ...request),
+    async send(method, url, request) {
+      const { status, body } = await kube.open(method, url, { ...request, token });
+      await (url.includes("watch=true") ? body?.cancel() : Array.fromAsync(body ?? []));
+      return status;
+    },
+    post: (url, request) => kube.request("POST", url, { ...request, token }),
+  };
+}
+
+const ownDeploy: Grant = { role: "deploy", namespaces: ["own"] };
+const isRead = (verb: string, path: string) =>
+  /get|list|watch/.test(verb) && !/exec|attach|portforward|proxy/.test(path);
+/** Creating a namespace is a request outside any namespace. */
+const mayWrite = (verb: string, path: string, scope: string) =>
+  isAllowed(ownDeploy, verb, path, scope) && !(path === "namespaces" && verb === "create");
+
+type PodCase = Pick<Client, "name" | "isAllowed"> & {
+  /** The namespace of its binding. Empty for a ClusterRoleBinding. */
+  readonly boundIn: string;
+  /** Granted on every resource. */
+  readonly verbs: readonly string[];
+};
+
+/** All of these pods run in the namespace `own`. */
+const podCases: readonly PodCase[] = [
+  { name: "no-rights", boundIn: "own", verbs: ["use"], isAllowed: () => false },
+  {
+    name: "reads-own",
+    boundIn: "own",
+    verbs: ["get", "list", "watch"],
+    isAllowed: (verb, path, scope) =>
+      scope === "own" && (isRead(verb, path) || (verb === "get" && path.endsWith("/proxy"))),
+  },
+  {
+    name: "all-own",
+    boundIn: "own",
+    verbs: ["*"],
+    isAllowed: (verb, path, scope) => scope === "own" && mayWrite(verb, path, scope),
+  },
+  {
+    name: "all-foreign",
+    boundIn: "foreign",
+    verbs: ["*"],
+    isAllowed: (verb, path, scope) => scope === "foreign" && isRead(verb, path),
+  },
+  {
+    name: "all-cluster",
+    boundIn: "",
+    verbs: ["*"],
+    isAllowed: (verb, path, scope) => isRead(verb, path) || mayWrite(verb, path, scope),
+  },
+];
+
+async function createPodClient(t: Test, kube: KubeHarness, podCase: PodCase): Promise<Client> {
+  const { name, boundIn, verbs } = podCase;
+  const metadata = { name, namespace: "own" };
+  const apiVersion = "rbac.authorization.k8s.io/v1";
+  await kube.apply(
+    { apiVersion: "v1", kind: "ServiceAccount", metadata },
+    { ...barePod({}, { serviceAccountName: name }), metadata },
+    {
+      apiVersion,
+      kind: "ClusterRole",
+      metadata: { name },
+      rules: [{ apiGroups: ["*"], resources: ["*"], verbs }],
+    },
+    {
+      apiVersion,
+      kind: boundIn ? "RoleBinding" : "ClusterRoleBinding",
+      metadata: { name, namespace: boundIn },
+      roleRef: { kind: "ClusterRole", name },
+      subjects: [{ kind: "ServiceAccount", ...metadata }],
+    },
+  );
+  kube.run();
+  const task = kube.cluster.state.tasks.values().find(({ service }) => service.includes(name));
+  if (task === undefined) throw new Error(`The pod ${name} has no task`);
+  const client = await connectAsPod(t, kube, task);
+  return {
+    ...podCase,
+    async send(method, url, request) {
+      const response = await client.open(url, { ...request, method });
+      await (url.includes("watch=true") ? response.destroy() : response.toArray());
+      return response.statusCode ?? 0;
+    },
+    post: (url, request) => client.send("POST", url, request),
+  };
+}
+
 const methods = {
   get: "GET",
   list: "GET",
@@ -168,7 +274,8 @@ t.test(
   async (t) => {
     await using kube = await KubeHarness.start();
     await populate(kube);
-    const tokens = grants.map((grant) => ({ grant, token: kube.createToken(grant) }));
+    const clients = grants.map((grant) => createTokenClient(kube, grant));
+    for (const podCase of podCases) clients.push(await createPodClient(t, kube, podCase));
     const wrong: string[] = [];
     let count = 0;
     for (const resource of kube.resources) {
@@ -200,14 +307,12 @@ t.test(
             const contentType =
               verb === "patch" ? "application/merge-patch+json" : "application/json";
             let adminStatus = 0;
-            for (const { grant, token } of tokens) {
+            for (const client of clients) {
               const target = `${isNamed ? url : collection}?dryRun=All&watch=${verb === "watch"}&fieldSelector=metadata.name=${name}`;
-              const { status, body } = await kube.open(methods[verb], target, {
-                token,
+              const status = await client.send(methods[verb], target, {
                 contentType,
                 body: bodies[verb],
               });
-              await (verb === "watch" ? body?.cancel() : Array.fromAsync(body ?? []));
               adminStatus ||= status;
               const resourceAttributes = {
                 verb,
@@ -217,12 +322,11 @@ t.test(
                 namespace: scope,
                 name,
               };
-              const review = await kube.request(
-                "POST",
+              const review = await client.post(
                 "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
-                { token, body: { spec: { resourceAttributes } } },
+                { body: { spec: { resourceAttributes } } },
               );
-              const expected = isAllowed(grant, verb, path, scope);
+              const expected = client.isAllowed(verb, path, scope);
               count += 1;
               // A derived kind has no such object, a session needs an upgrade, and the namespaces are in use.
               const mayFail = !resource.stored || /exec|attach|portforward|namespaces/.test(path);
@@ -231,14 +335,14 @@ t.test(
                   (status < 300 || (mayFail && [400, 404, 409].includes(status)))
                 : status === 403;
               if (!isAsExpected || review.body.status.allowed !== expected)
-                wrong.push(`${JSON.stringify(grant)} ${verb} ${path} in ${scope}: ${status}`);
+                wrong.push(`${client.name} ${verb} ${path} in ${scope}: ${status}`);
             }
           }
         }
       }
     }
     t.strictSame(wrong, []);
-    t.ok(count > 2_000, `${count} requests were tried`);
+    t.ok(count > 4_000, `${count} requests were tried`);
   },
 );
 

@@ -1,60 +1,17 @@
-import { once } from "node:events";
-import type { IncomingMessage } from "node:http";
-import { request } from "node:https";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
-import { createKubernetesApi } from "../../../../src/features/kubernetes/io/create-api.ts";
-import { createPodServer } from "../../../../src/features/pod-api/io/pod-server.ts";
-import { signPodToken } from "../../../../src/node/pki/pod-tokens.ts";
-import { createServerChain } from "../../../../src/transport/io/pki/x509.ts";
-import { signerOf } from "../../secrets/value-set-nodes.ts";
 import { KubeHarness } from "../harness.ts";
+import { connectAsPod } from "../pod-client.ts";
 import { pod } from "../workloads/manifests.ts";
 import { binding, object, runPod, secret } from "./manifests.ts";
 
-const host = "127.0.0.1";
-const { ca, ...tls } = await createServerChain({ names: ["kubernetes"], address: host });
 const own = "/api/v1/namespaces/default";
 
 async function setUp(t: Test) {
   const api = await KubeHarness.start({ nodes: ["n1"] });
   const task = await runPod(api, pod(), secret("a", { k: "1" }), secret("b", { k: "2" }));
-  const server = createPodServer(
-    {
-      ...api.deps,
-      self: task.nodeId,
-      signer: signerOf("n1"),
-      serve: createKubernetesApi(api.deps),
-    },
-    tls,
-  );
-  await once(server.listen(0, host), "listening");
   t.teardown(() => api[Symbol.asyncDispose]());
-  t.teardown(() => server.close().closeAllConnections());
-  const { port } = server.address() as AddressInfo;
-  const sign = (node = "n1", audience?: string) =>
-    signPodToken(signerOf(node), task.id, { namespace: "default", name: "default" }, audience);
-  const open = async (
-    path: string,
-    { method = "GET", token = sign() } = {},
-  ): Promise<IncomingMessage> =>
-    (
-      await once(
-        request({
-          host,
-          port,
-          ca,
-          path,
-          method,
-          headers: { authorization: `Bearer ${token}` },
-        }).end(),
-        "response",
-      )
-    )[0];
-  const status = async (...args: Parameters<typeof open>) =>
-    (await open(...args)).resume().statusCode;
-  return { api, sign, open, status };
+  return { api, ...(await connectAsPod(t, api, task)) };
 }
 
 t.test("pod tokens and client tokens are each valid only on their own server", async (t) => {
@@ -104,27 +61,16 @@ t.test("a RoleBinding grants reads of its rules' objects, in its namespace only"
     t.equal(await status(`/api/v1/${path}`), 403, path);
 });
 
-t.test("no role lets a pod write or enter a container, and such a role warns", async (t) => {
-  const { api, open, status } = await setUp(t);
+t.test("a ClusterRoleBinding grants reads everywhere, and warns of its limits", async (t) => {
+  const { api, status } = await setUp(t);
   const rules = [{ apiGroups: ["*"], resources: ["*"], verbs: ["*"] }];
-  t.match((await api.tryApply(object("ClusterRole", "all", { rules }))).warnings, /can only read/);
+  await api.apply(object("ClusterRole", "all", { rules }));
   api.createToken({ role: "deploy", namespaces: ["default"] });
   t.match(
     (await api.tryApply(binding("ClusterRoleBinding", "ClusterRole", "all"))).warnings,
-    /a deploy token for default/,
+    /a deploy token for default.*write only in its own namespace/,
   );
   t.equal(await status("/api/v1/secrets"), 200);
-  for (const line of [
-    "POST pods",
-    "PUT pods/web",
-    "PATCH pods/web",
-    "DELETE pods",
-    "GET pods/web/exec",
-    "GET pods/web/portforward",
-  ]) {
-    const [method = "", path] = line.split(" ");
-    t.match(await text(await open(`${own}/${path}`, { method })), /pods can only read.*403/, line);
-  }
 });
 
 for (const [kind, name, code] of [
