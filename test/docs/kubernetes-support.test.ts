@@ -65,7 +65,7 @@ ${differences.map(({ text }) => `- ${text}`).join("\n")}
 
 ## Fields
 
-No field is dropped silently. It **works**, or it has no effect and the request **warns**, or the request is **refused** with the field's path. Empty and default values always pass. Types are named as in \`kubectl explain\`, and listed under the first kind that has them.
+No field is dropped silently. It **works**; or it has no effect, which is harmless, and the request **warns**; or it will not work, and Skein also **alerts** while it is set; or the request is **refused** with the field's path. Empty and default values always pass. Types are named as in \`kubectl explain\`, and listed under the first kind that has them.
 
 ${[...Map.groupBy(fields, ({ kind }) => kind)].map(renderFields).join("\n\n")}
 `;

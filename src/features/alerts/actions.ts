@@ -1,4 +1,5 @@
 import { type ServiceKey, shellQuoteIfNeeded } from "../../lib/index.ts";
+import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 
 /**
  * A suggested next step for an alert. Its command uses qualified names, so it works in any
@@ -99,4 +100,10 @@ export function inspectVolumeAction(volume: string): SuggestedAction {
 
 export function listSnapshotsAction(volume: string): SuggestedAction {
   return commandAction("Snapshots", `skein volume snapshots ${volume}`, volume);
+}
+
+export function describeAction({ kind, namespace, name }: ObjectName): SuggestedAction {
+  const type = kind.toLowerCase();
+  if (namespace === "") return commandAction("Details", `kubectl describe ${type} ${name}`);
+  return commandAction("Details", `kubectl describe ${type} ${name} -n ${namespace}`);
 }

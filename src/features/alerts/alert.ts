@@ -63,6 +63,7 @@ export const alertReasons = {
   update_waits: "An update was paused by a user, or is waiting after its canary.",
   update_rolled_back: "An update was rolled back, and nothing was deployed since.",
   policy_violation: "The settings of a deployed service violate an admission policy.",
+  setting_ignored: "A Kubernetes object has a setting that will not work.",
   job_failed: "The last run of a job has failed.",
   job_overdue: "A run of a scheduled job does not finish, or was due and has not started.",
   source_unreachable: "The branch or tag of a Git source cannot be read.",
@@ -141,6 +142,7 @@ export function serviceSubject(key: ServiceKey, reason: AlertReason, detail?: st
 /** For a Kubernetes object. A Service is `svc`, since `service` stands for a workload. */
 export function objectSubject({ kind, namespace, name }: ObjectName, reason: AlertReason): Subject {
   const prefix = kind === "Service" ? "svc" : kind.toLowerCase();
+  if (namespace === "") return subject(`${prefix}/${name}`, reason, undefined);
   return { ...subject(`${prefix}/${namespace}/${name}`, reason, undefined), namespace };
 }
 

@@ -19,7 +19,7 @@ import {
 import { activeRules, type HostRule } from "../../model/state/routes/active-rules.ts";
 import { attachRoute } from "../../model/state/routes/attachment.ts";
 import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
-import { commandAction, whyAction } from "./actions.ts";
+import { describeAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, type OpenAlert, objectSubject, serviceSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
 import { formatShortList, toSentence } from "./grammar.ts";
@@ -158,8 +158,4 @@ function* listFrontends(context: AlertContext): Iterable<Entrance> {
 function formatRule({ host, path }: HostRule): string {
   if (host === anyHost) return path;
   return path === "/" ? host : host + path;
-}
-
-function describeAction({ kind, namespace, name }: ObjectName) {
-  return commandAction("Details", `kubectl describe ${kind.toLowerCase()} ${name} -n ${namespace}`);
 }

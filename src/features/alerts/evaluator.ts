@@ -26,6 +26,7 @@ import { detectExpiredJobs, detectFailedRun, detectOverdueRun } from "./job-aler
 import { detectNodeAlerts } from "./node-alerts.ts";
 import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
+import { detectObjectAlerts } from "./object-alerts.ts";
 import {
   detectDependencyAlerts,
   detectPendingAlerts,
@@ -148,6 +149,7 @@ export class AlertEvaluator {
       ...detectNotificationAlerts(context),
       ...losses,
       ...detectPolicyAlerts(context),
+      ...detectObjectAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectNodeHookAlerts(context),

@@ -87,6 +87,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   update_waits: durable,
   update_rolled_back: durable,
   policy_violation: durable,
+  setting_ignored: durable,
   job_failed: ofService((_, { service }) => hasJobRecovered(service)),
   job_overdue: durable,
   source_unreachable: durable,

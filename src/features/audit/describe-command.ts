@@ -174,6 +174,7 @@ function describeClusterCommand(
     case "recover":
     case "note_deed":
     case "record_alerts":
+    case "record_inspections":
     case "announce_shutdown":
     case "end_shutdown":
     case "extend_leases":

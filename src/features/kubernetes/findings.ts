@@ -8,6 +8,8 @@ const maxQuotedLength = 200;
 export class Findings {
   readonly errors: StatusCause[] = [];
   readonly warnings = new Set<string>();
+  /** The warnings about settings that will not work. */
+  readonly problems = new Set<string>();
 
   invalid(path: string, value: unknown, detail: string): void {
     this.add("FieldValueInvalid", path, `Invalid value: ${quote(value)}: ${detail}`);
@@ -41,9 +43,18 @@ export class Findings {
     if (this.errors.length < maxFindings) this.errors.push({ reason, message, field });
   }
 
-  /** The path may be empty. */
+  /** For a difference that leaves the application working. The path may be empty. */
   warn(path: string, detail: string): void {
     if (this.warnings.size < maxFindings) this.warnings.add(path ? `${path}: ${detail}` : detail);
+  }
+
+  /**
+   * For a setting that will not work. It is an alert while the object has it, provided that the
+   * kind's `inspect` finds it too. Viewers can read `detail`.
+   */
+  alert(path: string, detail: string): void {
+    this.warn(`will not work: ${path}`, detail);
+    if (this.problems.size < maxFindings) this.problems.add(`${path}: ${detail}`);
   }
 
   throwIfInvalid({ group, kind }: GroupVersionKind, name: string): void {

@@ -36,6 +36,8 @@ export type RequestContext = {
   submit(command: Command): Promise<void>;
 };
 
+export type InspectContext = Pick<RequestContext, "view" | "findings">;
+
 export type WriteContext<T> = RequestContext & {
   /** The object as a client would read it now. Absent on creation. */
   readonly previous: T | undefined;
@@ -65,6 +67,11 @@ export type StoredKind<T> = {
   validate?(object: T, context: WriteContext<T>): void;
   /** Runs for a valid object, unless nothing changed. It may report further findings. */
   compile?(object: T, context: WriteContext<T>): Compiled<T> | Promise<Compiled<T>>;
+  /**
+   * Repeats the checks that call `findings.alert`, on the presented object. The leader runs it
+   * after each change of the object, and ignores its errors.
+   */
+  inspect?(object: T, context: InspectContext): void;
   /** Runs before a deletion. @throws StatusError to refuse it. */
   checkDelete?(object: T, context: RequestContext): void;
   /** Returns a command that replaces the usual deletion. */

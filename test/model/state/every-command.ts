@@ -238,6 +238,17 @@ const script: Script = {
       nowMs,
     },
   ],
+  record_inspections: (state) => [
+    {
+      inspections: [...recordsOf(state, "route").values()].map(
+        ({ kind, namespace, name, version }) => ({
+          object: { kind, namespace, name },
+          basedOn: version,
+          problems: ["spec.tls: names no host of a rule"],
+        }),
+      ),
+    },
+  ],
   mark_volume: (state) =>
     [...recordsOf(state, "volume").values()].map(({ name, uid }) => ({
       name,

@@ -20,7 +20,7 @@ export function compileLifecycle(
       if (typeof port === "number") return port;
       const found = ports.find(({ name }) => name === port)?.containerPort;
       if (found === undefined)
-        findings.warn(
+        findings.alert(
           `${path}.${field}`,
           `never runs, because no port is named "${port}". Add it to ports`,
         );

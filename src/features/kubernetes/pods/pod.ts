@@ -17,6 +17,7 @@ import { podTemplateOf } from "../workloads/workload.ts";
 import { withBarePodDefaults } from "./bare-pod-defaults.ts";
 import { derivedPods, type Pod } from "./derived-pods.ts";
 import { findBarePodTask } from "./find-task.ts";
+import { inspectPod } from "./inspect-pod.ts";
 import { podColumns } from "./pod-columns.ts";
 import { setPodDefaults } from "./pod-defaults.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
@@ -58,6 +59,7 @@ export function podResource(images: ImagePinner): Resource<Pod> {
       },
       validate,
       compile: (pod, context) => compile(pod, context, images),
+      inspect: (pod, context) => inspectPod(pod, pod, "spec", context),
       planDelete: (pod, options, context) =>
         options.gracePeriodSeconds === undefined ? undefined : planPodStop(pod, options, context),
       present,

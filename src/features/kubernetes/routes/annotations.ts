@@ -75,6 +75,9 @@ const controllerKey =
 /** Names of annotations that restrict access, or can hold configuration that does. */
 const protection =
   /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/;
+/** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
+const behavior =
+  /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
 const disabled = /^(?:false|off|none|0\.0\.0\.0\/0(?:, ?::\/0)?)$/;
 const unenforced =
   "Skein's proxy would not enforce this, and would serve the route to everyone. Protect the application itself, or put a proxy pod in front of it, and remove the annotation";
@@ -123,6 +126,11 @@ function translate(findings: Findings, key: string, value: string): IngressSetti
     findings.warn(
       at,
       "has no effect: Skein's own issuer certifies the hosts of spec.tls while their Secret is missing",
+    );
+  else if (behavior.test(name) && !disabled.test(value))
+    findings.alert(
+      at,
+      "has no effect in Skein's proxy. Do it in the application, or in a proxy pod",
     );
   else findings.warn(at, "has no effect: Skein's proxy serves this Ingress");
   return {};

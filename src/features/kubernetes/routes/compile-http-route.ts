@@ -16,7 +16,7 @@ import type {
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import { namespaceOf } from "../object.ts";
-import type { WriteContext } from "../resource.ts";
+import type { InspectContext, WriteContext } from "../resource.ts";
 import { readOwnAnnotations } from "./annotations.ts";
 import { compileFilters } from "./http-filters.ts";
 import {
@@ -50,13 +50,13 @@ export function compileHttpRoute(
   return { type: "route", rules, parents: compileParents(route, context) };
 }
 
-function compileParents(
+export function compileParents(
   route: IHTTPRoute,
-  { findings, view }: WriteContext<IHTTPRoute>,
+  { findings, view }: InspectContext,
 ): RouteParent[] {
   const { parentRefs = [] } = route.spec;
   if (parentRefs.length === 0)
-    findings.warn("spec.parentRefs", "the route is not served until it names a Gateway");
+    findings.alert("spec.parentRefs", "the route is not served until it names a Gateway");
   if (parentRefs.length > maxParents)
     findings.invalid("spec.parentRefs", parentRefs.length, `list at most ${maxParents} parents`);
   return parentRefs.map(

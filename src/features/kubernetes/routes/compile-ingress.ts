@@ -19,11 +19,18 @@ type Spec = NonNullable<IIngress["spec"]>;
 
 export const classAnnotation = "kubernetes.io/ingress.class";
 
-export function compileIngress(
+export function compileIngress(ingress: IIngress, context: WriteContext<IIngress>): RouteRecord {
+  const mayUseAnyHost = context.caller.grant.namespaces === undefined;
+  const rules = compileRules(context.findings, ingress, { mayUseAnyHost });
+  warnOfRivals(rules, context);
+  return { type: "route", rules };
+}
+
+export function compileRules(
+  findings: Findings,
   { metadata, spec = {} }: IIngress,
-  context: WriteContext<IIngress>,
-): RouteRecord {
-  const { findings } = context;
+  { mayUseAnyHost = true } = {},
+): RouteRule[] {
   const settings = translateAnnotations(findings, metadata?.annotations);
   const className = spec.ingressClassName ?? metadata?.annotations?.[classAnnotation];
   if (/internal|private|tailscale/.test(className ?? ""))
@@ -40,11 +47,9 @@ export function compileIngress(
   const plain = [
     ...compileAppRoot(findings, spec, settings),
     ...paths,
-    ...compileDefault(spec, settings, context),
+    ...compileDefault(findings, spec, settings, mayUseAnyHost),
   ];
-  const rules = withTls(findings, plain, spec, settings);
-  warnOfRivals(rules, context);
-  return { type: "route", rules };
+  return withTls(findings, plain, spec, settings);
 }
 
 /** The endings with which a pattern means no more than its prefix, such as `(/|$)(.*)` and `/*`. */
@@ -116,14 +121,15 @@ function compileAppRoot(
 }
 
 function compileDefault(
+  findings: Findings,
   spec: Spec,
   settings: IngressSettings,
-  { caller, findings }: WriteContext<IIngress>,
+  mayUseAnyHost: boolean,
 ): RouteRule[] {
   if (spec.defaultBackend === undefined) return [];
   const targets = [toTarget(spec.defaultBackend, selectOptions(settings))];
   const own = listHosts(spec);
-  const isLimited = caller.grant.namespaces !== undefined && own.length > 0;
+  const isLimited = !mayUseAnyHost && own.length > 0;
   if (isLimited)
     findings.warn(
       "spec.defaultBackend",
@@ -182,7 +188,7 @@ function withTls(
     };
   });
   if ((tls.length > 0 || usesTls || redirects) && !all.some((rule) => rule.tls))
-    findings.warn(
+    findings.alert(
       "spec.tls",
       "names no host of a rule, so only plain HTTP is served. Name the host in both",
     );

@@ -11,7 +11,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import { namespaceOf } from "../object.ts";
-import type { Resource, View } from "../resource.ts";
+import type { InspectContext, Resource, View } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
 import { buildCondition } from "./conditions.ts";
@@ -53,19 +53,8 @@ export const gateways: Resource<IGateway> = {
           }));
       }
     },
-    validate(gateway, { findings }) {
-      const { gatewayClassName, listeners = [] } = gateway.spec;
-      if (!gatewayClassName) findings.required("spec.gatewayClassName");
-      if (listeners.length === 0 || listeners.length > maxListeners)
-        findings.invalid("spec.listeners", listeners.length, `list 1 to ${maxListeners} listeners`);
-      for (const [i, listener] of listeners.slice(0, maxListeners).entries()) {
-        const at = `spec.listeners[${i}]`;
-        if (listeners.findIndex(({ name }) => name === listener.name) < i)
-          findings.duplicate(at, listener.name);
-        checkListener(findings, at, listener);
-        checkCertificates(findings, `${at}.tls`, listener, namespaceOf(gateway));
-      }
-    },
+    validate: validateGateway,
+    inspect: validateGateway,
     compile: (gateway) => ({
       record: {
         type: "gateway",
@@ -83,6 +72,20 @@ export const gateways: Resource<IGateway> = {
   },
 };
 
+function validateGateway(gateway: IGateway, { findings }: InspectContext): void {
+  const { gatewayClassName, listeners = [] } = gateway.spec;
+  if (!gatewayClassName) findings.required("spec.gatewayClassName");
+  if (listeners.length === 0 || listeners.length > maxListeners)
+    findings.invalid("spec.listeners", listeners.length, `list 1 to ${maxListeners} listeners`);
+  for (const [i, listener] of listeners.slice(0, maxListeners).entries()) {
+    const at = `spec.listeners[${i}]`;
+    if (listeners.findIndex(({ name }) => name === listener.name) < i)
+      findings.duplicate(at, listener.name);
+    checkListener(findings, at, listener);
+    checkCertificates(findings, `${at}.tls`, listener, namespaceOf(gateway));
+  }
+}
+
 function checkListener(findings: Findings, at: string, listener: Listener): void {
   const { name, hostname, port, protocol = "", allowedRoutes } = listener;
   checkName(findings, `${at}.name`, name, "dnsSubdomain");
@@ -94,7 +97,7 @@ function checkListener(findings: Findings, at: string, listener: Listener): void
       `a Gateway serves HTTP and HTTPS, not "${protocol}". Use a Service of type LoadBalancer`,
     );
   else if (port !== (protocol === "HTTP" ? 80 : 443))
-    findings.warn(
+    findings.alert(
       `${at}.port`,
       `port ${port} is not opened: the routes are served on the ${protocol} port of every node`,
     );
@@ -125,7 +128,7 @@ function checkCertificates(
         `only a Secret in the namespace ${own} can be used. Copy the certificate there`,
       );
     if (i > 0)
-      findings.warn(path, "only the first certificate is used. Add a listener for each host name");
+      findings.alert(path, "only the first certificate is used. Add a listener for each host name");
   }
 }
 

@@ -14,7 +14,7 @@ import { findServiceBackend } from "../../../model/state/routes/backends.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Resource, View } from "../resource.ts";
 import { controllerName } from "./classes.ts";
-import { compileHttpRoute } from "./compile-http-route.ts";
+import { compileHttpRoute, compileParents } from "./compile-http-route.ts";
 import { buildCondition } from "./conditions.ts";
 import { gatewayApi } from "./gateway.ts";
 
@@ -35,6 +35,7 @@ export const httpRoutes: Resource<IHTTPRoute> = {
     hasGeneration: true,
     setDefaults,
     compile: (route, context) => ({ record: compileHttpRoute(route, context) }),
+    inspect: compileParents,
     present,
     inputs: (stored, view) => [
       recordsOf(view.state, "gateway"),

@@ -10,7 +10,7 @@ import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource } from "../resource.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
-import { classAnnotation, compileIngress } from "./compile-ingress.ts";
+import { classAnnotation, compileIngress, compileRules } from "./compile-ingress.ts";
 import { checkHost, checkLiteralPath } from "./route-support.ts";
 
 const api = { group: "networking.k8s.io", version: "v1" };
@@ -53,6 +53,7 @@ export const ingresses: Resource<IIngress> = {
         );
     },
     compile: (ingress, context) => ({ record: compileIngress(ingress, context) }),
+    inspect: (ingress, { findings }) => compileRules(findings, ingress),
     present: (ingress, _stored, view) => ({
       ...ingress,
       status: { loadBalancer: { ingress: listIngressAddresses(view) } },

@@ -71,6 +71,7 @@ function createV2(feed: MetricsFeed): Resource<V2> {
     stored: {
       setDefaults: ({ spec }) => setAutoscalerDefaults(spec),
       validate: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
+      inspect: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
       compile: ({ spec }) => ({ record: toScalingRule(spec) }),
       inputs: (stored, view) => [...inputs(stored, view), feed.sample],
       present(document, stored, view) {

@@ -72,7 +72,7 @@ export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): vo
   for (const [path, metric] of itemsAt("spec.metrics", metrics)) {
     validateMetric(findings, path, metric);
     if (metric.resource && metric !== cpu)
-      findings.warn(path, "has no effect: Skein scales by the first cpu metric only");
+      findings.alert(path, "has no effect: Skein scales by the first cpu metric only");
   }
   for (const direction of directions) {
     const path = `spec.behavior.${direction}`;

@@ -15,7 +15,7 @@ import { isAddressFree } from "../../../model/state/fsm/apply-addresses.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
-import type { Compiled, WriteContext } from "../resource.ts";
+import type { Compiled, InspectContext, WriteContext } from "../resource.ts";
 import { allocatesNodePorts } from "./service-defaults.ts";
 
 export function compileService(
@@ -25,17 +25,22 @@ export function compileService(
   const record = toFrontend(service);
   checkAddressFree(record, context);
   checkPortsFree(service, record, context);
-  if (record.externalName === undefined && Object.keys(record.selector).length === 0)
-    context.findings.warn(
-      "spec.selector",
-      "without it the Service has no endpoints, since those cannot be written. For a server outside the cluster, use the type ExternalName",
-    );
+  inspectService(service, context);
   if (Object.hasOwn(record.selector, serviceLabel))
     context.findings.forbidden(
       "spec.selector",
       "a Service cannot select the tasks of a Compose service. Connect to that service's own name, or publish a port in its Compose file",
     );
   return { record };
+}
+
+export function inspectService({ spec = {} }: IService, { findings }: InspectContext): void {
+  if (spec.type === "ExternalName" || Object.keys(spec.selector ?? {}).length > 0) return;
+  const detail =
+    "without it the Service has no endpoints, since those cannot be written. For a server outside the cluster, use the type ExternalName";
+  // A Service without ports is a placeholder, to which nobody connects.
+  if (spec.ports?.length) findings.alert("spec.selector", detail);
+  else findings.warn("spec.selector", detail);
 }
 
 function toFrontend({ spec = {}, metadata }: IService): FrontendRecord {

@@ -9,7 +9,7 @@ import { nameOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { Resource, View } from "../resource.ts";
 import { StatusError } from "../status.ts";
-import { compileService } from "./compile-service.ts";
+import { compileService, inspectService } from "./compile-service.ts";
 import { prepareService, setServiceDefaults } from "./service-defaults.ts";
 import { listDerivedServices } from "./service-sources.ts";
 import { validateService } from "./validate-service.ts";
@@ -46,6 +46,7 @@ export const serviceResource: Resource<IService> = {
     prepare: prepareService,
     validate: validateService,
     compile: compileService,
+    inspect: inspectService,
     present: presentService,
     inputs: (stored, { state }) => [isPublished(stored) && ingressAddressSource(state)],
   },

@@ -1,11 +1,11 @@
-import { type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, type Verdicts, warns, works } from "./verdict.ts";
 
 export const accessVerdicts: Verdicts = {
   ...works("ServiceAccount", "automountServiceAccountToken imagePullSecrets"),
   ...warns("ServiceAccount", "secrets", "has no effect"),
   ...works("Role", "rules"),
   ...works("ClusterRole", "rules"),
-  ...warns("ClusterRole", "aggregationRule", "has no effect. List the rules in the role"),
+  ...alerts("ClusterRole", "aggregationRule", "has no effect. List the rules in the role"),
   ...works("PolicyRule", "apiGroups nonResourceURLs resourceNames resources verbs"),
   ...works("RoleBinding", "roleRef subjects"),
   ...works("ClusterRoleBinding", "roleRef subjects"),

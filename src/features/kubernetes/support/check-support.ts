@@ -13,6 +13,8 @@ const unsupported: Verdict = {
   note: "Skein does not support this field. Remove it",
 };
 
+const reportByLevel = { warns: "warn", alerts: "alert", refused: "forbidden" } as const;
+
 export function checkSupport(type: GroupVersionKind, object: KubeObject, findings: Findings): void {
   check(shapeOf(type), object, "", findings);
 }
@@ -41,8 +43,7 @@ function check(shape: Shape, value: unknown, path: string, findings: Findings): 
     const { level, note = "", except = [false, 0] } = findVerdict(shape, name) ?? unsupported;
     if (level === "works") check(field.shape, child, at, findings);
     else if (isEmpty(field, child) || except.some((allowed) => sameValue(allowed, child))) continue;
-    else if (level === "warns") findings.warn(at, note);
-    else findings.forbidden(at, note);
+    else findings[reportByLevel[level]](at, note);
   }
 }
 

@@ -1,4 +1,4 @@
-import { refused, type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 const everyClass = "Skein's proxy serves every class";
 const noController = "has no effect: Skein's proxy takes no controller settings";
@@ -23,7 +23,7 @@ export const routeVerdicts: Verdicts = {
   ...works("GatewayClassSpec", "description"),
   ...warns("GatewayClassSpec", "parametersRef", noController),
   ...works("GatewaySpec", "gatewayClassName listeners"),
-  ...warns(
+  ...alerts(
     "GatewaySpec",
     "addresses",
     "has no effect: every node serves the routes on its own addresses",

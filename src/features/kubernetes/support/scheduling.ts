@@ -1,4 +1,4 @@
-import { refused, type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 const affinityFields =
   "requiredDuringSchedulingIgnoredDuringExecution preferredDuringSchedulingIgnoredDuringExecution";
@@ -59,8 +59,8 @@ export const schedulingVerdicts: Verdicts = {
   ...works("HorizontalPodAutoscalerSpec", "metrics", "One must be the resource cpu."),
   ...works("CrossVersionObjectReference", "apiVersion kind name"),
   ...works("MetricSpec", "type"),
-  ...works("MetricSpec", "resource", "Resources other than cpu warn."),
-  ...warns(
+  ...works("MetricSpec", "resource", "Resources other than cpu raise an alert."),
+  ...alerts(
     "MetricSpec",
     "containerResource external object pods",
     "has no effect: Skein scales by the CPU usage of whole pods",

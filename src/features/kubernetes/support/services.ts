@@ -1,5 +1,5 @@
 import { defaultAffinitySeconds } from "../services/service-defaults.ts";
-import { refused, type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 export const serviceVerdicts: Verdicts = {
   ...works(
@@ -30,7 +30,7 @@ export const serviceVerdicts: Verdicts = {
     "healthCheckNodePort",
     "it is not opened, since every node forwards to all pods. Check the node port instead",
   ),
-  ...warns(
+  ...alerts(
     "ServiceSpec",
     "loadBalancerIP loadBalancerClass",
     "it has no effect: the ports are published on all addresses of every node",

@@ -1,5 +1,5 @@
 import { apiAudiences } from "../../../node/pki/pod-tokens.ts";
-import { refused, type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 export const valueVerdicts: Verdicts = {
   ...works("ConfigMap", "binaryData data immutable"),
@@ -44,7 +44,7 @@ export const valueVerdicts: Verdicts = {
   ...works("SecretProjection", "items name optional"),
   ...works("DownwardAPIProjection", "items"),
   ...works("ServiceAccountTokenProjection", "path"),
-  ...warns(
+  ...alerts(
     "ServiceAccountTokenProjection",
     "audience",
     "no other service can verify this token: Skein serves neither TokenReview nor OIDC discovery",

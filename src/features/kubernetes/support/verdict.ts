@@ -2,7 +2,7 @@
 // page.
 
 export type Verdict = {
-  readonly level: "works" | "warns" | "refused";
+  readonly level: "works" | "warns" | "alerts" | "refused";
   /** A limit of a field that works. Otherwise the reason and the remedy, shown after its path. */
   readonly note?: string;
   /** Values that pass silently, besides empty ones. `false` and 0 pass unless this is set. */
@@ -20,6 +20,7 @@ export function works(type: string, fields: string, note?: string): Verdicts {
   return forFields(type, fields, { level: "works", ...(note && { note }) });
 }
 
+/** Marks fields without which the application still works. */
 export function warns(
   type: string,
   fields: string,
@@ -27,6 +28,16 @@ export function warns(
   except?: readonly unknown[],
 ): Verdicts {
   return forFields(type, fields, { level: "warns", note, ...(except && { except }) });
+}
+
+/** Marks fields that are accepted but will not work. They raise an alert while they are set. */
+export function alerts(
+  type: string,
+  fields: string,
+  note: string,
+  except?: readonly unknown[],
+): Verdicts {
+  return forFields(type, fields, { level: "alerts", note, ...(except && { except }) });
 }
 
 export function refused(

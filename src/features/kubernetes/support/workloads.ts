@@ -1,4 +1,4 @@
-import { refused, type Verdicts, warns, works } from "./verdict.ts";
+import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 const replicated = "replicas selector template minReadySeconds";
 const historyNote = "At most 20 revisions are kept";
@@ -32,7 +32,7 @@ export const workloadVerdicts: Verdicts = {
   ...works("JobSpec", "template selector manualSelector parallelism completionMode suspend"),
   ...works("JobSpec", "backoffLimit activeDeadlineSeconds ttlSecondsAfterFinished"),
   ...works("JobSpec", "completions", "It is at least 1, and cannot change"),
-  ...warns("JobSpec", "podFailurePolicy", "every failure counts towards backoffLimit"),
+  ...alerts("JobSpec", "podFailurePolicy", "every failure counts towards backoffLimit"),
   ...warns(
     "JobSpec",
     "podReplacementPolicy",

@@ -47,6 +47,7 @@ export function createSecretResource(valueSets: ValueSets): Resource<ISecret> {
         validateContent(secret, context);
         validateType(secret, findings);
       },
+      inspect: (secret, { findings }) => validateType(secret, findings),
       ...storeContent<ISecret>(valueSets),
     },
   };
@@ -65,7 +66,7 @@ function validateType({ type = "", data = {}, metadata }: ISecret, findings: Fin
   if (type !== "kubernetes.io/service-account-token") return;
   if (!metadata?.annotations?.[accountAnnotation])
     findings.required(`metadata.annotations[${accountAnnotation}]`);
-  findings.warn(
+  findings.alert(
     "type",
     "Skein adds no token to this Secret. Use the token that is mounted in each pod",
   );

@@ -5,6 +5,7 @@ import type { Service } from "../../../model/state/index.ts";
 import { currentSpec } from "../../../model/state/objects/object-backup.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
 import type { KubeObject } from "../object.ts";
+import { inspectPod } from "../pods/inspect-pod.ts";
 import { mergeParts, type Part } from "../pods/pod-context.ts";
 import { setPodDefaults } from "../pods/pod-defaults.ts";
 import type { Column, Resource, StoredKind, View, WriteContext } from "../resource.ts";
@@ -50,7 +51,7 @@ export function workloadResource<T extends Workload>(
     },
     async compile(object, context) {
       const { template = {} } = templateHolderOf(object);
-      const path = `${object.spec.jobTemplate ? "spec.jobTemplate." : ""}spec.template.spec`;
+      const path = podSpecPathOf(object);
       const source = { template, path, plan: (hash: string) => plan(object, hash) };
       const service = await compileService(object, source, context, images);
       const current = findService(context.view, context.stored);
@@ -65,6 +66,10 @@ export function workloadResource<T extends Workload>(
           ...(current && collectChangeCauses(context.view, current)),
         },
       };
+    },
+    inspect(object, context) {
+      const { template = {} } = templateHolderOf(object);
+      inspectPod(object, template, podSpecPathOf(object), context);
     },
     present({ changeCauses: _causes, ...rest }: T & WithHistory, object, view) {
       const document = rest as T;
@@ -97,6 +102,10 @@ export function presentWorkload<T extends Workload>(
   const object = withTemplate(mergeParts(document, [observed]), podTemplateOf(service));
   if (service.spec.mode.kind !== "replicated") return object;
   return { ...object, spec: { ...object.spec, replicas: replicasOf(service) } };
+}
+
+function podSpecPathOf({ spec }: Workload): string {
+  return `${spec.jobTemplate ? "spec.jobTemplate." : ""}spec.template.spec`;
 }
 
 function templateHolderOf({ spec }: Workload): TemplateHolder {

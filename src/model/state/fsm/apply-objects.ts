@@ -4,7 +4,7 @@
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { withObject, withoutObject } from "../objects/edit-objects.ts";
+import { withObject, withoutObject, withSameVersion } from "../objects/edit-objects.ts";
 import { findExceededLimit, sizeOf } from "../objects/object-limits.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
 import {
@@ -40,6 +40,8 @@ export function putObject(state: ClusterState, command: CommandOf<"put_object">)
     version: state.index,
     createdAtMs: previous?.createdAtMs ?? nowMs,
     ...(previous?.deletedAtMs !== undefined && { deletedAtMs: previous.deletedAtMs }),
+    // They stay until the next inspection, or each write would end their alert.
+    ...(previous?.problems && { problems: previous.problems }),
     ...(record && { record }),
     ...(spec && { service: serviceKeyOf(spec) }),
   };
@@ -63,6 +65,20 @@ export function deleteObject(
   if (tombstone !== undefined) return accepted(deleteInForeground(state, object, tombstone, nowMs));
   if (findObject(state, object)?.awaitedService) return accepted(withoutObject(state, object));
   return accepted(markDeleted(state, object, nowMs));
+}
+
+export function recordInspections(
+  state: ClusterState,
+  { inspections }: CommandOf<"record_inspections">,
+): ApplyResult {
+  let next = state;
+  for (const { object: name, basedOn, problems } of inspections) {
+    const stored = findObject(next, name);
+    if (stored?.version !== basedOn) continue;
+    const { problems: _outdated, ...object } = stored;
+    next = withSameVersion(next, { ...object, ...(problems.length > 0 && { problems }) });
+  }
+  return accepted(next);
 }
 
 function checkVersion(

@@ -36,7 +36,13 @@ import {
   revokeToken,
   setEligibility,
 } from "./apply-nodes.ts";
-import { deleteObject, putObject, reconcileObjects, toServiceCommand } from "./apply-objects.ts";
+import {
+  deleteObject,
+  putObject,
+  reconcileObjects,
+  recordInspections,
+  toServiceCommand,
+} from "./apply-objects.ts";
 import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
 import { reconcileProtection } from "./apply-protection.ts";
 import { rollBackService } from "./apply-rollback.ts";
@@ -173,6 +179,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return putObject(state, command);
     case "delete_object":
       return deleteObject(state, command);
+    case "record_inspections":
+      return recordInspections(state, command);
     case "put_value":
       return putValue(state, command);
     case "remove_value":

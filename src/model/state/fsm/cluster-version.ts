@@ -315,7 +315,7 @@ const versionGates: readonly {
   {
     rules: alertsMinVersion,
     name: "Recording alerts",
-    appliesTo: ({ kind }) => kind === "record_alerts",
+    appliesTo: ({ kind }) => kind === "record_alerts" || kind === "record_inspections",
   },
   { rules: rolesMinVersion, name: "The audit log", appliesTo: ({ kind }) => kind === "note_deed" },
   {

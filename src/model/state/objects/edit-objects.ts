@@ -4,8 +4,12 @@ import { type ObjectName, objectKey, type StoredObject } from "./stored-object.t
 
 /** Stores an object as changed by the current log entry. */
 export function withObject(state: ClusterState, object: StoredObject): ClusterState {
-  const changed = { ...object, version: state.index };
-  return { ...state, objects: withEntry(state.objects ?? new Map(), objectKey(object), changed) };
+  return withSameVersion(state, { ...object, version: state.index });
+}
+
+/** Stores a change that the object's document does not show, so that it conflicts with no write. */
+export function withSameVersion(state: ClusterState, object: StoredObject): ClusterState {
+  return { ...state, objects: withEntry(state.objects ?? new Map(), objectKey(object), object) };
 }
 
 export function withoutObject(state: ClusterState, name: ObjectName): ClusterState {

@@ -29,6 +29,7 @@ export function exportObjects(state: ClusterState): SavedObject[] {
       ({
         version: _version,
         deletedAtMs: _deleted,
+        problems: _problems,
         createdAtMs,
         record,
         service: key,

@@ -36,6 +36,13 @@ export const objectCommandSchemas = [
     basedOn: z.number(),
     nowMs: z.number(),
   }),
+  /** What the leader has read from the bodies of objects. One that has changed since is skipped. */
+  z.object({
+    kind: z.literal("record_inspections"),
+    inspections: z.array(
+      z.object({ object: objectName, basedOn: z.number(), problems: z.array(text) }),
+    ),
+  }),
   /** A node reports that it is about to use a persistent volume, or has deleted its data. */
   z.object({
     kind: z.literal("mark_volume"),

@@ -28,6 +28,8 @@ export type StoredObject = ObjectName & {
   /** The rest of the document. Only the Kubernetes API reads it. Empty if the record says all. */
   readonly body: string;
   readonly record?: ObjectRecord;
+  /** Its settings that will not work, as the leader last found them. Absent if there are none. */
+  readonly problems?: readonly string[];
   /** The service that a workload compiles to. */
   readonly service?: ServiceKey;
   /** Marks a tombstone, which stays until the tasks of this removed service have exited. */

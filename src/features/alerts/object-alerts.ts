@@ -1,0 +1,107 @@
+// Detects settings of Kubernetes objects that will not work. The leader records those that follow
+// from one document. The others depend on the rest of the cluster, and are derived here.
+
+import { splitServiceKey } from "../../lib/index.ts";
+import { filterIndex } from "../../lib/map-index.ts";
+import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
+import { matchesSelector } from "../../model/spec/pods/label-selector.ts";
+import { type ClusterState, sameValue, type Task, tasksOnNode } from "../../model/state/index.ts";
+import { podIdentity } from "../../model/state/objects/pod-identity.ts";
+import {
+  describeObject,
+  objectKey,
+  recordsOf,
+  type StoredObject,
+} from "../../model/state/objects/stored-object.ts";
+import { limitsTraffic } from "../../model/state/policies/task-policy.ts";
+import { activeRules, resolveRules } from "../../model/state/routes/active-rules.ts";
+import { describeAction } from "./actions.ts";
+import { type AlertCandidate, objectSubject } from "./alert.ts";
+import type { AlertContext } from "./context.ts";
+
+type Problem = { readonly object: StoredObject; readonly text: string };
+
+/** The objects of one deploy arrive in any order. */
+const settleMs = 30_000;
+const maxListed = 5;
+
+const withProblems = filterIndex<string, StoredObject>(({ problems }) => problems !== undefined);
+const cache = new WeakMap<object, readonly Problem[]>();
+
+export function detectObjectAlerts(context: AlertContext): readonly AlertCandidate[] {
+  const { state } = context;
+  const { objects } = state;
+  if (objects === undefined) return [];
+  const ofObjects = cache.getOrInsertComputed(objects, () => [
+    ...[...withProblems(objects).values()].flatMap(listRecorded),
+    ...listHiddenRules(state),
+    ...listUnpublishedPorts(state),
+  ]);
+  const byObject = Map.groupBy([...ofObjects, ...listPolicyGaps(context)], ({ object }) => object);
+  return [...byObject].map(([object, problems]) => {
+    const texts = [...new Set(problems.map(({ text }) => text))].slice(0, maxListed);
+    return {
+      ...objectSubject(object, "setting_ignored"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: undefined,
+      delayMs: object.problems ? 0 : settleMs,
+      cause: `The ${describeObject(object)} will not work as written: ${texts.join("; ")}.`,
+      remedy: "Change or remove the setting, and apply the object again.",
+      actions: [describeAction(object)],
+    };
+  });
+}
+
+function listRecorded(object: StoredObject): readonly Problem[] {
+  return (object.problems ?? []).map((text) => ({ object, text }));
+}
+
+/** The rival is not named, since it may be in another namespace. */
+function* listHiddenRules(state: ClusterState): Iterable<Problem> {
+  const active = activeRules(state);
+  for (const object of recordsOf(state, "route").values()) {
+    for (const rule of resolveRules(state, object)) {
+      const winner = active.get(hostRouteName(rule));
+      if (winner === undefined || objectKey(winner.object) === objectKey(object)) continue;
+      // A default backend is meant to give way, and the proxy redirects to HTTPS by itself.
+      if (rule.isFallback || !rule.targets.some(({ backend }) => backend)) continue;
+      const isDuplicate =
+        winner.object.namespace === object.namespace && sameValue(winner.targets, rule.targets);
+      if (isDuplicate) continue;
+      const text = `spec.rules: an older ${winner.object.kind} gets the requests for ${hostRouteName(rule)}`;
+      yield { object, text };
+    }
+  }
+}
+
+function* listUnpublishedPorts(state: ClusterState): Iterable<Problem> {
+  for (const object of recordsOf(state, "frontend").values()) {
+    for (const { port, protocol, publication } of object.record.ports) {
+      if (publication !== "requested") continue;
+      const text = `spec.ports: ${port}/${protocol} is not published, because it is taken or reserved`;
+      yield { object, text };
+    }
+  }
+}
+
+/** Such pods started before the policy existed, since the scheduler avoids these nodes. */
+function* listPolicyGaps({ state, observations }: AlertContext): Iterable<Problem> {
+  for (const node of state.nodes.values()) {
+    if (!observations.reports.get(node.id)?.lacksPodFilter) continue;
+    const text = `spec: ${node.name} cannot enforce it, so the pods there are not protected`;
+    for (const task of tasksOnNode(state, node.id)) {
+      for (const object of listLimitingPolicies(state, task)) yield { object, text };
+    }
+  }
+}
+
+function listLimitingPolicies(state: ClusterState, task: Task): readonly StoredObject[] {
+  const labels = podIdentity(state, task)?.labels;
+  if (labels === undefined || task.desired !== "running" || task.result) return [];
+  const policies = recordsOf(state, "policy", splitServiceKey(task.service).namespace);
+  return [...policies.values()].filter(
+    ({ record: { selector, ingress, egress } }) =>
+      matchesSelector(selector, labels) && (limitsTraffic(ingress) || limitsTraffic(egress)),
+  );
+}
