@@ -63,7 +63,9 @@ function drawChange(view: UserView): Command {
     nodePort: pick(view, [undefined, 0, 30_000]),
     publication: pick(view, [undefined, "requested"]),
   } as const;
-  const selector = { app: pick(view, workloads).name };
+  const app = pick(view, workloads).name;
+  // Only edited pods have a role.
+  const selector = pick(view, [{ app }, { app, role: "primary" }, { role: "primary" }]);
   return putObject(view, name, { record: { type: "frontend", selector, ports: [port] } });
 }
 
@@ -102,7 +104,7 @@ function* checkPorts(state: ClusterState): Iterable<string> {
   }
 }
 
-/** Every proxy leads each frontend to exactly the ready pods with its label. */
+/** Every proxy leads each frontend to exactly the ready pods with its labels. */
 function* checkRoutes({ awake, committed: state }: SimCluster): Iterable<string> {
   const formatIds = (tasks: readonly { id: string }[]) =>
     tasks
@@ -116,9 +118,10 @@ function* checkRoutes({ awake, committed: state }: SimCluster): Iterable<string>
     });
     for (const { namespace, name, record } of recordsOf(state, "frontend").values()) {
       const expected = formatIds(
-        ready.filter(
-          (task) => templateOf(state, task)?.sandbox?.labels["app"] === record.selector["app"],
-        ),
+        ready.filter((task) => {
+          const labels = { ...templateOf(state, task)?.sandbox?.labels, ...task.labelOverlay };
+          return Object.entries(record.selector).every(([key, value]) => labels[key] === value);
+        }),
       );
       const entry = proxy.table.services.get(frontendKey(namespace, name));
       const actual = entry && formatIds(listEligibleTasks(entry));

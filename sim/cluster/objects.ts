@@ -10,6 +10,7 @@ import { frontendArea } from "./frontends.ts";
 import { ClusterNemesis } from "./nemesis.ts";
 import type { ObjectArea, UserView } from "./object-area.ts";
 import { disruptionArea } from "./pod-disruptions.ts";
+import { podEditArea } from "./pod-edits.ts";
 import { secretArea } from "./pod-secrets.ts";
 import { workloadArea } from "./pod-workloads.ts";
 import { routeArea } from "./routes.ts";
@@ -23,6 +24,7 @@ const areas: readonly ObjectArea[] = [
   frontendArea,
   routeArea,
   disruptionArea,
+  podEditArea,
 ];
 
 const activeMs = 70_000;

@@ -9,7 +9,7 @@ t.test(
     const count = perTier({ gate: 4, full: 16 });
     const { failure, totals } = await runSeeds("objects", 1, { count, threads: defaultThreads() });
     t.equal(failure?.why, undefined, `see: npm run sim -- objects --seed ${failure?.seed} --trace`);
-    for (const name of ["put_object", "stop_task", "faults"])
+    for (const name of ["put_object", "edit_pod", "stop_task", "faults"])
       t.ok((totals[name] ?? 0) > count, name);
   },
 );

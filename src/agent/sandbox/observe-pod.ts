@@ -56,7 +56,9 @@ export function isEnding(task: Task, record: TaskRecord | undefined): boolean {
 
 /** Wall-clock time. */
 export function deadlineOf({ task, template }: Pod): number {
-  return task.createdAtMs + (template.sandbox?.deadlineMs ?? Number.POSITIVE_INFINITY);
+  return (
+    task.createdAtMs + (task.deadlineMs ?? template.sandbox?.deadlineMs ?? Number.POSITIVE_INFINITY)
+  );
 }
 
 export function observePod(input: NodePlanInput, pod: Pod, before: TaskRecord): TaskRecord {

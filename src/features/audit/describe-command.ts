@@ -1,5 +1,6 @@
 import { assertNever, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { findPrivilegedSettings, formatSpecDiff } from "../../model/spec/index.ts";
+import type { CommandOf } from "../../model/state/apply-result.ts";
 import type { AutomationName } from "../../model/state/automation/automation.ts";
 import { automationLabels, findAutomation } from "../../model/state/automation/records.ts";
 import { toSourceReference } from "../../model/state/automation/source-grant.ts";
@@ -13,6 +14,8 @@ import {
   type Service,
   type Token,
 } from "../../model/state/index.ts";
+import { computeOverlay } from "../../model/state/objects/pod-edits.ts";
+import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../model/state/same-value.ts";
 import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
@@ -37,6 +40,8 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
       const action = command.ready ? "evict" : command.isForced ? "task-force-rm" : "task-rm";
       return [createRecord(action, serviceObject(command.service), [`task ${command.taskId}`])];
     }
+    case "edit_pod":
+      return [describePodEdit(step, command)];
     case "delete_run":
       return [createRecord("run-rm", serviceObject(command.service), [`run ${command.run}`])];
     case "trigger_job":
@@ -72,6 +77,22 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
   }
 }
 
+/** Names the changed labels. Annotations may hold secrets. */
+function describePodEdit(
+  { before, after }: StateTransition,
+  { service, taskId }: CommandOf<"edit_pod">,
+): AuditRecord {
+  const findPod = (state: StateTransition["before"]) => {
+    const task = state.tasks.get(taskId);
+    return task && podIdentity(state, task);
+  };
+  const { name = taskId, labels } = findPod(after) ?? {};
+  const lines = Object.entries(computeOverlay(findPod(before)?.labels, labels)).map(
+    ([key, value]) => (value === null ? `label ${key} removed` : `label ${key}=${value}`),
+  );
+  return createRecord("update", { ...serviceObject(service), kind: "Pod", name }, lines);
+}
+
 function apiObject({ kind, namespace, name }: ObjectName): AuditRecord["object"] {
   return kind === "Namespace"
     ? namespaceObject(name)
@@ -80,7 +101,7 @@ function apiObject({ kind, namespace, name }: ObjectName): AuditRecord["object"]
 
 type ClusterCommand = Exclude<
   Command,
-  | { readonly kind: "put_object" | "delete_object" | "stop_task" | "delete_run" }
+  | { readonly kind: "put_object" | "delete_object" | "edit_pod" | "stop_task" | "delete_run" }
   | { readonly kind: "put_services" | "remove_services" | "put_value" | "remove_value" }
   | { readonly kind: "remove_namespace" | "set_quota" | "trigger_job" | "suspend_schedule" }
   | { readonly kind: "scale_service" | "roll_back_service" | "steer_service" | "steer_rollout" }

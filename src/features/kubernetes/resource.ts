@@ -88,6 +88,8 @@ export type StoredKind<T> = {
 export type DerivedGroup<T> = {
   readonly key: string;
   readonly inputs: readonly unknown[];
+  /** The log index of the last edit, for preconditions. List it in `inputs` too. */
+  readonly version?: number;
   /** The objects need name, namespace, uid and creation time, but no resource version. */
   build(): readonly T[];
 };

@@ -12,6 +12,8 @@ import {
   defaultAddressRange,
 } from "../../model/state/network/address-range.ts";
 import { splitAddress } from "../../model/state/node-routes.ts";
+import { findBarePodRecord } from "../../model/state/objects/bare-pod.ts";
+import { applyOverlay } from "../../model/state/objects/pod-edits.ts";
 import { completionIndexLabel, podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { recordsOf } from "../../model/state/objects/stored-object.ts";
 
@@ -35,8 +37,9 @@ export function findPodFacts(state: ClusterState, id: TaskId, { capacity, addres
   if (!template?.sandbox || !identity || !node) return undefined;
   const { sandbox } = template;
   const index = identity.labels[completionIndexLabel];
+  const edit = state.podEdits?.get(id) ?? findBarePodRecord(state, task.service);
   const annotations: Labels = {
-    ...sandbox.annotations,
+    ...applyOverlay(sandbox.annotations, edit?.annotations),
     ...(index && { [completionIndexLabel]: index }),
   };
   const hostAddress = splitAddress(node.address)?.host ?? "";

@@ -15,6 +15,7 @@ import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { AddressTable } from "./network/address-table.ts";
+import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
@@ -242,6 +243,8 @@ export type ClusterState = {
   readonly restrictedNamespaces?: readonly string[];
   /** Objects of the Kubernetes API. Absent until the first is stored. */
   readonly objects?: StoredObjects;
+  /** Absent until the first pod of a workload is edited. */
+  readonly podEdits?: PodEdits;
 };
 
 export const defaultMaxVoters = 5;

@@ -5,6 +5,7 @@ import type { FailureFields } from "../reasons/failure.ts";
 import type { FailureCode, TaskFailure } from "../reasons/schemas.ts";
 import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
+import type { Overlay } from "./objects/pod-edits.ts";
 
 /** The resources that a task holds on its node. */
 export type HeldResources = {
@@ -57,6 +58,10 @@ export type Task = {
    * result never starts again.
    */
   readonly result?: TaskResult;
+  /** How its pod's labels differ from the template's. Read them with `podIdentity`. */
+  readonly labelOverlay?: Overlay;
+  /** Replaces the deadline of its template's sandbox. */
+  readonly deadlineMs?: number;
   /** Set when its service and template are removed: the resources that it holds until it exits. */
   readonly held?: HeldResources;
   /** Set with `held` if it has a sandbox. */

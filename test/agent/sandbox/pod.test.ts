@@ -220,6 +220,15 @@ t.test(
   },
 );
 
+t.test("a running pod ends at a deadline that its task gets later", async (t) => {
+  await using pod = await startPod();
+  pod.node.setTasks(task({ createdAtMs: pod.node.clock.now(), deadlineMs: 5_000 }));
+  await pod.wait(4_000);
+  t.equal(pod.running(), "POD web");
+  await pod.wait(1_100);
+  t.has(pod.status(), { phase: "failed", reason: "deadline_exceeded" });
+});
+
 t.test("a pod past its deadline fails, though its container exits with 0", async (t) => {
   await using pod = await startPod({ condition: "on-failure", deadlineMs: 5_000 });
   await pod.wait(4_000);

@@ -325,6 +325,15 @@ const script: Script = {
   },
   trigger_job: () => [{ service: job, nowMs }],
   delete_run: () => [{ service: job, run: 1, nowMs }],
+  edit_pod: ({ tasks }) => [
+    {
+      service: db,
+      taskId: writer.id,
+      labels: { role: "primary", canary: null },
+      annotations: { status: "running" },
+      basedOn: tasks.get(writer.id)?.createdAtIndex ?? 0,
+    },
+  ],
   stop_task: () => [{ service: web, taskId: outdated.id, ready: [], graceMs: 1_000, nowMs }],
   cordon_node: () => [{ nodeId: second, isCordoned: true }],
   announce_shutdown: () => [

@@ -108,7 +108,7 @@ export async function retryStale<T>(
  */
 export function checkPreconditions(
   { resource, name, backend }: Operation,
-  { object, stored }: Entry,
+  { object, stored, derivedVersion = 1 }: Entry,
   { uid, resourceVersion }: { readonly uid?: string; readonly resourceVersion?: string } = {},
 ): void {
   if (uid && uid !== object.metadata?.uid)
@@ -120,7 +120,7 @@ export function checkPreconditions(
     );
   if (!resourceVersion || resourceVersion === "0") return;
   const index = logIndexOf(parseVersion(resourceVersion) ?? 0n);
-  if (index >= (stored?.version ?? 1) && index <= backend.state.get().index) return;
+  if (index >= (stored?.version ?? derivedVersion) && index <= backend.state.get().index) return;
   throw objectError(
     "Conflict",
     resource,

@@ -9,19 +9,16 @@ import { workloadKindOf } from "../../../model/spec/service-queries.ts";
 import {
   isFinal,
   type Service,
-  sameValue,
   statusOf,
   type Task,
   tasksByService,
 } from "../../../model/state/index.ts";
-import { identifyPod, jobLabels } from "../../../model/state/objects/pod-identity.ts";
+import { identifyPod, jobLabels, podVersion } from "../../../model/state/objects/pod-identity.ts";
 import { awaitsHandover } from "../../../model/state/replication/evacuation.ts";
 import type { PodIdentity } from "../../../model/state/task.ts";
 import { escapeName } from "../object.ts";
 import type { DerivedGroup, DerivedKind, View } from "../resource.ts";
 import { formatTime } from "../time.ts";
-import { derivedWriteError } from "../workloads/compose-workloads.ts";
-import { lastAppliedAnnotation } from "../workloads/revisions.ts";
 import { withClaimVolumes } from "../workloads/stateful-set.ts";
 import {
   dependentOf,
@@ -37,6 +34,7 @@ import {
 } from "../workloads/workload.ts";
 import type { WithSpec } from "../workloads/workload-resource.ts";
 import { withBarePodDefaults } from "./bare-pod-defaults.ts";
+import { editPod, withEdits } from "./edit-pod.ts";
 import { identifyComposePod, kubeContainerName, podOfTask } from "./find-task.ts";
 import { listPendingSlots, type PendingSlot } from "./pending-slots.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
@@ -47,14 +45,7 @@ export type Pod = WithSpec<IPod>;
 
 export const derivedPods: DerivedKind<Pod> = {
   groups,
-  /** Applying an exported Pod while it still runs changes nothing, and succeeds. */
-  async update(pod, previous, { view }) {
-    const contentOf = ({ metadata = {}, spec }: Pod) => {
-      const { [lastAppliedAnnotation]: _applied, ...annotations } = metadata.annotations ?? {};
-      return [metadata.labels, annotations, metadata.finalizers, metadata.ownerReferences, spec];
-    };
-    if (!sameValue(contentOf(pod), contentOf(previous))) throw derivedWriteError(view, previous);
-  },
+  update: editPod,
   /** A Pod without a task stands for an empty slot, so it is its own replacement. */
   async delete(pod, options, context) {
     const command = planPodStop(pod, options, context);
@@ -69,8 +60,10 @@ function* groups(view: View): Iterable<DerivedGroup<Pod>> {
     const tasks = listShownTasks(view, service, tasksByService(state).get(key));
     const ownerKind = service && workloadKindOf(service.spec);
     for (const task of tasks) {
-      const inputs = [ownerKind, ...Object.values(observeTask(view, task))];
-      yield { key: task.id, inputs, build: () => [taskToPod(view, task)] };
+      const version = podVersion(state, task);
+      const inputs = [ownerKind, version, ...Object.values(observeTask(view, task))];
+      const build = () => [withEdits(taskToPod(view, task), task, view)];
+      yield { key: task.id, inputs, version, build };
     }
     if (service === undefined || ownerKind === "Pod") continue;
     for (const slot of listPendingSlots(view, service)) {

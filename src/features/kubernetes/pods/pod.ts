@@ -2,7 +2,11 @@
 
 import type { IContainer } from "kubernetes-models/v1/Container";
 import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
+import { clusterVersionOf, podEditsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { computeOverlay } from "../../../model/state/objects/pod-edits.ts";
+import type { RecordOf } from "../../../model/state/objects/records.ts";
 import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { withRangeDefaults } from "../admission/limit-range.ts";
 import { nameOf, namespaceOf } from "../object.ts";
@@ -16,6 +20,7 @@ import { findChangedFields } from "../workloads/validate-workload.ts";
 import { podTemplateOf } from "../workloads/workload.ts";
 import { withBarePodDefaults } from "./bare-pod-defaults.ts";
 import { derivedPods, type Pod } from "./derived-pods.ts";
+import { checkDeadlineChange } from "./edit-pod.ts";
 import { findBarePodTask } from "./find-task.ts";
 import { inspectPod } from "./inspect-pod.ts";
 import { podColumns } from "./pod-columns.ts";
@@ -78,6 +83,7 @@ export function podResource(images: ImagePinner): Resource<Pod> {
 
 function validate({ spec }: Pod, { findings, previous }: WriteContext<Pod>): void {
   validatePodSpec(findings, "spec", spec);
+  if (previous) checkDeadlineChange(findings, spec, previous.spec);
   const changed = findChangedFields(immutablePart(spec), previous && immutablePart(previous.spec));
   if (changed.length > 0)
     findings.forbidden(
@@ -87,7 +93,11 @@ function validate({ spec }: Pod, { findings, previous }: WriteContext<Pod>): voi
 }
 
 /** A new image replaces the pod, which one that runs only once cannot have. */
-function immutablePart({ tolerations: _mutable, ...spec }: IPodSpec): IPodSpec {
+function immutablePart({
+  tolerations: _tolerations,
+  activeDeadlineSeconds: _deadline,
+  ...spec
+}: IPodSpec): IPodSpec {
   if (spec.restartPolicy !== "Always") return spec;
   const withoutImages = (containers: IContainer[] = []) =>
     containers.map((each) => ({ ...each, image: "" }));
@@ -98,28 +108,54 @@ function immutablePart({ tolerations: _mutable, ...spec }: IPodSpec): IPodSpec {
   };
 }
 
-/** Metadata and tolerations stay outside the template, so that editing them restarts nothing. */
+/** Edits of metadata, tolerations and the deadline stay outside the template, and restart nothing. */
 async function compile(pod: Pod, context: WriteContext<Pod>, images: ImagePinner) {
   const current = findService(context.view, context.stored);
-  const { tolerations, nodeName: shownNode, ...rest } = pod.spec;
+  const { tolerations, nodeName: _node, activeDeadlineSeconds: deadline, ...rest } = pod.spec;
   // The node that the scheduler chose is shown, but the pod is not tied to it.
-  const nodeName = current ? podTemplateOf(current).spec?.nodeName : shownNode;
-  const spec = { ...rest, ...(nodeName && { nodeName }) };
+  const { nodeName, activeDeadlineSeconds } = (current && podTemplateOf(current).spec) ?? pod.spec;
+  const spec = {
+    ...rest,
+    ...(nodeName && { nodeName }),
+    ...(activeDeadlineSeconds && { activeDeadlineSeconds }),
+  };
   const own = tolerations && { tolerations };
   const source = {
     template: { spec },
     path: "spec",
     plan: () => plan({ ...pod, spec: { ...spec, ...own } }),
   };
+  const service = await compileService(pod, source, context, images);
+  const newDeadline = deadline === activeDeadlineSeconds ? undefined : deadline;
+  const record = recordEdits(pod, service, newDeadline, context.view);
   return {
-    service: await compileService(pod, source, context, images),
+    service,
+    ...(record && { record }),
     document: { ...pod, spec: { containers: [], ...own } },
   };
 }
 
+function recordEdits(
+  pod: Pod,
+  { template }: ServiceSpec,
+  deadlineSeconds: number | undefined,
+  { state }: View,
+): RecordOf<"pod"> | undefined {
+  const annotations = computeOverlay(template.sandbox?.annotations, projectedAnnotations(pod));
+  if (deadlineSeconds) return { type: "pod", annotations, deadlineMs: deadlineSeconds * 1_000 };
+  // Until all nodes are upgraded, new annotations are accepted, but do not reach the pod.
+  if (clusterVersionOf(state) < podEditsMinVersion) return undefined;
+  return Object.keys(annotations).length > 0 ? { type: "pod", annotations } : undefined;
+}
+
+function projectedAnnotations({ metadata }: Pod) {
+  const { [lastAppliedAnnotation]: _applied, ...annotations } = metadata?.annotations ?? {};
+  return annotations;
+}
+
 function plan(pod: Pod): ServicePlan {
   const { spec, metadata: { labels = {} } = {} } = pod;
-  const { [lastAppliedAnnotation]: _applied, ...annotations } = pod.metadata?.annotations ?? {};
+  const annotations = projectedAnnotations(pod);
   const runOnce = spec.restartPolicy !== "Always" && {
     mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const,
     batch: spec.restartPolicy === "Never" ? { backoffLimit: 0 } : {},
@@ -138,7 +174,12 @@ function plan(pod: Pod): ServicePlan {
 
 function present(document: Pod, stored: StoredObject, view: View): Pod {
   const service = findService(view, stored);
-  const spec = { ...document.spec, ...(service && podTemplateOf(service).spec) };
+  const deadlineMs = stored.record?.type === "pod" && stored.record.deadlineMs;
+  const spec = {
+    ...document.spec,
+    ...(service && podTemplateOf(service).spec),
+    ...(deadlineMs && { activeDeadlineSeconds: deadlineMs / 1_000 }),
+  };
   const task = findBarePodTask(view, stored);
   const { spec: shown, status } = task
     ? placedPod(spec, task, view)

@@ -14,8 +14,13 @@ import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts
 import type { DerivedGroup, Resource, View } from "../resource.ts";
 import type { VersionCounter } from "./versions.ts";
 
-/** `stored` is absent for a derived object. */
-export type Entry = { readonly object: KubeObject; readonly stored?: StoredObject | undefined };
+export type Entry = {
+  readonly object: KubeObject;
+  /** Absent for a derived object. */
+  readonly stored?: StoredObject | undefined;
+  /** The version of a derived object's group. */
+  readonly derivedVersion?: number | undefined;
+};
 
 export type Change = {
   readonly version: bigint;
@@ -153,10 +158,10 @@ export class KindCache {
   }
 
   #putGroup(groups: Map<string, Group>, group: DerivedGroup<KubeObject>, stored?: StoredObject) {
-    const { key, inputs } = group;
+    const { key, inputs, version: derivedVersion } = group;
     const known = groups.get(key)?.inputs;
     if (known?.length === inputs.length && known.every((each, i) => each === inputs[i])) return;
-    const entries = group.build().map((object) => ({ object, stored }));
+    const entries = group.build().map((object) => ({ object, stored, derivedVersion }));
     this.#dropGroup(groups, key);
     groups.set(key, { inputs, entries });
     for (const entry of entries) this.#candidatesFor(entry).add(entry);
@@ -196,6 +201,7 @@ function isUnchanged(before: Entry, next: Entry): boolean {
   const { resourceVersion = "" } = before.object.metadata ?? {};
   return (
     before.stored?.version === next.stored?.version &&
+    before.derivedVersion === next.derivedVersion &&
     sameValue(before.object, withMetadata(next.object, { resourceVersion }))
   );
 }

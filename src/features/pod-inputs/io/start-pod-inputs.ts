@@ -38,8 +38,15 @@ export function startPodInputs(
       locations: { own, shared, prepareOwn: () => mountPodFiles(own, context) },
       signer: createNodeSigner(context.identity),
     });
+    const localEdits = selectChanges(state, (now) =>
+      tasksOnNode(now, self).map(({ id }) => now.podEdits?.get(id)),
+    );
     const controller = startController({
-      watch: [isSettled, selectChanges(state, (now) => [now.objects, tasksOnNode(now, self)])],
+      watch: [
+        isSettled,
+        localEdits,
+        selectChanges(state, (now) => [now.objects, tasksOnNode(now, self)]),
+      ],
       reconcile: async (options) => {
         if (!isSettled.get()) return;
         if (await inputs.removeEnded(options)) controller.wakeAfter(exitPollMs);

@@ -1,7 +1,7 @@
 // Admission control: checks each command of a non-admin token against its namespaces and the
 // policies.
 
-import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { type ServiceKey, splitServiceKey, type TaskId } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
@@ -15,7 +15,7 @@ import {
   parseSourceAuthor,
 } from "../authority.ts";
 import { findSourceGrant } from "../automation/source-grant.ts";
-import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
@@ -94,6 +94,8 @@ export function admit(
         admitObject(tenant, command) ??
         (command.spec && admit(tenant, toServiceCommand(command), observations))
       );
+    case "edit_pod":
+      return checkService(tenant, command.service) ?? checkPodEdit(state, command.taskId);
     case "delete_object":
       return admitObject(tenant, command);
     case "put_value":
@@ -238,6 +240,15 @@ function alteredRevisions({ services }: ClusterState, spec: ServiceSpec): readon
     if (!isUnpredictable && sameValue(expand(service.spec), expanded)) return [];
     return { ...spec, template };
   });
+}
+
+/** A privileged pod may act on its metadata, which it reads through the downward API. */
+function checkPodEdit(state: ClusterState, id: TaskId) {
+  const task = state.tasks.get(id);
+  const spec = task && state.services.get(task.service)?.spec;
+  if (task === undefined || spec === undefined) return undefined;
+  const privileges = findPrivilegedSettings(spec, templateOf(state, task));
+  return checkPrivileges(`edit a pod of ${task.service}`, privileges);
 }
 
 function checkService(tenant: Tenant, key: ServiceKey) {

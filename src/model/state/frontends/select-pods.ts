@@ -1,6 +1,6 @@
 // Resolves a frontend to its pods and their ports, and a pod to its frontends.
 
-import type { ServiceKey } from "../../../lib/index.ts";
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import type { PortSpec } from "../../spec/index.ts";
 import type { Labels } from "../../spec/pods/label-selector.ts";
@@ -12,7 +12,8 @@ import {
   serviceKeyOf,
   templateOf,
 } from "../cluster-state.ts";
-import { podHostname, podIdentity } from "../objects/pod-identity.ts";
+import { applyOverlay } from "../objects/pod-edits.ts";
+import { isIdentityLabel, podHostname, podIdentity } from "../objects/pod-identity.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import type { PodIdentity, Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -66,11 +67,10 @@ export function findPodHostname(pod: SelectedPod, frontend: Frontend) {
 
 /** Lists the services of which a frontend may select pods. */
 export function listCandidateServices(state: ClusterState, frontend: Frontend): readonly Service[] {
-  const index = servicesByTerm(state.services);
   const [rarest = []] = [...requiredTerms(frontend)]
-    .map((term) => index.get(term) ?? [])
+    .map((term) => listServicesOffering(state, term))
     .sort((a, b) => a.length - b.length);
-  return rarest.filter((service) => maySelect(frontend, service));
+  return rarest.filter((service) => maySelect(frontend, offeredTerms(state, service)));
 }
 
 /** Lists the frontends that may select pods of a service. */
@@ -78,30 +78,51 @@ export function listCandidateFrontends(state: ClusterState, key: ServiceKey): re
   const service = state.services.get(key);
   if (service?.spec.template.sandbox === undefined) return [];
   const index = frontendsByTerm(recordsOf(state, "frontend"));
-  const found = new Set(
-    offeredTerms(service)
-      .values()
-      .flatMap((term) => index.get(term) ?? []),
-  );
-  return [...found].filter((frontend) => maySelect(frontend, service));
+  const offered = offeredTerms(state, service);
+  const found = new Set(offered.values().flatMap((term) => index.get(term) ?? []));
+  return [...found].filter((frontend) => maySelect(frontend, offered));
 }
 
 // Both directions use an inverted index. A term is a namespace, or a label in a namespace.
 
-const servicesByTerm = groupIndex(offeredTerms, (a, b) => compareText(a.spec.name, b.spec.name));
+const compareServices = (a: Service, b: Service) => compareText(a.spec.name, b.spec.name);
+const compareTasks = (a: Task, b: Task) => compareText(a.id, b.id);
+const servicesByTerm = groupIndex(templateTerms, compareServices);
+const tasksByAddedTerm = groupIndex(addedTerms, compareTasks);
+const relabeledTasksByService = groupIndex(
+  (task: Task) => (task.labelOverlay ? [task.service] : []),
+  compareTasks,
+);
 const frontendsByTerm = groupIndex(requiredTerms, compareFrontends);
-const termCache = new WeakMap<Service | Frontend, ReadonlySet<string>>();
+const termCache = new WeakMap<Service | Frontend | readonly Task[], ReadonlySet<string>>();
 const noTerms: ReadonlySet<string> = new Set();
 
-/** `podIdentity` adds these labels to single pods, so templates do not reveal them. */
-const podLabelPattern =
-  /^(?:(?:apps|batch|statefulset)\.kubernetes\.io\/|job-name$|controller-uid$)/;
-
-function maySelect(frontend: Frontend, service: Service): boolean {
-  return requiredTerms(frontend).isSubsetOf(offeredTerms(service));
+function maySelect(frontend: Frontend, offered: ReadonlySet<string>): boolean {
+  return requiredTerms(frontend).isSubsetOf(offered);
 }
 
-function offeredTerms(service: Service): ReadonlySet<string> {
+function listServicesOffering(state: ClusterState, term: string): readonly Service[] {
+  const byTemplate = servicesByTerm(state.services).get(term) ?? [];
+  const tasks = tasksByAddedTerm(state.tasks).get(term);
+  if (tasks === undefined) return byTemplate;
+  const byEdit = tasks.flatMap((task) => state.services.get(task.service) ?? []);
+  return [...new Set([...byTemplate, ...byEdit])].sort(compareServices);
+}
+
+/** The terms of a service's templates, and those that any of its pods was given later. */
+function offeredTerms(state: ClusterState, service: Service): ReadonlySet<string> {
+  const tasks = relabeledTasksByService(state.tasks).get(serviceKeyOf(service.spec));
+  if (tasks === undefined) return templateTerms(service);
+  const added = termCache.getOrInsertComputed(tasks, () => new Set(tasks.flatMap(addedTerms)));
+  return templateTerms(service).union(added);
+}
+
+function addedTerms({ service, labelOverlay, held }: Task): readonly string[] {
+  if (labelOverlay === undefined || held) return [];
+  return toTerms(splitServiceKey(service).namespace, applyOverlay({}, labelOverlay));
+}
+
+function templateTerms(service: Service): ReadonlySet<string> {
   const { namespace, labels, template } = service.spec;
   if (template.sandbox === undefined) return noTerms;
   return termCache.getOrInsertComputed(service, () => {
@@ -119,8 +140,9 @@ function requiredTerms(frontend: Frontend): ReadonlySet<string> {
   });
 }
 
+/** Omits the labels that identify single pods, since templates do not reveal them. */
 function toTerms(namespace: string, labels: Labels): readonly string[] {
   return Object.entries(labels).flatMap(([key, value]) =>
-    podLabelPattern.test(key) ? [] : `${namespace}/${key}=${value}`,
+    isIdentityLabel(key) ? [] : `${namespace}/${key}=${value}`,
   );
 }

@@ -11,6 +11,7 @@ import {
   rejected,
 } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { findBarePodRecord } from "../objects/bare-pod.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { findUndecidedMove } from "../scheduling/moves.ts";
 import { isVacating } from "../scheduling/shutdown.ts";
@@ -68,12 +69,7 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
       checkVolumeLocks(task, state) ??
       checkPrimary(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
-    const claimLeaseMs = chooseClaimLease(state, task);
-    tasks.set(task.id, {
-      ...task,
-      createdAtIndex: state.index,
-      ...(claimLeaseMs && { claimLeaseMs }),
-    });
+    tasks.set(task.id, completeNewTask(state, task));
     others.push(task);
   }
   const volumeHomes = updateLegacyLocations(state, command.create);
@@ -100,6 +96,17 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   const ended = (command.remove ?? []).filter((key) => services.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });
+}
+
+function completeNewTask(state: ClusterState, task: Task): Task {
+  const claimLeaseMs = chooseClaimLease(state, task);
+  const deadlineMs = findBarePodRecord(state, task.service)?.deadlineMs;
+  return {
+    ...task,
+    createdAtIndex: state.index,
+    ...(claimLeaseMs && { claimLeaseMs }),
+    ...(deadlineMs && { deadlineMs }),
+  };
 }
 
 function updateLegacyLocations(

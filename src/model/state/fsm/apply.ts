@@ -44,6 +44,7 @@ import {
   toServiceCommand,
 } from "./apply-objects.ts";
 import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
+import { editPod, reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
@@ -76,7 +77,7 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
-  const bound = reconcileClaims(before, command, reconciled);
+  const bound = reconcilePodEdits(before, reconcileClaims(before, command, reconciled));
   const owned = reconcileOwners(before, cause, reconcileProtection(before, cause, bound));
   const refusal = checkMeteredQuotas(before, owned.state, command);
   if (refusal !== undefined) return rejected({ ...before, index }, "quota_exceeded", refusal);
@@ -181,6 +182,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return deleteObject(state, command);
     case "record_inspections":
       return recordInspections(state, command);
+    case "edit_pod":
+      return editPod(state, command);
     case "put_value":
       return putValue(state, command);
     case "remove_value":

@@ -74,6 +74,8 @@ export const namedSourcesMinVersion = 8;
 export const poolControlMinVersion = 8;
 /** Pods can write to the Kubernetes API, which serves Leases. */
 export const podWritesMinVersion = 8;
+/** The labels, annotations and deadline of a running pod can change. */
+export const podEditsMinVersion = 8;
 /** Nodes announce the shutdown of their hosts. */
 export const shutdownMinVersion = 8;
 /** A node can extend its leases for a restart of its daemon. */
@@ -345,6 +347,13 @@ const versionGates: readonly {
     rules: objectsMinVersion,
     name: "Cordoning a node",
     appliesTo: ({ kind }) => kind === "cordon_node",
+  },
+  {
+    rules: podEditsMinVersion,
+    name: "Editing a running pod",
+    appliesTo: (command) =>
+      command.kind === "edit_pod" ||
+      (command.kind === "put_object" && command.record?.type === "pod"),
   },
   {
     rules: shutdownMinVersion,

@@ -20,6 +20,10 @@ export function inferOutcome(
     const isDone = object ? object.version === index : command.kind === "delete_object";
     return isDone ? { kind: "accepted", index } : undefined;
   }
+  if (command.kind === "edit_pod") {
+    const isDone = state.podEdits?.get(command.taskId)?.version === index;
+    return isDone ? { kind: "accepted", index } : undefined;
+  }
   const keys = affectedServices(state, command);
   if (keys === undefined) return undefined;
   const services = keys.map((key) => state.services.get(key));

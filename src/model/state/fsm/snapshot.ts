@@ -7,6 +7,7 @@ import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
 import type { AddressTable } from "../network/address-table.ts";
+import type { PodEdits } from "../objects/pod-edits.ts";
 import { objectKey, type StoredObject } from "../objects/stored-object.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
@@ -59,6 +60,7 @@ type StoredState = {
   readonly owners?: readonly Ownership[];
   readonly restrictedNamespaces?: readonly string[];
   readonly objects?: readonly StoredObject[];
+  readonly podEdits?: Entries<PodEdits>;
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
 };
@@ -96,6 +98,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.restrictedNamespaces && { restrictedNamespaces: state.restrictedNamespaces }),
     ...(state.owners && { owners: [...state.owners.values()] }),
     ...(state.objects && { objects: [...state.objects.values()] }),
+    ...(state.podEdits && { podEdits: [...state.podEdits] }),
     ...(digest === undefined ? {} : { digest }),
   };
   return packr.pack(stored);
@@ -151,6 +154,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.objects && {
       objects: persistentMap(stored.objects.map((each) => [objectKey(each), each])),
     }),
+    ...(stored.podEdits && { podEdits: persistentMap(stored.podEdits) }),
     ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
     ...(stored.addresses && {

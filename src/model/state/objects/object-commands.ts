@@ -1,9 +1,9 @@
-// Schemas of the commands that store and delete API objects.
+// Schemas of the commands that store, edit and delete API objects.
 
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
-import { nodeIdSchema } from "../fsm/id-schemas.ts";
-import { objectRecordSchema } from "./records.ts";
+import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
+import { objectRecordSchema, overlaySchema } from "./records.ts";
 
 const text = z.string();
 const objectName = z.object({ kind: text.min(1), namespace: text, name: text.min(1) });
@@ -42,6 +42,19 @@ export const objectCommandSchemas = [
     inspections: z.array(
       z.object({ object: objectName, basedOn: z.number(), problems: z.array(text) }),
     ),
+  }),
+  /** Replaces the edits of a workload's pod. */
+  z.object({
+    kind: z.literal("edit_pod"),
+    service: serviceKeySchema,
+    taskId: taskIdSchema,
+    labels: overlaySchema,
+    annotations: overlaySchema,
+    managers: text.optional(),
+    /** Absent leaves the deadline unchanged. */
+    deadlineMs: z.int().positive().optional(),
+    /** The `podVersion` that the change is based on. */
+    basedOn: z.number(),
   }),
   /** A node reports that it is about to use a persistent volume, or has deleted its data. */
   z.object({

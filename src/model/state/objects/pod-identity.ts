@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../spec/index.ts";
 import type { SandboxSpec } from "../../spec/pods/sandbox-spec.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { PodIdentity, Task } from "../task.ts";
+import { applyOverlay } from "./pod-edits.ts";
 
 const maxNameLength = 63;
 const suffixLength = 7;
@@ -19,9 +20,22 @@ export function podIdentity(state: ClusterState, task: Task): PodIdentity | unde
   if (task.held !== undefined) return task.pod;
   const spec = state.services.get(task.service)?.spec;
   const sandbox = templateOf(state, task)?.sandbox;
-  return spec && sandbox && identifyPod(spec, sandbox, task);
+  const identity = spec && sandbox && identifyPod(spec, sandbox, task);
+  if (identity === undefined || task.labelOverlay === undefined) return identity;
+  return { ...identity, labels: applyOverlay(identity.labels, task.labelOverlay) };
 }
 
+/** The log index at which a task's pod was last edited, or else created. */
+export function podVersion({ podEdits }: ClusterState, task: Task): number {
+  return podEdits?.get(task.id)?.version ?? task.createdAtIndex ?? 1;
+}
+
+/** Whether {@link identifyPod} may add this label to single pods. */
+export function isIdentityLabel(key: string): boolean {
+  return /^(?:(?:apps|batch|statefulset)\.kubernetes\.io\/|job-name$|controller-uid$)/.test(key);
+}
+
+/** The identity with which a pod starts. For that of an existing task, use {@link podIdentity}. */
 export function identifyPod(
   spec: ServiceSpec,
   { naming, labels }: SandboxSpec,

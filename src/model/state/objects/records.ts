@@ -11,6 +11,8 @@ import { valueSetRecordSchema } from "../secrets/value-set-record.ts";
 
 const limit = z.int().nonnegative().optional();
 
+export const overlaySchema = z.record(z.string(), z.string().nullable()).readonly();
+
 /** A quantity that a quota can limit, besides those of the native quota. */
 const meterSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("objects"), of: z.string() }),
@@ -30,6 +32,12 @@ const quotaRecordSchema = z.object({
 export const objectRecordSchema = z.discriminatedUnion("type", [
   /** A namespace that exists even while it is empty. Its labels are the object's. */
   z.object({ type: z.literal("namespace") }),
+  /** How a bare Pod differs from the template that it was compiled to. */
+  z.object({
+    type: z.literal("pod"),
+    annotations: overlaySchema,
+    deadlineMs: z.int().positive().optional(),
+  }),
   quotaRecordSchema,
   valueSetRecordSchema,
   ...accountRecordSchemas,

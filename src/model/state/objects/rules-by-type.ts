@@ -5,12 +5,14 @@ import { gatewayRules, routeRules } from "../routes/route-rules.ts";
 import { priorityRules } from "../scheduling/priority-rules.ts";
 import { scalingRules } from "../scheduling/scaling-rules.ts";
 import { admitValueSetChange } from "../secrets/value-set-rules.ts";
+import { barePodRules } from "./bare-pod.ts";
 import { namespaceRules, quotaRules } from "./namespace-rules.ts";
 import type { RecordRules } from "./record-rules.ts";
 import type { ObjectRecord, RecordType } from "./records.ts";
 
 const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   namespace: namespaceRules,
+  pod: barePodRules,
   quota: quotaRules,
   values: { admit: admitValueSetChange },
   account: { admit: () => undefined },

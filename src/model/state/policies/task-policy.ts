@@ -87,7 +87,15 @@ export function needsPodFilter(state: ClusterState, spec: ServiceSpec, slot: num
   const { sandbox, networkMode } = spec.template;
   if (sandbox === undefined || networkMode === "host") return false;
   const { labels } = identifyPod(spec, sandbox, { id: "", slot });
-  return isIsolated(mergeLimits(state, spec.namespace, labels));
+  return isIsolatedByLabels(state, spec.namespace, labels);
+}
+
+export function isIsolatedByLabels(
+  state: ClusterState,
+  namespace: string,
+  labels: Labels,
+): boolean {
+  return isIsolated(mergeLimits(state, namespace, labels));
 }
 
 /** Lists the services whose tasks may resolve differently because policies or namespaces changed. */

@@ -16,7 +16,7 @@ import { PodInputs } from "../../../../src/features/pod-inputs/io/pod-inputs.ts"
 import { templateOf } from "../../../../src/model/state/index.ts";
 import { signerOf } from "../../secrets/value-set-nodes.ts";
 import { KubeHarness } from "../harness.ts";
-import { job, patch, pod } from "../workloads/manifests.ts";
+import { job, patch, pod, workload } from "../workloads/manifests.ts";
 import { configMap, object, options, runPod, secret } from "./manifests.ts";
 
 const arch = process.arch === "x64" ? "amd64" : process.arch;
@@ -105,6 +105,34 @@ t.test("variables resolve in order, from imports, the pod's facts and service li
   t.strictSame(command, ["$$ 198.18.1.9 n1 1 1024 $(GONE)"]);
   t.equal(environment["KUBERNETES_PORT"], "tcp://198.18.0.254:443");
 });
+
+for (const kind of ["Pod", "StatefulSet"]) {
+  t.test(`the downward API of a ${kind} follows the edits of the pod`, async (t) => {
+    const items = [
+      { path: "role", fieldRef: { fieldPath: "metadata.labels['role']" } },
+      { path: "annotations", fieldRef: { fieldPath: "metadata.annotations" } },
+    ];
+    const { spec } = pod(
+      {
+        env: [field("MODE", "metadata.annotations['mode']")],
+        volumeMounts: [{ name: "info", mountPath: "/info" }],
+      },
+      { volumes: [{ name: "info", downwardAPI: { items } }] },
+    );
+    const metadata = { name: "web-0", labels: { app: "web" }, annotations: { mode: "a", old: "" } };
+    const bare = { ...pod(), metadata, spec };
+    const owner = kind === "Pod" ? bare : workload(kind, { template: { metadata, spec } });
+    const { api, inputs, start } = await setUp(t, owner);
+    const directory = (await start()).at("/info");
+    await patch(api, bare, {
+      metadata: { labels: { role: "primary" }, annotations: { mode: "b", old: null } },
+    });
+    await inputs.refresh(options);
+    t.equal(read(`${directory}/role`), "primary");
+    t.equal(read(`${directory}/annotations`), 'mode="b"');
+    t.equal((await start()).environment["MODE"], "b", "a restarted container gets the new value");
+  });
+}
 
 t.test("a pod of an indexed job gets its index", async (t) => {
   const { start } = await setUp(t, job({ completionMode: "Indexed", completions: 1 }, "web:1"));

@@ -83,6 +83,7 @@ function chooseFormat(backup: CompleteBackup): number {
   if (offSite?.data || volumes.some(({ coverage }) => coverage)) return 5;
   if (backup.storage?.some(({ protection }) => protection)) return 5;
   if (owners?.some(({ kind }) => kind === "repository")) return 5;
+  if (objects?.some(({ record }) => record?.type === "pod")) return 5;
   if (automations?.some(isVersion8Source)) return 5;
   if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
   if (
