@@ -27,6 +27,7 @@ import {
   startReplication,
 } from "../features/replication/io/start-replication.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
+import { startRouteUsers } from "../features/secrets/route-users.ts";
 import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
 import { startShutdown } from "../features/shutdown/io/start-shutdown.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
@@ -52,7 +53,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
   const ports = startPortGuard(context);
-  const { routes, gate, webhookPort } = startRouting(context, ports.filter);
+  const { routes, gate, webhookPort, routeUsers } = startRouting(context, ports.filter);
   // Starts before everything that removes containers.
   const savedLogs = startSavingLogs(context);
   const replication = startReplication(context);
@@ -67,6 +68,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     prestart,
     forKubernetes,
   } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
+  context.resources.use(startRouteUsers({ ...context, valueSets: secrets.valueSets, routeUsers }));
   const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart,

@@ -1,4 +1,5 @@
 import { abortOnDispose, Cell } from "../lib/index.ts";
+import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
 import { type PortFilter, type RouteLoop, startRouteLoop } from "../proxy/controller/route-loop.ts";
 import { StartGate } from "../proxy/controller/start-gate.ts";
 import type { NodeContext } from "./context.ts";
@@ -12,6 +13,8 @@ export function startRouting(
   readonly gate: StartGate;
   /** Set by the server that receives the webhooks of ingress hosts. */
   readonly webhookPort: Cell<number | undefined>;
+  /** Set by the feature that decrypts Secrets. */
+  readonly routeUsers: Cell<RouteUsers | undefined>;
 } {
   const { proxy, resources } = context;
   const { httpPort, httpsPort } = context.settings;
@@ -21,12 +24,14 @@ export function startRouting(
     signal: abortOnDispose(resources),
   });
   const webhookPort = new Cell<number | undefined>(undefined);
+  const routeUsers = new Cell<RouteUsers | undefined>(undefined);
   const routes = resources.use(
     startRouteLoop({
       ...context,
       httpPort,
       httpsPort,
       webhookPort,
+      routeUsers,
       isShuttingDown: context.shutdown.isActive,
       gate,
       ports,
@@ -34,5 +39,5 @@ export function startRouting(
       isBridgeIsolated: context.runtime.isBridgeIsolated,
     }),
   );
-  return { routes, gate, webhookPort };
+  return { routes, gate, webhookPort, routeUsers };
 }

@@ -23,6 +23,7 @@ import {
 } from "../model/state/routes/active-rules.ts";
 import { findServiceBackend } from "../model/state/routes/backends.ts";
 import type { RouteTarget } from "../model/state/routes/route-record.ts";
+import { usersSecretOf } from "../model/state/routes/users-secrets.ts";
 import {
   type DiscoveryTask,
   findDestination,
@@ -69,9 +70,11 @@ function planHostRoutes(
 ): readonly HostRoute[] {
   const { state, nowMs } = inputs;
   const { host, path, isExact, https } = rule;
+  const secret = usersSecretOf(rule);
+  const users = secret && inputs.routeUsers?.get(secret.id);
   return rule.targets.flatMap((target, targetIndex) => {
     if (backendKeyOf(rule, target) !== key) return [];
-    const { options } = target;
+    const options = users ? { ...target.options, users } : target.options;
     return {
       host,
       path,

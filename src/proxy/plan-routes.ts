@@ -27,6 +27,7 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
+import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import {
   type DiscoveryService,
@@ -57,6 +58,7 @@ export type RoutingInputs = {
   readonly httpsPort?: number | undefined;
   /** The loopback port on which this node's daemon receives webhooks. */
   readonly webhookPort?: number | undefined;
+  readonly routeUsers?: RouteUsers | undefined;
   /**
    * The table that the proxy was serving when this daemon started. It supplies the replicas of
    * nodes that have not reported since then.

@@ -26,6 +26,7 @@ import {
   rulesByHost,
 } from "../model/state/routes/active-rules.ts";
 import { findServiceBackend } from "../model/state/routes/backends.ts";
+import { rulesWithUsersSecret } from "../model/state/routes/users-secrets.ts";
 import { hasWebhookRules, webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import { listDependentServices } from "./discovery/index.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
@@ -53,6 +54,7 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
       .values()
       .flatMap((node) => tasksOnNode(after.state, node).map(({ service }) => service)),
     ...listServicesWithChangedCertificates(before, after),
+    ...listFrontendsWithChangedUsers(before, after),
     ...listServicesWithChangedPolicies(before.state, after.state),
   ]);
   const frontends = findChangedFrontends(before, after, services);
@@ -105,6 +107,16 @@ function findChangedFrontends(
     .map((key) => keyOf(splitServiceKey(key)))
     .filter((key) => routesOf(after).has(key));
   return new Set([...[...edited, ...selecting].map(keyOf), ...rerouted, ...namesakes]);
+}
+
+function listFrontendsWithChangedUsers(
+  before: RoutingInputs,
+  after: RoutingInputs,
+): readonly ServiceKey[] {
+  if (before.routeUsers === after.routeUsers) return [];
+  return [...rulesWithUsersSecret(after.state).values()].flatMap((rule) =>
+    rule.targets.map((target) => backendKeyOf(rule, target)),
+  );
 }
 
 function listEverything(versions: readonly RoutingInputs[]): RouteChanges {

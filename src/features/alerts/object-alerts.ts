@@ -9,12 +9,15 @@ import { type ClusterState, sameValue, type Task, tasksOnNode } from "../../mode
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import {
   describeObject,
+  findObject,
   objectKey,
   recordsOf,
   type StoredObject,
 } from "../../model/state/objects/stored-object.ts";
 import { limitsTraffic } from "../../model/state/policies/task-policy.ts";
 import { activeRules, resolveRules } from "../../model/state/routes/active-rules.ts";
+import { rulesWithUsersSecret, usersSecretOf } from "../../model/state/routes/users-secrets.ts";
+import { findValueSet } from "../../model/state/secrets/value-sets.ts";
 import { describeAction } from "./actions.ts";
 import { type AlertCandidate, objectSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
@@ -35,6 +38,7 @@ export function detectObjectAlerts(context: AlertContext): readonly AlertCandida
   const ofObjects = cache.getOrInsertComputed(objects, () => [
     ...[...withProblems(objects).values()].flatMap(listRecorded),
     ...listHiddenRules(state),
+    ...listMissingUsers(state),
     ...listUnpublishedPorts(state),
   ]);
   const byObject = Map.groupBy([...ofObjects, ...listPolicyGaps(context)], ({ object }) => object);
@@ -72,6 +76,19 @@ function* listHiddenRules(state: ClusterState): Iterable<Problem> {
       const text = `spec.rules: an older ${winner.object.kind} gets the requests for ${hostRouteName(rule)}`;
       yield { object, text };
     }
+  }
+}
+
+function* listMissingUsers(state: ClusterState): Iterable<Problem> {
+  for (const rule of rulesWithUsersSecret(state).values()) {
+    const secret = usersSecretOf(rule);
+    const object = findObject(state, rule.object);
+    if (secret === undefined || object === undefined) continue;
+    const keys = findValueSet(state, secret)?.record.keys ?? [];
+    if (secret.key === undefined ? keys.length > 0 : keys.includes(secret.key)) continue;
+    const content = secret.key === undefined ? "a key for each user" : `the key ${secret.key}`;
+    const text = `auth-secret: nobody is admitted until the ${describeObject(secret)} exists and has ${content}`;
+    yield { object, text };
   }
 }
 

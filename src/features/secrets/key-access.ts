@@ -13,6 +13,7 @@ import {
   templateValueReferences,
 } from "../../model/state/index.ts";
 import { activeRules } from "../../model/state/routes/active-rules.ts";
+import { listUsersSecrets } from "../../model/state/routes/users-secrets.ts";
 import { findValueSet, pullSecretsOf, setsReadBy } from "../../model/state/secrets/value-sets.ts";
 
 /** Whether a container of the task may still be started. */
@@ -74,6 +75,7 @@ function listNeededSets(state: ClusterState, node: NodeId) {
     });
   return [
     ...ofPods,
+    ...listUsersSecrets(state),
     ...[...activeRules(state).values()].flatMap(({ tlsSecret }) => tlsSecret ?? []),
   ];
 }

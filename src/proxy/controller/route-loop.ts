@@ -18,6 +18,7 @@ import {
   type PortProblem,
   sameValue,
 } from "../../model/state/index.ts";
+import type { RouteUsers } from "../../model/state/routes/users-secrets.ts";
 import type { RoutingInputs } from "../index.ts";
 import { nothingPlanned, replanRoutes, sliceServices } from "../route-planner.ts";
 import type { IndexedTable } from "../table/indexed-table.ts";
@@ -61,6 +62,8 @@ type RouteLoopOptions = {
   readonly httpPort?: number;
   readonly httpsPort?: number | undefined;
   readonly webhookPort?: ReadableCell<number | undefined>;
+  /** The proxy keeps its existing table until they are read, so that a restart locks nobody out. */
+  readonly routeUsers?: ReadableCell<RouteUsers | undefined>;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
@@ -151,6 +154,8 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     // After a failure, the proxy's table is unknown.
     if (controller.failure !== undefined) confirmed = undefined;
     if (!isReady.get()) return;
+    const routeUsers = options.routeUsers?.get();
+    if (options.routeUsers && routeUsers === undefined) return;
     const { previous } = proxy;
     const inputs = {
       state: state.get(),
@@ -159,6 +164,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       httpPort,
       httpsPort: options.httpsPort,
       webhookPort: options.webhookPort?.get(),
+      routeUsers,
       previous,
       dnsServers: options.engineDns?.get().dnsServers,
       isBridgeIsolated: options.isBridgeIsolated?.get(),
@@ -185,6 +191,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       options.isSettled ?? [],
       options.isShuttingDown ?? [],
       options.webhookPort ?? [],
+      options.routeUsers ?? [],
       options.engineDns ?? [],
       options.isBridgeIsolated ?? [],
     ].flat(),

@@ -3,9 +3,12 @@
 import { parseBytes } from "../../../lib/units.ts";
 import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Findings } from "../findings.ts";
+import type { ObjectMeta } from "../object.ts";
+import { type AccessSettings, takeAccessSettings } from "./access-annotations.ts";
 import { checkOptions } from "./route-support.ts";
 
 export type IngressSettings = ProxyOptions & {
+  readonly usersSecret?: AccessSettings["usersSecret"];
   /** May refer to a group of the path's regular expression. */
   readonly rewriteTarget?: string;
   readonly appRoot?: string;
@@ -78,9 +81,10 @@ const protection =
 /** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
 const behavior =
   /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
-const disabled = /^(?:false|off|none|0\.0\.0\.0\/0(?:, ?::\/0)?)$/;
+const disabled = /^(?:false|off|none)$/;
+const allAddresses = /^0\.0\.0\.0\/0(?:, ?::\/0)?$/;
 const unenforced =
-  "Skein's proxy would not enforce this, and would serve the route to everyone. Protect the application itself, or put a proxy pod in front of it, and remove the annotation";
+  "Skein's proxy would not enforce this, and would serve the route to everyone. Replace it with ingress-nginx's allowlist-source-range, auth-url or auth-type, or protect the application itself";
 
 const accessLogAnnotation = "skein.internal/access-log";
 
@@ -96,13 +100,19 @@ export function readOwnAnnotations(
 
 export function translateAnnotations(
   findings: Findings,
-  annotations: Readonly<Record<string, string>> = {},
+  { annotations = {}, namespace = "" }: ObjectMeta = {},
 ): IngressSettings {
-  let all: IngressSettings = readOwnAnnotations(findings, annotations);
+  const unread = new Map<string, string>();
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
   for (const key of Object.keys(annotations).sort().reverse()) {
     const value = annotations[key]?.trim();
-    if (!value || !controllerKey.test(key)) continue;
+    if (value && controllerKey.test(key)) unread.set(key, value);
+  }
+  let all: IngressSettings = {
+    ...readOwnAnnotations(findings, annotations),
+    ...takeAccessSettings(findings, unread, namespace),
+  };
+  for (const [key, value] of unread) {
     const settings = translate(findings, key, value);
     const requestHeaders = [all, settings].flatMap((each) => each.requestHeaders ?? []);
     all = { ...all, ...settings, ...(requestHeaders.length > 0 && { requestHeaders }) };
@@ -115,7 +125,7 @@ function translate(findings: Findings, key: string, value: string): IngressSetti
   const name = key
     .replace(/^ingress\.kubernetes\.io/, "nginx")
     .replace(".ingress.kubernetes.io", "");
-  const isProtection = protection.test(name) && !disabled.test(value);
+  const isProtection = protection.test(name) && !admitsEveryone(name, value);
   const result = translations[name]?.(value) ?? (isProtection ? unenforced : undefined);
   if (typeof result === "object") {
     checkOptions(findings, at, value, selectOptions(result));
@@ -136,9 +146,14 @@ function translate(findings: Findings, key: string, value: string): IngressSetti
   return {};
 }
 
+function admitsEveryone(name: string, value: string): boolean {
+  return disabled.test(value) || (allAddresses.test(value) && !/black|deny|block/.test(name));
+}
+
 export function selectOptions({
   rewriteTarget: _target,
   appRoot: _root,
+  usersSecret: _secret,
   usesTls: _tls,
   redirectsToHttps: _redirects,
   ...options

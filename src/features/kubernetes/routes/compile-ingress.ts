@@ -31,7 +31,7 @@ export function compileRules(
   { metadata, spec = {} }: IIngress,
   { mayUseAnyHost = true } = {},
 ): RouteRule[] {
-  const settings = translateAnnotations(findings, metadata?.annotations);
+  const settings = translateAnnotations(findings, metadata);
   const className = spec.ingressClassName ?? metadata?.annotations?.[classAnnotation];
   if (/internal|private|tailscale/.test(className ?? ""))
     findings.warn(
@@ -49,7 +49,9 @@ export function compileRules(
     ...paths,
     ...compileDefault(findings, spec, settings, mayUseAnyHost),
   ];
-  return withTls(findings, plain, spec, settings);
+  const rules = withTls(findings, plain, spec, settings);
+  const { usersSecret } = settings;
+  return usersSecret ? rules.map((rule) => ({ ...rule, usersSecret })) : rules;
 }
 
 /** The endings with which a pattern means no more than its prefix, such as `(/|$)(.*)` and `/*`. */
@@ -104,7 +106,7 @@ function compileRewrite(
 function compileAppRoot(
   findings: Findings,
   spec: Spec,
-  { appRoot, logsAccess }: IngressSettings,
+  { appRoot, logsAccess, allow, users, forwardAuth }: IngressSettings,
 ): RouteRule[] {
   if (appRoot === undefined || appRoot === "/") return [];
   const options = {
@@ -112,11 +114,16 @@ function compileAppRoot(
     ...(logsAccess && { logsAccess }),
   } as const;
   checkOptions(findings, "metadata.annotations", appRoot, options);
+  const access = {
+    ...(allow && { allow }),
+    ...(users && { users }),
+    ...(forwardAuth && { forwardAuth }),
+  };
   return listHosts(spec).map((host) => ({
     host,
     path: "/",
     isExact: true,
-    targets: [{ options }],
+    targets: [{ options: { ...options, ...access } }],
   }));
 }
 

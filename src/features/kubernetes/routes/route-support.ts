@@ -37,20 +37,21 @@ export function compileMatch(
   return isExact ? { path: encoded, isExact } : { path: encoded.replace(/(?<=.)\/$/, "") };
 }
 
-/** Reports options that the proxy would reject, since it copies them into HTTP messages. */
+/** Returns whether the proxy accepts the options, which it copies into HTTP messages. */
 export function checkOptions(
   findings: Findings,
   at: string,
   value: unknown,
   options: object,
-): void {
+): boolean {
   const [issue] = proxyOptionsSpec.safeParse(options).error?.issues ?? [];
-  if (issue === undefined) return;
+  if (issue === undefined) return true;
   const detail =
     issue.code === "custom"
       ? issue.message
       : "the proxy cannot use this; check its syntax and range";
   findings.invalid(at, value, detail);
+  return false;
 }
 
 /** Returns whether the number is within the limit. Call it before building that many. */

@@ -296,6 +296,11 @@ const versionGates: readonly {
     name: "An address allow-list or forward authentication",
     appliesTo: hasRestriction,
   },
+  {
+    rules: restrictionsMinVersion,
+    name: "Basic authentication on an Ingress",
+    appliesTo: (command) => command.kind === "put_object" && hasUsersSecret(command.record),
+  },
   { rules: retentionMinVersion, name: "Thinning out backups", appliesTo: hasThinning },
   {
     rules: retentionMinVersion,
@@ -418,6 +423,10 @@ function hasRestriction(command: Command): boolean {
   const record = command.kind === "put_object" ? command.record : undefined;
   if (record?.type === "frontend") return record.allow !== undefined;
   return record?.type === "route" && record.rules.some(({ targets }) => targets.some(isRestricted));
+}
+
+export function hasUsersSecret(record: StoredObject["record"]): boolean {
+  return record?.type === "route" && record.rules.some(({ usersSecret }) => usersSecret);
 }
 
 function hasCoverage(record: StoredObject["record"]): boolean {

@@ -19,6 +19,11 @@ const ruleSchema = z.object({
   isFallback: optionalTrue,
   /** Absent for plain HTTP. */
   tls: tlsSchema.optional(),
+  /**
+   * Supplies the `users` of its targets, which are empty here. `key` names an htpasswd file.
+   * Without it, each key is a user and holds a hash.
+   */
+  usersSecret: z.object({ name: text, key: text.optional() }).optional(),
   /** Several share the requests by weight. */
   targets: z.array(
     z.object({

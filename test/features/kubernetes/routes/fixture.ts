@@ -2,7 +2,8 @@
 
 import { deepStrictEqual } from "node:assert";
 import type { Test } from "tap";
-import { nodeId } from "../../../../src/lib/index.ts";
+import { Cell, nodeId } from "../../../../src/lib/index.ts";
+import type { RouteUsers } from "../../../../src/model/state/routes/users-secrets.ts";
 import { nothingPlanned, planRoutes, replanRoutes } from "../../../../src/proxy/route-planner.ts";
 import { flattenTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { tableSchema } from "../../../../src/proxy/table/table-schema.ts";
@@ -62,11 +63,11 @@ export function refusedFields({ body }: Response): readonly string[] {
 }
 
 /** Returns a function that plans incrementally, and checks the result against a full pass. */
-export function createPlanner({ cluster }: KubeHarness) {
+export function createPlanner({ cluster }: KubeHarness, users?: Cell<RouteUsers | undefined>) {
   let planned = nothingPlanned;
   return () => {
     const { state, observations, now: nowMs } = cluster;
-    const inputs = { state, observations, nowMs, self: nodeId("n1") };
+    const inputs = { state, observations, nowMs, self: nodeId("n1"), routeUsers: users?.get() };
     const steps = replanRoutes(planned, inputs);
     let step = steps.next();
     while (!step.done) step = steps.next();
@@ -92,7 +93,8 @@ export async function startRoutes(t: Test, prepare?: (kube: KubeHarness) => void
     const endpoints = [{ target: 8080, address: "127.0.0.1", port }];
     kube.cluster.setStatus(id, { endpoints, network: { tcp: [8080], udp: [] } });
   }
-  const plan = createPlanner(kube);
+  const routeUsers = new Cell<RouteUsers | undefined>(undefined);
+  const plan = createPlanner(kube, routeUsers);
   const proxy = await startProxyHarness(t);
   const send = async (url: string, options: HttpRequestOptions = {}) => {
     await proxy.route({ hostRoutes: plan().hostRoutes });
@@ -107,5 +109,5 @@ export async function startRoutes(t: Test, prepare?: (kube: KubeHarness) => void
   const expect = async (answers: Readonly<Record<string, string>>) => {
     for (const [url, answer] of Object.entries(answers)) t.equal(await get(url), answer, url);
   };
-  return { kube, plan, send, get, expect };
+  return { kube, plan, send, get, expect, routeUsers };
 }

@@ -136,7 +136,7 @@ t.test("a protection that would not hold is refused, and a hint warns", async (t
   const refused = {
     ...nginx({
       "auth-type": "basic",
-      "whitelist-source-range": "10.0.0.0/8",
+      "denylist-source-range": "10.0.0.0/8",
       "server-snippet": "deny all;",
       "backend-protocol": "HTTPS",
       "limit-rps": "many",

@@ -13,7 +13,7 @@ import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../../../model/state/backups/cluster-backup.ts";
-import { isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
+import { hasUsersSecret, isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
@@ -84,6 +84,7 @@ function chooseFormat(backup: CompleteBackup): number {
   if (backup.storage?.some(({ protection }) => protection)) return 5;
   if (owners?.some(({ kind }) => kind === "repository")) return 5;
   if (objects?.some(({ record }) => record?.type === "pod")) return 5;
+  if (objects?.some(({ record }) => hasUsersSecret(record))) return 5;
   if (automations?.some(isVersion8Source)) return 5;
   if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
   if (
