@@ -48,8 +48,8 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
     section: "no full copy",
     seeds: 100,
     file: "features/replication/planner/plan-handover.ts",
-    find: "targets.find((node) => hasCopy(cluster, group, node));",
-    replace: "targets[0];",
+    find: ".find((node) => hasCopy(cluster, group, node));",
+    replace: "[0];",
   },
   {
     name: "restarts for an upgrade under the ordinary lease",

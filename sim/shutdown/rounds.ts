@@ -55,6 +55,15 @@ export const rounds = {
       throw new Error(`handover: ${primary.name} is still the primary`);
   },
 
+  async "stop of the primary's daemon"(scenario) {
+    const { primary, context } = scenario;
+    scenario.stopDaemon(primary, 60_000 + drawBootMs(scenario));
+    await awaitExit(scenario, primary);
+    await context.advance(50_000);
+    if (scenario.running.length === 0)
+      throw new Error(`handover: the database has stopped with the daemon of ${primary.name}`);
+  },
+
   async "reboots in turn"(scenario) {
     for (const host of shuffleHosts(scenario)) {
       scenario.reboot(host, drawBootMs(scenario));

@@ -36,6 +36,15 @@ export class ShutdownScenario extends ReplicationScenario {
     });
   }
 
+  /** Stops only the daemon, as `systemctl stop` does, and starts it again. */
+  stopDaemon(host: StorageHost, offMs: number): void {
+    assert(host.daemon !== undefined, "the daemon runs");
+    this.#whenDone(host, host.daemon.prepareStop({ signal }), () => {
+      this.cluster.terminate(host);
+      this.later(offMs, () => this.cluster.start(host));
+    });
+  }
+
   /** Restarts the daemon as an upgrade does. */
   upgrade(host: StorageHost, restartMs: number): void {
     const fence = host.daemon?.fence;

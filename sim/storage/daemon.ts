@@ -6,7 +6,7 @@ import type { ReplicatorDeps } from "../../src/features/replication/replicator/d
 import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
 import { createShutdownSteps } from "../../src/features/replication/shutdown-steps.ts";
 import { startShutdownEndLoop } from "../../src/features/shutdown/end-loop.ts";
-import { runShutdownSequence } from "../../src/features/shutdown/sequence.ts";
+import { prepareDaemonStop, runShutdownSequence } from "../../src/features/shutdown/sequence.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
@@ -143,14 +143,22 @@ export class StorageDaemon {
 
   /** Resolves when the host may go down. */
   async prepareShutdown(options: Abortable): Promise<void> {
+    this.shutdown.isActive.set(true);
+    await runShutdownSequence(this.#sequenceDeps(), options);
+  }
+
+  prepareStop(options: Abortable): Promise<void> {
+    return prepareDaemonStop(this.#sequenceDeps(), options);
+  }
+
+  #sequenceDeps() {
     const { parts, shutdown } = this;
     const raft = { status: this.#raftStatus, transferLeadership: never };
     const tasks = {
       areInUse: async () => false,
       areStopped: () => this.#agent?.isSuspended === true,
     };
-    shutdown.isActive.set(true);
-    await runShutdownSequence({ ...parts, shutdown, raft, tasks }, options);
+    return { ...parts, shutdown, raft, tasks };
   }
 
   crash(): void {

@@ -139,7 +139,7 @@ function addShutdownCommand(program: Command): void {
       .command("daemon-shutdown", { hidden: true })
       .description("prepare this node for a reboot or power-off; systemd runs it by itself")
       .option("--host <SOCKET>", "the daemon's socket")
-      .option("--if-host-stopping", "do nothing unless systemd is shutting the host down")
+      .option("--systemd", "ask systemd whether the host stops, only the daemon, or neither")
       .option("--cancel", "resume the node, because its host stays up"),
     async (session, _, flags) =>
       (await import("./install/daemon-shutdown.ts")).prepareShutdown(session, flags),

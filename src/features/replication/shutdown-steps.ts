@@ -3,16 +3,17 @@
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
 import { memberStatus, statusOf, tasksWithVolumes } from "../../model/state/index.ts";
 import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
+import { updateGroup } from "../../model/state/replication/group-commands.ts";
 import { describeGroup, groupsOf } from "../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { ShutdownStep } from "../../node/shutdown/host-shutdown.ts";
-import { chooseHandoverTarget } from "./planner/plan-handover.ts";
+import { chooseHandoverTarget, findTargetWithCopy } from "./planner/plan-handover.ts";
 import type { Cluster } from "./planner/plan-input.ts";
 import type { Replicator } from "./replicator/replicator.ts";
 import { isCandidate, roleOf } from "./replicator/rules.ts";
 
-type Context = Pick<NodeContext, "self" | "state" | "observations" | "clock" | "logger">;
+type Context = Pick<NodeContext, "self" | "state" | "observations" | "submit" | "clock" | "logger">;
 
 const pollMs = 200;
 /** How long a primary waits for a usable standby. One that has just booted needs a moment. */
@@ -35,7 +36,47 @@ export function createShutdownSteps(
       name: "send the last snapshots",
       run: (options) => sendLastSnapshots(context, replicator, options),
     },
+    {
+      stage: "release",
+      name: "move fenced volumes",
+      run: async (options) => {
+        const ids = [...groupsOf(context.state.get()).keys()];
+        await Promise.all(ids.map((id) => moveIfFenced(context, id, options)));
+      },
+    },
   ];
+}
+
+/** A stopped daemon renews no lease, so the tasks of its fenced volumes would be killed. */
+async function moveIfFenced(context: Context, id: string, options: Abortable): Promise<void> {
+  const { self, state, observations, submit, clock, logger } = context;
+  const readCluster = () => ({ state: state.get(), observations: observations.get() });
+  const waitFor = async (isDone: (group: VolumeGroup) => boolean) => {
+    for (;;) {
+      const group = groupsOf(state.get()).get(id);
+      if (group?.fence === undefined) return undefined;
+      if (isDone(group)) return group;
+      await clock.sleep(pollMs, options);
+    }
+  };
+
+  const before = await waitFor((group) => !isInOperation(group, self));
+  if (before?.primary !== self) return;
+  const to = findTargetWithCopy(readCluster(), before);
+  const outcome =
+    to &&
+    (await submit(updateGroup(before, { kind: "begin", request: { kind: "move", to } }), options));
+  const after =
+    outcome?.kind === "accepted"
+      ? await waitFor((group) => group.outcome?.id !== before.outcome?.id)
+      : before;
+  if (after?.primary === self)
+    return logger.warn(
+      { group: describeGroup(after) },
+      "no standby took over; its tasks stop with their lease unless this daemon starts again",
+    );
+  const deadlineMs = clock.monotonic() + startWaitMs;
+  await waitFor((group) => hasResumed(readCluster(), group) || clock.monotonic() > deadlineMs);
 }
 
 /** The leader's planner begins the moves. This only keeps the node up for them. */

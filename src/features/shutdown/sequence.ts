@@ -51,11 +51,7 @@ export async function runShutdownSequence(deps: SequenceDeps, options: Abortable
   const { self, state, raft, shutdown, tasks, clock } = deps;
   const sinceMs = clock.now();
   const step = (name: keyof typeof limitsMs, run: (limit: Abortable) => Promise<unknown>) =>
-    attempt(deps, name, options, () =>
-      withTimeout(clock, { ...options, timeoutMs: limitsMs[name] }, (signal) =>
-        raceAbort(run({ signal }), signal),
-      ),
-    );
+    runStep(deps, name, options, run);
   const awaitGossip = async () => {
     if (state.get().nodes.size > 1) await clock.sleep(gossipMs, options);
   };
@@ -81,6 +77,26 @@ export async function runShutdownSequence(deps: SequenceDeps, options: Abortable
   });
   // Some successors start only once the leader knows that their predecessors have exited.
   await Promise.all([step("flush", (limit) => runStage(deps, "flush", limit)), awaitGossip()]);
+}
+
+/** Hands over only what cannot run without this daemon. Rejects only if it is aborted. */
+export function prepareDaemonStop(deps: SequenceDeps, options: Abortable): Promise<void> {
+  return runStep(deps, "handover", options, (limit) =>
+    whileQuorum(deps, limit, (held) => runStage(deps, "release", held)),
+  );
+}
+
+function runStep(
+  deps: SequenceDeps,
+  name: keyof typeof limitsMs,
+  options: Abortable,
+  run: (limit: Abortable) => Promise<unknown>,
+): Promise<void> {
+  return attempt(deps, name, options, () =>
+    withTimeout(deps.clock, { ...options, timeoutMs: limitsMs[name] }, (signal) =>
+      raceAbort(run({ signal }), signal),
+    ),
+  );
 }
 
 async function handOver(deps: SequenceDeps, sinceMs: number, options: Abortable): Promise<void> {

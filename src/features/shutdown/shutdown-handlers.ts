@@ -9,13 +9,14 @@ export const shutdownHandlers: Handlers<"shutdown", Deps> = {
     permission: { role: "admin" },
     // Audit records are committed, and a shutdown must not wait for a quorum. It has its events.
     audit: "none",
-    handle: async ({ body, from }, { runner, isActive }) => {
+    handle: async ({ body, from, signal }, { runner, isActive }) => {
       if (from !== undefined)
         throw new CodedError(
           "forbidden",
           "Only a node's own host can announce its shutdown. Reboot or power off that host instead.",
         );
       if (body.action === "cancel") runner.cancel();
+      else if (body.action === "release") await runner.release({ signal });
       else await runner.prepare();
       return { isPrepared: isActive() };
     },

@@ -1,5 +1,5 @@
 import { type Abortable, messageOf } from "../../lib/index.ts";
-import { runShutdownSequence, type SequenceDeps } from "./sequence.ts";
+import { prepareDaemonStop, runShutdownSequence, type SequenceDeps } from "./sequence.ts";
 
 /** A daemon that still runs this long after the sequence takes the shutdown to be cancelled. */
 const resumeAfterMs = 120_000;
@@ -26,6 +26,11 @@ export class ShutdownRunner implements Disposable {
       void this.#run(resolve, { signal: abort.signal });
     }
     await this.#current.done;
+  }
+
+  /** Resolves when the daemon may stay stopped on a host that keeps running. */
+  release(options: Abortable): Promise<void> {
+    return prepareDaemonStop(this.#deps, options);
   }
 
   cancel(): void {

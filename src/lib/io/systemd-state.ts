@@ -7,6 +7,13 @@ export async function isHostStopping(options: Abortable): Promise<boolean> {
   return (await readProperty(["SystemState"], options)) === "stopping";
 }
 
+/** False for a unit that stops as part of a restart. */
+export async function hasStopJob(unit: string, options: Abortable): Promise<boolean> {
+  const jobs = await runCommand(["systemctl", "list-jobs", "--no-legend", "--full", unit], options);
+  const [_id, _unit, type] = jobs.trim().split(/\s+/);
+  return type === "stop";
+}
+
 /** Without a unit, reads a property of the service manager itself. */
 export async function readProperty(
   query: readonly [name: string] | readonly [name: string, unit: string],

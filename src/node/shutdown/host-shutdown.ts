@@ -9,8 +9,9 @@ import { type Abortable, Cell } from "../../lib/index.ts";
  * - `handover`: once the cluster has recorded the shutdown, while tasks move. Skipped or aborted
  *   without a quorum.
  * - `flush`: after the remaining tasks have stopped, while peers can still be reached.
+ * - `release`: instead of these, when only the daemon stops, and not for a restart.
  */
-export type ShutdownStage = "withdraw" | "handover" | "flush";
+export type ShutdownStage = "withdraw" | "handover" | "flush" | "release";
 
 export type ShutdownStep = {
   readonly stage: ShutdownStage;

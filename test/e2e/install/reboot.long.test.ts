@@ -201,6 +201,23 @@ t.test("three hosts reboot under load", { skip, timeout }, async (t) => {
     t.strictSame(await observe(), before, "containers and addresses stay");
   });
 
+  await t.test("a stop of the daemon moves only the database", { timeout }, async (t) => {
+    const primary = nodes[Number(cluster.clients.commits.at(-1)?.server) - 1];
+    if (primary === undefined) throw new Error("No row names the database's node.");
+    const list = (service: string) =>
+      primary.must(`docker ps -q -f label=skein.service=shop/${service}`);
+    const web = await list("web");
+    t.not(await list("db"), "");
+    await expectNoOutage(t, cluster, async () => {
+      await primary.must("systemctl stop skein");
+      t.equal(await list("db"), "");
+      t.equal(await list("web"), web);
+      const count = cluster.clients.commits.length;
+      await until(() => cluster.clients.commits.length > count);
+      await primary.must("systemctl start skein");
+    });
+  });
+
   await t.test("in turn, by a command that talks to one of them", { timeout }, async (t) => {
     const remote = (script: string) =>
       laptop.must(`export SKEIN_HOST=ssh://${first.address}; ${script} 2>&1`);

@@ -8,7 +8,8 @@ export const routes = {
     method: "POST",
     path: "/v1/shutdown",
     summary: "Prepare the local node for its host's shutdown, or cancel that",
-    body: z.strictObject({ action: z.enum(["prepare", "cancel"]) }),
+    /** `release`: only the daemon stops, so only what cannot run without it is handed over. */
+    body: z.strictObject({ action: z.enum(["prepare", "cancel", "release"]) }),
     /** Sent when the host may go down, which can take minutes, or on cancellation. */
     response: z.object({ isPrepared: z.boolean() }),
   },

@@ -33,9 +33,13 @@ export function planHandover(input: PlanInput, group: VolumeGroup): GroupChange 
 /** A node that shuts down will return, and cannot wait, so it never starts a full copy. */
 export function chooseHandoverTarget(cluster: Cluster, group: VolumeGroup): NodeId | undefined {
   if (findPinnedStorage(cluster.state, group)) return undefined;
-  const targets = listMoveTargets(cluster, group);
-  if (!isShuttingDown(cluster.state.nodes.get(group.primary))) return targets[0];
-  return targets.find((node) => hasCopy(cluster, group, node));
+  if (isShuttingDown(cluster.state.nodes.get(group.primary)))
+    return findTargetWithCopy(cluster, group);
+  return listMoveTargets(cluster, group)[0];
+}
+
+export function findTargetWithCopy(cluster: Cluster, group: VolumeGroup): NodeId | undefined {
+  return listMoveTargets(cluster, group).find((node) => hasCopy(cluster, group, node));
 }
 
 /** Why a move that has not yet stopped the tasks should end, if it should. */

@@ -41,14 +41,7 @@ export async function startShutdownUnit(
 ): Promise<void> {
   if (await isHostStopping(options)) return;
   // No shell script: systemd 252 garbles `$` and `;` in a transient unit at the next daemon-reload.
-  const command = [
-    process.execPath,
-    mainPath,
-    "daemon-shutdown",
-    "--if-host-stopping",
-    "--host",
-    apiSocket,
-  ];
+  const command = [process.execPath, mainPath, "daemon-shutdown", "--systemd", "--host", apiSocket];
   if ((await readProperty(["LoadState", unit], options)) === "loaded") {
     const isCurrent = (await readProperty(["ExecStop", unit], options)).includes(command.join(" "));
     await runCommand(["systemctl", isCurrent ? "start" : "stop", unit], options);
