@@ -36,7 +36,8 @@ export async function startApi(context: NodeContext, started: Started): Promise<
   const authMode = { takes: "token", nodeId: context.self } as const;
   const { gitops, ...api } = startApiFeatures(context, started);
   gitops.attach({ ...context, ...api });
-  await startPodApi(context, api.kubernetes, started.forKubernetes.apiCertificate);
+  const forPods = { serve: api.kubernetes, refusals: started.podRefusals };
+  await startPodApi(context, forPods, started.forKubernetes.apiCertificate);
   await serveApi(context, api, (validate) => {
     const browsers = new BrowserAuth({ authMethod: authMode, validate });
     return {

@@ -16,6 +16,7 @@ import { startRegistries } from "../features/images/io/start-registries.ts";
 import { startSavingLogs } from "../features/logs/saved/io/start-saving-logs.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
 import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
+import { PodRefusals } from "../features/pod-api/refusals.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { startImageChecks } from "../features/policy/images/io/start-image-checks.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
@@ -96,6 +97,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     evacuateImages: images.evacuate,
   });
   const publicAddress = startPublicAddress(context, secrets.automationCredentials);
+  const podRefusals = new PodRefusals(context);
   const all = combineFeatures([
     capacity,
     firewall,
@@ -105,6 +107,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     upgrades,
     startShutdown(context, agent),
     watchDataDirectory(context),
+    podRefusals,
   ]);
   const report = await startReporting(context, {
     agent,
@@ -129,6 +132,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     refreshWarnings: firewall.refreshWarnings,
     componentWarnings: report.componentWarnings,
     pending,
+    podRefusals,
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,

@@ -187,6 +187,7 @@ const dedicatedReasons = [
   "cluster_backup_failed",
   "backups_paused",
   "keepalived_missing",
+  "pod_api_refused",
 ] as const;
 const brokenReasons: ReadonlySet<AlertReason> = new Set([
   "proxy_down",

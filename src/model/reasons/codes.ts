@@ -71,6 +71,7 @@ export const warningCodes = {
   firewall_stale: "Firewall rules of a former data directory remain.",
   keepalived_missing: "The node lacks keepalived, so it cannot hold the floating address.",
   keepalived_failed: "The node cannot run keepalived for the floating address.",
+  pod_api_refused: "The Kubernetes API keeps refusing the requests of a pod.",
   export_failed: "A scheduled export of a volume failed.",
   cluster_backup_failed:
     "The off-site backup of the cluster's state has failed, or is incomplete or overdue.",

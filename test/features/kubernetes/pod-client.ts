@@ -8,6 +8,7 @@ import { json } from "node:stream/consumers";
 import type { Test } from "tap";
 import { createKubernetesApi } from "../../../src/features/kubernetes/io/create-api.ts";
 import { createPodServer } from "../../../src/features/pod-api/io/pod-server.ts";
+import { PodRefusals } from "../../../src/features/pod-api/refusals.ts";
 import { findAccountOfTask } from "../../../src/model/state/accounts/accounts.ts";
 import type { Task } from "../../../src/model/state/index.ts";
 import { signPodToken } from "../../../src/node/pki/pod-tokens.ts";
@@ -30,7 +31,11 @@ export async function connectAsPod(t: Test, api: KubeHarness, task: Task) {
   const account = findAccountOfTask(api.cluster.state, task);
   if (account === undefined) throw new Error(`${task.service} has no service account`);
   const serve = createKubernetesApi(api.deps);
-  const server = createPodServer({ ...api.deps, self, signer: signerOf(self), serve }, tls);
+  const refusals = new PodRefusals({ ...api.deps, clock: { monotonic: () => api.cluster.now } });
+  const server = createPodServer(
+    { ...api.deps, self, signer: signerOf(self), serve, refusals },
+    tls,
+  );
   await once(server.listen(0, host), "listening");
   t.teardown(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
@@ -52,6 +57,7 @@ export async function connectAsPod(t: Test, api: KubeHarness, task: Task) {
 
   return {
     server: { host, port, ca },
+    refusals,
     sign,
     open,
     send,

@@ -17,15 +17,23 @@ import {
   podWritesMinVersion,
   upgradeRemedy,
 } from "../../../model/state/fsm/cluster-version.ts";
-import { isFinal, sameValue, statusOf, tasksOnNode } from "../../../model/state/index.ts";
+import {
+  type Grant,
+  isFinal,
+  sameValue,
+  statusOf,
+  tasksOnNode,
+} from "../../../model/state/index.ts";
 import { podIdentity } from "../../../model/state/objects/pod-identity.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { findTokenHolder, verifyPodToken } from "../../../node/pki/pod-tokens.ts";
 import type { NodeSigner } from "../../../transport/node-signer.ts";
+import type { PodRefusals } from "../refusals.ts";
 
 export type PodServerDeps = Pick<NodeContext, "self" | "state" | "observations"> & {
   readonly signer: NodeSigner;
   readonly serve: ServeKubernetes;
+  readonly refusals: PodRefusals;
 };
 
 const timeouts = { handshakeTimeout: 10_000, keepAliveTimeout: 120_000 };
@@ -33,6 +41,8 @@ const timeouts = { handshakeTimeout: 10_000, keepAliveTimeout: 120_000 };
 const idleTimeoutMs = 3_600_000;
 
 type Exchange = Omit<KubernetesExchange, "caller">;
+/** A request, and what the pod's roles granted when it arrived. */
+type Begun = { readonly access: AccessRequest; readonly grant: Grant | undefined };
 
 export function createPodServer(
   deps: PodServerDeps,
@@ -62,15 +72,15 @@ async function servePod(deps: PodServerDeps, exchange: Exchange) {
   if (holder === undefined) return refuseToken(response);
   const { account } = holder;
   const authorize = (access: AccessRequest) => authorizeAccount(state.get(), account, access);
-  let isStillAllowed = () => true;
+  let begun: Begun | undefined;
+  const isStillAllowed = () => !begun || sameValue(authorize(begun.access), begun.grant);
   const pod: PodCaller = {
     account,
     checkWritesEnabled: () => checkWritesEnabled(deps),
     authorize,
     begin(access) {
-      const grant = authorize(access);
-      isStillAllowed = () => sameValue(authorize(access), grant);
-      return grant;
+      begun = { access, grant: authorize(access) };
+      return begun.grant;
     },
   };
   const ended = new AbortController();
@@ -94,6 +104,14 @@ async function servePod(deps: PodServerDeps, exchange: Exchange) {
   const author = formatPodAuthor({ taskId: holder.task.id, account, podName });
   const grant = { role: "viewer", namespaces: [account.namespace] } as const;
   await serve({ ...exchange, caller: { author, grant, proof, pod, signal: ended.signal } });
+  if (begun === undefined) return;
+  if (wasRefused(begun, response)) deps.refusals.recordRefusal(holder.task.id, begun.access);
+  else deps.refusals.recordSuccess(holder.task.id, begun.access);
+}
+
+/** The status of a proxied request is that of the application behind it. */
+function wasRefused({ access, grant }: Begun, { statusCode }: ServerResponse): boolean {
+  return access.resource.endsWith("/proxy") ? grant === undefined : statusCode === 403;
 }
 
 function isWriteReceived({ request, response, upgrade }: Exchange): boolean {

@@ -14,7 +14,7 @@ const maxConnections = 1_000;
 /** Accepts the connections to `kubernetes.default` from the proxy. The first one loads the server. */
 export async function startPodApi(
   context: NodeContext,
-  serve: PodServerDeps["serve"],
+  deps: Pick<PodServerDeps, "serve" | "refusals">,
   certificate: ApiCertificate,
 ): Promise<void> {
   const { paths, logger, resources } = context;
@@ -22,7 +22,7 @@ export async function startPodApi(
     const { createPodServer } = await import("./pod-server.ts");
     const { cert, key } = await certificate();
     return createPodServer(
-      { ...context, serve, signer: createNodeSigner(context.identity) },
+      { ...context, ...deps, signer: createNodeSigner(context.identity) },
       { cert, key },
     );
   });

@@ -169,3 +169,25 @@ t.test("with a node of 0.3, a pod reads, and its writes name the remedy", async 
     /newer version of Skein on every node/,
   );
 });
+
+for (const end of ["a success", "the pod's deletion", "silence"] as const) {
+  t.test(`repeated refusals raise a warning, which ends with ${end}`, async (t) => {
+    const { api, client } = await setUp(t);
+    const { warnings } = client.refusals;
+    const write = () => client.apply(configMap("lock", {}));
+    for (let i = 0; i < 5; i += 1) await write();
+    t.strictSame(warnings(), [], "a burst is not enough");
+    api.run(30_000);
+    await write();
+    t.match(warnings()[0], {
+      reason: "pod_api_refused",
+      message: /pod default\/web to patch configmaps lock in default/,
+    });
+    if (end === "a success") {
+      await api.apply(role("own", rule("*", "*")));
+      await write();
+    } else if (end === "silence") api.run(400_000);
+    else await api.delete("Pod", "web");
+    t.strictSame(warnings(), []);
+  });
+}
