@@ -26,7 +26,7 @@ const scalarTypes: Readonly<Record<string, string>> = {
   "api.resource.Quantity": "quantity",
   "util.intstr.IntOrString": "intOrString",
   "meta.v1.Time": "time",
-  "meta.v1.MicroTime": "time",
+  "meta.v1.MicroTime": "microTime",
   "meta.v1.FieldsV1": "json",
   "pkg.runtime.RawExtension": "json",
 };

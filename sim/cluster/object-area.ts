@@ -45,7 +45,7 @@ export function putObject(
   { state, random, nowMs }: UserView,
   named: Name,
   { spec, record }: Pick<CommandOf<"put_object">, "spec" | "record">,
-): Command {
+): CommandOf<"put_object"> {
   const name = { namespace, ...named };
   const { uid = `uid-${randomBelow(random, 2 ** 30)}`, version = 0 } =
     findObject(state, name) ?? {};

@@ -1,12 +1,14 @@
 // Runs one seed of the `objects` simulation: the nodes and faults of the cluster simulation, with
 // users who store API objects and run sandboxed pods.
 
+import { withQuietChanges } from "../../src/lib/cell.ts";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { Trace } from "../raft/trace.ts";
 import { SimCluster } from "./cluster.ts";
 import { checkReplication, findStrayContainer } from "./convergence.ts";
 import type { SimDaemon } from "./daemon.ts";
 import { frontendArea } from "./frontends.ts";
+import { leaseArea } from "./leases.ts";
 import { ClusterNemesis } from "./nemesis.ts";
 import type { ObjectArea, UserView } from "./object-area.ts";
 import { disruptionArea } from "./pod-disruptions.ts";
@@ -25,6 +27,7 @@ const areas: readonly ObjectArea[] = [
   routeArea,
   disruptionArea,
   podEditArea,
+  leaseArea,
 ];
 
 const activeMs = 70_000;
@@ -109,7 +112,7 @@ class ObjectWorld {
   }
 
   #watch({ store }: SimDaemon): void {
-    store.state.subscribe(() => {
+    withQuietChanges(store.state).subscribe(() => {
       const state = store.state.get();
       if (state.index > this.#cluster.committed.index) this.#cluster.committed = state;
     });

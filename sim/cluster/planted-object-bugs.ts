@@ -18,6 +18,14 @@ export const plantedObjectBugs: readonly PlantedClusterBug[] = [
     replace: "",
   },
   {
+    name: "lets a former holder renew a Lease",
+    section: "state",
+    seeds: 10,
+    file: "model/state/fsm/apply-objects.ts",
+    find: "const refusal = checkVersion(state, command) ??",
+    replace: "const refusal = (command.isRenewal ? undefined : checkVersion(state, command)) ??",
+  },
+  {
     name: "keeps the service of a deleted object",
     section: "state",
     seeds: 10,

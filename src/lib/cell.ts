@@ -6,11 +6,14 @@ import { type Abortable, onAbort } from "./async.ts";
 export interface ReadableCell<T> {
   get(): T;
   /**
-   * Calls `listener` after every change, and returns a function that unsubscribes. The listener
-   * reads the value with `get()`, so a slow reader skips values but never misses the latest.
+   * Calls `listener` after every change but the quiet ones, and returns a function that
+   * unsubscribes. The listener reads the value with `get()`, so a slow reader skips values but
+   * never misses the latest.
    */
-  subscribe(listener: () => void): () => void;
+  subscribe(listener: () => void, options?: SubscribeOptions): () => void;
 }
+
+type SubscribeOptions = { readonly includesQuiet: boolean };
 
 /**
  * Holds a current value, not a stream of events. Setting the identical value notifies no listener.
@@ -18,6 +21,7 @@ export interface ReadableCell<T> {
 export class Cell<T> implements ReadableCell<T> {
   #value: T;
   readonly #listeners = new Set<() => void>();
+  readonly #quietListeners = new Set<() => void>();
 
   constructor(value: T) {
     this.#value = value;
@@ -33,12 +37,31 @@ export class Cell<T> implements ReadableCell<T> {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  subscribe(listener: () => void): () => void {
+  /**
+   * For a frequent change that few readers care about. `get()` returns it at once, but only
+   * {@link whenCell} and the subscribers of {@link withQuietChanges} are notified.
+   */
+  setQuietly(value: T): void {
+    this.#value = value;
+    for (const listener of [...this.#quietListeners]) listener();
+  }
+
+  subscribe(listener: () => void, options?: SubscribeOptions): () => void {
     this.#listeners.add(listener);
+    if (options?.includesQuiet) this.#quietListeners.add(listener);
     return () => {
       this.#listeners.delete(listener);
+      this.#quietListeners.delete(listener);
     };
   }
+}
+
+/** A view of the cell that also notifies of quiet changes. */
+export function withQuietChanges<T>(cell: ReadableCell<T>): ReadableCell<T> {
+  return {
+    get: () => cell.get(),
+    subscribe: (listener) => cell.subscribe(listener, { includesQuiet: true }),
+  };
 }
 
 /** Resolves with the first value that passes `test`, including the current one. */
@@ -53,7 +76,7 @@ export function whenCell<T>(
   const check = () => {
     if (test(cell.get())) resolve(cell.get());
   };
-  const unsubscribe = cell.subscribe(check);
+  const unsubscribe = cell.subscribe(check, { includesQuiet: true });
   const abort = () => reject(signal.reason);
   signal.addEventListener("abort", abort, { once: true });
   return promise.finally(() => {

@@ -1,3 +1,4 @@
+import { isRenewal } from "../../model/state/fsm/renewals.ts";
 import {
   type Actor,
   type AppliedEntry,
@@ -15,8 +16,8 @@ import { describeCommandForAudit } from "./describe-command.ts";
  */
 
 /**
- * Returns the audit events of an accepted entry, identical on every node. Entries without an actor
- * have none.
+ * Returns the audit events of an accepted entry, identical on every node. Renewals and entries
+ * without an actor have none.
  */
 export function deriveAuditEvents(
   entry: AppliedEntry,
@@ -29,7 +30,7 @@ export function deriveAuditEvents(
   const actor: Actor | undefined =
     entry.asker ??
     (authority && "tokenId" in authority ? { node: "", tokenId: authority.tokenId } : undefined);
-  if (actor === undefined) return [];
+  if (actor === undefined || isRenewal(entry)) return [];
   return describeCommandForAudit({ before, after, command }).map((record, sequence) =>
     toEvent(truncateAuditRecord(record), { by: "log", index, sequence, timeMs, asker: actor }),
   );

@@ -59,6 +59,8 @@ export type StoredKind<T> = {
   readonly nameRule?: NameRule;
   /** Whether `metadata.generation` counts the changes outside metadata. */
   readonly hasGeneration?: boolean;
+  /** Whether a PUT needs the current resource version, and creates a missing object. */
+  readonly isLock?: boolean;
   /** Fills in defaults, in place. They belong to the field manager of a create or update. */
   setDefaults?(object: T): void;
   /** Adds what no field manager owns, in place. Name, namespace and uid are set by now. */

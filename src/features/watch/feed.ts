@@ -1,13 +1,13 @@
 // Streams a snapshot and then row changes to each subscriber of the watch API.
 
 import type { EventView, WatchDocument } from "../../api/contract/index.ts";
+import type { Watchable } from "../../lib/cell.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import {
   type Abortable,
   type Clock,
   type Controller,
   type Logger,
-  type ReadableCell,
   startController,
   Wakeup,
 } from "../../lib/index.ts";
@@ -42,7 +42,7 @@ export type WatchFeedOptions = {
    */
   readonly read: (options?: { readonly isPeriodic: boolean }) => TableContents;
   /** A change in any of these triggers a refresh. */
-  readonly cells: readonly ReadableCell<unknown>[];
+  readonly cells: readonly Watchable[];
   readonly history: Pick<EventsBackend, "followEvents">;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -3,14 +3,8 @@
 import type { QueuedChangeView } from "../../api/contract/cluster/offline-queue.ts";
 import type { AlertView, WatchDocument } from "../../api/contract/index.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
-import {
-  type Clock,
-  type Logger,
-  type Random,
-  type ReadableCell,
-  randomName,
-  Wakeup,
-} from "../../lib/index.ts";
+import type { Watchable } from "../../lib/cell.ts";
+import { type Clock, type Logger, type Random, randomName, Wakeup } from "../../lib/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type AlertEvaluation, AlertEvaluator, type AlertInputs } from "../alerts/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
@@ -33,7 +27,7 @@ export type WatchServiceOptions = {
       readonly queue: { views(): readonly QueuedChangeView[] };
     };
   /** A change in any of these may change the facts. */
-  readonly cells: readonly ReadableCell<unknown>[];
+  readonly cells: readonly Watchable[];
   /** Inputs that are local to this daemon. */
   readonly localInputs: () => Pick<
     AlertInputs,

@@ -1,3 +1,4 @@
+import { withQuietChanges } from "../../lib/cell.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
@@ -59,7 +60,7 @@ export function watchDigests({
   compare(reports.keys());
   const stops = [
     observations.subscribe(compareChangedReports),
-    store.state.subscribe(compareIfChanged),
+    withQuietChanges(store.state).subscribe(compareIfChanged),
   ];
   return {
     hasDiverged: () => differing.size > 0,

@@ -1,5 +1,6 @@
 // Decides when a daemon that has just started knows enough to replace its proxy's route table.
 
+import { withQuietChanges } from "../../lib/cell.ts";
 import { Cell, type Clock, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
 
@@ -30,7 +31,9 @@ export function watchRoutingReadiness(options: {
     if (isUpToDate && (hasTimedOut || haveAllReported(self, state.get(), observations.get())))
       ready.set(true);
   };
-  const stops = [state, observations, isSettled].map((cell) => cell.subscribe(check));
+  const stops = [withQuietChanges(state), observations, isSettled].map((cell) =>
+    cell.subscribe(check),
+  );
   clock.sleep(maxWaitMs, { signal }).then(
     () => {
       hasTimedOut = true;

@@ -32,6 +32,7 @@ import {
   encodeCommand,
   validateProposal,
 } from "../../../src/model/state/fsm/command-codec.ts";
+import { isRenewal } from "../../../src/model/state/fsm/renewals.ts";
 import type { AuditRecord, Command, Grant, Outcome } from "../../../src/model/state/index.ts";
 import { TokenAccess } from "../../../src/node/pki/token-access.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
@@ -296,6 +297,7 @@ export class KubeHarness implements AsyncDisposable {
       { command, authority },
     );
     this.cluster.state = state;
+    if (isRenewal({ before, after: state, command, authority })) this.#state.setQuietly(state);
     this.sync();
     return outcome;
   }

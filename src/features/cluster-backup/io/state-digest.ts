@@ -25,8 +25,8 @@ export function digestState(state: ClusterState): string {
   const add = (...values: readonly unknown[]) => digest.update(JSON.stringify(values));
   for (const { spec } of state.services.values()) if (!spec.removedAtEnd) add(spec);
   // Leases and events change all the time.
-  for (const { kind, uid, version } of state.objects?.values() ?? [])
-    if (kind !== "Lease" && kind !== "Event") add(uid, version);
+  for (const { kind, uid, version, beforeRenewals } of state.objects?.values() ?? [])
+    if (kind !== "Lease" && kind !== "Event") add(uid, beforeRenewals?.version ?? version);
   for (const [key, { current, versions }] of state.values ?? [])
     add(key, current, versions.at(-1)?.atMs);
   for (const [host, { record }] of state.https?.hosts ?? []) add(host, record.certificate?.sinceMs);

@@ -1,6 +1,7 @@
 // Writes committed changes and this node's observations to the event journal.
 
 import type { NodeId, ReadableCell } from "../../../lib/index.ts";
+import { isRenewal } from "../../../model/state/fsm/renewals.ts";
 import {
   type AppliedEntry,
   type ClusterState,
@@ -69,7 +70,9 @@ export class EventRecorder {
     this.journal.observe(drafts, { index: this.#options.state.get().index });
   }
 
-  applied({ before, after, command, atMs, asker: actor }: AppliedEntry): void {
+  applied(entry: AppliedEntry): void {
+    if (isRenewal(entry)) return;
+    const { before, after, command, atMs, asker: actor } = entry;
     // After a restart, the Raft log is replayed from the last snapshot.
     if (after.index <= this.journal.lastIndex) return;
     const now = this.#options.clock.now();

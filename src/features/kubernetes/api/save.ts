@@ -12,6 +12,7 @@ import { parseTime } from "../time.ts";
 import { visibleTo } from "./authorize.ts";
 import { hasFinalizers, setServerFields, validateMetadata } from "./metadata.ts";
 import { auditRead, findEntry } from "./read.ts";
+import { isRenewingWrite, rememberAuthor } from "./renewals.ts";
 import type { Operation } from "./request.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -86,6 +87,7 @@ async function commit(
   const { uid = "", labels = {}, ownerReferences = [] } = object.metadata ?? {};
   // A built-in object keeps its age when it is first stored.
   const builtInSince = current && !current.stored && object.metadata?.creationTimestamp;
+  const isRenewal = current && isRenewingWrite(transaction.caller, current, { object, record });
   await transaction.submit({
     kind: "put_object",
     object: {
@@ -102,6 +104,7 @@ async function commit(
     ...(record && { record }),
     ...(service && { spec: service }),
     basedOn: current?.stored?.version ?? 0,
+    ...(isRenewal && { isRenewal }),
     ...(findings.warnings.size > 0 && { warnings: [...findings.warnings] }),
     nowMs: builtInSince ? parseTime(builtInSince) : transaction.nowMs,
   });
@@ -135,9 +138,11 @@ async function readBack(
     );
   }
   const { entry } = await findEntry(operation);
-  if (entry && !kind.load) return entry.object;
-  // The content is at hand, and need not be loaded. It must not get the version of a later write.
   const isCurrent = entry?.stored?.version === index;
+  if (isCurrent && entry.stored) rememberAuthor(entry.stored, operation.caller);
+  // With the version of a later write, the former holder of a lock could overwrite its successor.
+  if (entry && !kind.load && (isCurrent || !kind.isLock)) return entry.object;
+  // The content is at hand, and need not be loaded. It must not get the version of a later write.
   return withMetadata(
     object,
     (isCurrent && entry.object.metadata) || { resourceVersion: `${versionAt(index)}` },

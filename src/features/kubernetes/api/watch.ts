@@ -38,7 +38,7 @@ async function* streamEvents(operation: Operation, format: Format, from: bigint)
   const seconds = Math.min(readCount(operation, "timeoutSeconds") || Infinity, maxWatchSeconds);
   const endMs = clock.monotonic() + seconds * 1_000;
   const wakeup = new Wakeup();
-  using _subscription = projection.subscribe(() => wakeup.wake());
+  using _subscription = projection.subscribe(resource, () => wakeup.wake());
   const isWatchList = readFlag(operation, "sendInitialEvents");
   const initial = isWatchList || from === 0n ? await listEntries(operation) : undefined;
   let position = initial?.version ?? from;

@@ -27,11 +27,14 @@ export async function updateObject(operation: Operation): Promise<Reply> {
   return await retryStale(operation, async () => {
     const found = await findEntry(operation);
     const entry = found.entry && (await withContent(operation, found.entry));
-    if (entry === undefined && isApply(operation)) return await create(operation);
+    if (entry === undefined && (isApply(operation) || isPutOfLock(operation)))
+      return await create(operation);
     if (entry === undefined) throw notFound(resource, name);
     const object = await applyBody(operation, resource, entry.object);
     identify(operation, object);
     checkPreconditions(operation, entry, object.metadata);
+    if (isPutOfLock(operation) && !Number(object.metadata?.resourceVersion))
+      operation.findings.invalid("metadata.resourceVersion", 0, "must be specified for an update");
     return jsonReply(
       await saveObject(operation, new Transaction(operation, found.view), object, entry),
     );
@@ -42,8 +45,10 @@ async function create(request: Operation): Promise<Reply> {
   const { resource, namespace, caller } = request;
   const object = await applyBody(request, resource, undefined);
   const operation = { ...request, name: identify(request, object) };
-  // The name of a new namespace is known only now, and so is whether an apply creates its object.
+  // The name of a new namespace is known only now, and so is whether an update creates its object.
   requireAccess(caller, { ...operation, verb: "create" });
+  if (isPutOfLock(request) && object.metadata?.uid)
+    throw objectError("Conflict", resource, operation.name, "was deleted. Create it again");
   const { entry, view } = await findEntry(operation);
   if (resource.isNamespaced) checkNamespaceExists(view.state, namespace);
   // If a concurrent apply has just stored it, the commit fails and this one becomes an update.
@@ -54,6 +59,10 @@ async function create(request: Operation): Promise<Reply> {
     throw objectError("AlreadyExists", resource, operation.name, problem);
   }
   return jsonReply(await saveObject(operation, new Transaction(operation, view), object), 201);
+}
+
+function isPutOfLock({ verb, resource }: Operation): boolean {
+  return verb === "update" && resource.stored?.isLock === true;
 }
 
 function isApply(operation: Operation): boolean {

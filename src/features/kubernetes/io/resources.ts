@@ -2,6 +2,7 @@ import { rbacResources } from "../access/rbac.ts";
 import { serviceAccountResource } from "../access/service-account.ts";
 import { limitRangeResource } from "../admission/limit-range.ts";
 import { createEventResource } from "../cluster/events.ts";
+import { leaseResource } from "../cluster/lease.ts";
 import { createMetricsFeed, createMetricsResources } from "../cluster/metrics.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
@@ -46,6 +47,7 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     ...routeResources,
     networkPolicyResource,
     ...rbacResources,
+    leaseResource,
     ...refusedResources,
     createEventResource(deps, workloads.find(({ kind }) => kind === "Pod")?.derived),
     ...createMetricsResources(deps),

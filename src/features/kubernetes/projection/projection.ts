@@ -1,7 +1,8 @@
 // Keeps a cache for each kind that clients have read recently.
 
+import { selectChanges, withQuietChanges } from "../../../lib/cell.ts";
 import { type Abortable, raceAbort } from "../../../lib/index.ts";
-import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
+import { type ObjectName, objectsOfKind } from "../../../model/state/objects/stored-object.ts";
 import type { Backend } from "../backend.ts";
 import type { Resource, View } from "../resource.ts";
 import { KindCache } from "./kind-cache.ts";
@@ -61,12 +62,16 @@ export class Projection {
     return use(kind.cache, view);
   }
 
-  /** Calls the listener whenever some object may have changed. */
-  subscribe(listener: () => void): Disposable {
+  /** Calls the listener whenever an object of this kind may have changed. */
+  subscribe({ kind }: Resource, listener: () => void): Disposable {
     const stack = new DisposableStack();
     this.#listeners.add(listener);
     stack.defer(() => this.#listeners.delete(listener));
     stack.defer(this.#backend.state.subscribe(listener));
+    const renewals = selectChanges(withQuietChanges(this.#backend.state), (state) => [
+      objectsOfKind(state, kind),
+    ]);
+    stack.defer(renewals.subscribe(listener));
     stack.defer(this.#backend.observations.subscribe(listener));
     return stack;
   }

@@ -66,6 +66,8 @@ function readField(shape: Shape, values: readonly WireValue[], parent: WireMessa
     }
     case "time":
       return readTime(parent.parse(value));
+    case "microTime":
+      return readMicroTime(parent.parse(value));
   }
 }
 
@@ -74,4 +76,10 @@ function readTime(timestamp: WireMessage): string | null {
   if (seconds === undefined) return null;
   if (Math.abs(seconds) > maxSeconds) throw malformed("a time is out of range");
   return formatTime(seconds * 1_000);
+}
+
+function readMicroTime(timestamp: WireMessage): string | null {
+  const micros = Math.floor((timestamp.integer(2) ?? 0) / 1_000);
+  if (micros < 0 || micros > 999_999) throw malformed("a time is out of range");
+  return readTime(timestamp)?.replace("Z", `.${`${micros}`.padStart(6, "0")}Z`) ?? null;
 }

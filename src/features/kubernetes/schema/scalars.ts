@@ -16,6 +16,13 @@ const readString = (value: unknown) => (typeof value === "string" ? value : unde
 const readInt32 = (value: unknown) =>
   typeof value === "number" && (value | 0) === value ? value | 0 : undefined;
 
+function readTime(value: unknown): string | undefined {
+  const [text = "", fraction = ""] =
+    /^\d{4}-\d\d-\d\dT[\d:]{8}(\.\d{1,9})?(?:Z|[+-][\d:]{5})$/.exec(readString(value) ?? "") ?? [];
+  const ms = parseTime(text);
+  return Number.isNaN(ms) ? undefined : formatTime(ms).replace("Z", `${fraction}Z`);
+}
+
 export const scalars: Readonly<Record<ScalarType, Scalar>> = {
   string: {
     description: "a string, in quotes",
@@ -69,13 +76,14 @@ export const scalars: Readonly<Record<ScalarType, Scalar>> = {
     description: "a time such as 2030-01-31T12:00:00Z",
     openApi: { type: "string", format: "date-time" },
     zero: null,
-    read(value) {
-      const [text = "", fraction = ""] =
-        /^\d{4}-\d\d-\d\dT[\d:]{8}(\.\d{1,9})?(?:Z|[+-][\d:]{5})$/.exec(readString(value) ?? "") ??
-        [];
-      const ms = parseTime(text);
-      return Number.isNaN(ms) ? undefined : formatTime(ms).replace("Z", `${fraction}Z`);
-    },
+    read: readTime,
+  },
+  microTime: {
+    description: "a time such as 2030-01-31T12:00:00.000000Z",
+    openApi: { type: "string", format: "date-time" },
+    zero: null,
+    // Go clients cannot read any other number of digits.
+    read: (value) => (/\.\d{6}\D/.test(readString(value) ?? "") ? readTime(value) : undefined),
   },
   json: {
     description: "JSON",

@@ -12,6 +12,7 @@ export type ScalarType =
   | "int64"
   | "bytes"
   | "time"
+  | "microTime"
   | "quantity"
   | "intOrString"
   | "json";

@@ -3,6 +3,16 @@ import { refused, type Verdicts, works } from "./verdict.ts";
 export const clusterVerdicts: Verdicts = {
   ...works("Namespace", "spec"),
   ...works("NamespaceSpec", "finalizers", "always `kubernetes`"),
+  ...works("Lease", "spec"),
+  ...works(
+    "LeaseSpec",
+    "acquireTime holderIdentity leaseDurationSeconds leaseTransitions renewTime",
+  ),
+  ...refused(
+    "LeaseSpec",
+    "preferredHolder strategy",
+    "there is no coordinated leader election. Remove this field",
+  ),
   ...works("ResourceQuota", "spec"),
   ...works("ResourceQuotaSpec", "hard", "pods, CPU, memory, storage requests and object counts"),
   ...works("LimitRangeSpec", "limits", "Applied when a pod template or claim is written"),

@@ -1,5 +1,5 @@
 import { bindHandlers, type RouteRequest } from "../../../api/server/handler.ts";
-import { abortOnDispose } from "../../../lib/index.ts";
+import { abortOnDispose, selectChanges } from "../../../lib/index.ts";
 import type { Audience } from "../../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -24,12 +24,20 @@ export function startWatch(
   trackLeader();
   resources.defer(log.subscribe(trackLeader));
   const signal = abortOnDispose(resources);
+  // The log's indexes advance with every renewal. The periodic refresh shows them.
+  const leadership = selectChanges(log, ({ leader, term, hasQuorum, voters, learners }) => [
+    leader,
+    term,
+    hasQuorum,
+    voters.join(),
+    learners.join(),
+  ]);
 
   const create = async (audience: Audience | undefined) => {
     const { WatchService } = await import("../index.ts");
     return new WatchService({
       backend: sources.backend,
-      cells: [state, observations, log],
+      cells: [state, observations, leadership],
       localInputs: () => ({
         warnings: sources.warnings(),
         startedAtMs,

@@ -65,13 +65,25 @@ export function fingerprintTemplate(spec: ServiceSpec, { values = [] }: Definiti
   return fingerprint([{ ...metadata, annotations }, pod]);
 }
 
+/** Ignores renewals, and who holds a Lease. `apply` stores the result, so it must not change. */
+export function fingerprintObject({
+  kind,
+  labels,
+  body,
+  record,
+  beforeRenewals,
+}: StoredObject): string {
+  if (dataKinds.includes(kind)) return "";
+  if (kind === "Lease") return fingerprint(labels);
+  return (
+    beforeRenewals?.fingerprint ??
+    fingerprint([labels, body, record?.type === "values" && record.content])
+  );
+}
+
 /** Ignores the replica count, and whether a service is stopped, suspended or paused. */
 export function fingerprintSettings({ object, service }: LiveResource): string {
-  if (service === undefined) {
-    if (object === undefined || dataKinds.includes(object.kind)) return "";
-    const { labels, body, record } = object;
-    return fingerprint([labels, body, record?.type === "values" && record.content]);
-  }
+  if (service === undefined) return object ? fingerprintObject(object) : "";
   const { template: _template, isStopped: _isStopped, owner, ...spec } = service.spec;
   return fingerprint({
     ...spec,

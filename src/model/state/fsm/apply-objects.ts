@@ -3,6 +3,7 @@
 
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { fingerprintObject } from "../automation/source-fingerprints.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { withObject, withoutObject, withSameVersion } from "../objects/edit-objects.ts";
 import { findExceededLimit, sizeOf } from "../objects/object-limits.ts";
@@ -42,6 +43,7 @@ export function putObject(state: ClusterState, command: CommandOf<"put_object">)
     ...(previous?.deletedAtMs !== undefined && { deletedAtMs: previous.deletedAtMs }),
     // They stay until the next inspection, or each write would end their alert.
     ...(previous?.problems && { problems: previous.problems }),
+    ...(command.isRenewal && previous && { beforeRenewals: describeLastEdit(previous) }),
     ...(record && { record }),
     ...(spec && { service: serviceKeyOf(spec) }),
   };
@@ -53,6 +55,12 @@ export function putObject(state: ClusterState, command: CommandOf<"put_object">)
     result = rulesOf(record).onPut?.(result.state, object, replaced) ?? result;
   }
   return result.outcome.kind === "accepted" ? result : { ...result, state };
+}
+
+function describeLastEdit(object: StoredObject) {
+  return (
+    object.beforeRenewals ?? { version: object.version, fingerprint: fingerprintObject(object) }
+  );
 }
 
 export function deleteObject(

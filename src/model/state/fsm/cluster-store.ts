@@ -14,6 +14,7 @@ import {
 } from "./command-codec.ts";
 import { inferOutcome } from "./infer-outcome.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
+import { isRenewal } from "./renewals.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
@@ -51,6 +52,7 @@ export class ClusterStore implements StateMachine {
   #observers: readonly StoreObserver[] = [];
   #proposedAtMs: number | undefined;
 
+  /** A renewal is a quiet change. */
   get state(): ReadableCell<ClusterState> {
     return this.#state;
   }
@@ -97,7 +99,8 @@ export class ClusterStore implements StateMachine {
     }
     this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeState(state));
     this.#proposedAtMs = entry?.atMs;
-    this.#state.set(state);
+    if (entry && isRenewal({ before, after: state, ...entry })) this.#state.setQuietly(state);
+    else this.#state.set(state);
     if (entry !== undefined && outcome.kind === "accepted") {
       for (const each of this.#observers) each.applied({ before, after: state, ...entry });
     }

@@ -361,6 +361,13 @@ const versionGates: readonly {
       (command.kind === "put_object" && command.record?.type === "pod"),
   },
   {
+    rules: podWritesMinVersion,
+    name: "A Lease",
+    appliesTo: (command) =>
+      command.kind === "put_object" &&
+      (command.object.kind === "Lease" || command.isRenewal === true),
+  },
+  {
     rules: shutdownMinVersion,
     name: "A planned shutdown",
     appliesTo: ({ kind }) => kind === "announce_shutdown" || kind === "end_shutdown",

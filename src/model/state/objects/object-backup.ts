@@ -28,6 +28,7 @@ export function exportObjects(state: ClusterState): SavedObject[] {
     .map(
       ({
         version: _version,
+        beforeRenewals: _beforeRenewals,
         deletedAtMs: _deleted,
         problems: _problems,
         createdAtMs,

@@ -24,6 +24,8 @@ export const objectCommandSchemas = [
     spec: serviceSpecSchema.optional(),
     /** The version that the change is based on, or 0 to create the object. */
     basedOn: z.number(),
+    /** Set if the change only extends a lock. The API decides that, since it can read the body. */
+    isRenewal: z.literal(true).optional(),
     /** Settings that have no effect. They become events. */
     warnings: z.array(text).optional(),
     nowMs: z.number(),

@@ -17,6 +17,8 @@ export type StoredObject = ObjectName & {
   readonly uid: string;
   /** Log index of the last change to the object, or to the spec or replica count of its service. */
   readonly version: number;
+  /** Set while the latest writes are renewals, which backups and Git sources do not count. */
+  readonly beforeRenewals?: { readonly version: number; readonly fingerprint: string };
   readonly generation: number;
   readonly createdAtMs: number;
   /** Set once deletion was requested. The object stays while something holds it. */

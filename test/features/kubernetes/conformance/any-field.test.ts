@@ -38,6 +38,7 @@ const values = {
   quantity: ["-1", "0", "1n", "8Ei"],
   bytes: ["", "AAEC"],
   time: ["2030-01-01T00:00:00Z"],
+  microTime: ["2030-01-01T00:00:00.000000Z"],
   json: [{}],
 };
 

@@ -280,3 +280,11 @@
   value: 100
   description: urgent
   preemptionPolicy: Never
+- apiVersion: coordination.k8s.io/v1
+  kind: Lease
+  spec:
+    holderIdentity: web-0
+    leaseDurationSeconds: 15
+    leaseTransitions: 2
+    acquireTime: "2030-01-01T00:00:00.000000Z"
+    renewTime: "2030-01-01T00:00:02.012345Z"
