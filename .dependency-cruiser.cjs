@@ -141,7 +141,7 @@ const mayImport = {
     "node",
     "features/secrets",
   ],
-  "features/pod-api": ["lib", "transport", "model/state", "api/server", "node"],
+  "features/pod-api": ["lib", "transport", "model/reasons", "model/state", "api/server", "node"],
   "features/certificates": [
     "lib",
     "transport",

@@ -173,6 +173,12 @@ const locks = [
     renew: annotate,
     change: { data: { k: "1" } },
   },
+  {
+    name: "a pod's own annotation",
+    path: "/api/v1/namespaces/default/pods/web-0",
+    renew: annotate,
+    change: { metadata: { labels: { role: "primary" } } },
+  },
 ];
 
 for (const { name, path, renew, change } of locks) {

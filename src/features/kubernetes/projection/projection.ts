@@ -70,6 +70,7 @@ export class Projection {
     stack.defer(this.#backend.state.subscribe(listener));
     const renewals = selectChanges(withQuietChanges(this.#backend.state), (state) => [
       objectsOfKind(state, kind),
+      kind === "Pod" && state.podEdits,
     ]);
     stack.defer(renewals.subscribe(listener));
     stack.defer(this.#backend.observations.subscribe(listener));

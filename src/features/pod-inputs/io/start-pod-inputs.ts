@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { withQuietChanges } from "../../../lib/cell.ts";
 import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
 import { removeExecDirectory } from "../../../lib/io/exec-directory.ts";
 import { lazy } from "../../../lib/lazy.ts";
@@ -38,7 +39,7 @@ export function startPodInputs(
       locations: { own, shared, prepareOwn: () => mountPodFiles(own, context) },
       signer: createNodeSigner(context.identity),
     });
-    const localEdits = selectChanges(state, (now) =>
+    const localEdits = selectChanges(withQuietChanges(state), (now) =>
       tasksOnNode(now, self).map(({ id }) => now.podEdits?.get(id)),
     );
     const controller = startController({

@@ -128,6 +128,7 @@ t.test("a pod gains nothing through a privileged pod of its namespace", async (t
   const refusals = [
     await client.apply(configMap("script", { k: "1" })),
     await client.apply({ ...root, spec: pod({ ...container, image: "web:2" }).spec }),
+    await client.patch(`${own}/pods/root`, { metadata: { annotations: { k: "1" } } }),
     await client.send("GET", `${own}/pods/root/exec?command=sh`),
     await client.send("GET", `${own}/pods/root/portforward`),
   ];
