@@ -10,6 +10,7 @@ import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
 import { kubernetesBench } from "./bench/kubernetes.ts";
+import { leasesBench } from "./bench/leases.ts";
 import { neighborBench } from "./bench/neighbor.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { hostTicks } from "./bench/processes.ts";
@@ -36,6 +37,7 @@ const benches: readonly Bench[] = [
   idleBench,
   imagesBench,
   kubernetesBench,
+  leasesBench,
   neighborBench,
   volumesBench,
   watchBench,
