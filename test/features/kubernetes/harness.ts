@@ -155,7 +155,13 @@ export class KubeHarness implements AsyncDisposable {
       readLogs: async function* ({ id }) {
         yield { stream: "stdout", timeMs: cluster.now, text: `output of ${id}` };
       },
-      openExec: async (_, client, caller) => {
+      openExec: async ({ kind }, client, caller) => {
+        if (kind === "connect") {
+          await client.next();
+          const bytes = Buffer.from("HTTP/1.1 204 No Content\r\n\r\n");
+          await client.send({ kind: "output", stream: "stdout", bytes }, caller);
+          await client.send({ kind: "output_end" }, caller);
+        }
         await client.send({ kind: "exited", exitCode: 0 }, caller);
         await client.close();
       },

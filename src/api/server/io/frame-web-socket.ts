@@ -12,12 +12,12 @@ import { maxExecFrameBytes } from "../../contract/http.ts";
 /** Number of unread frames at which the connection is paused. */
 const maxUnread = 16;
 
-/** Completes the WebSocket handshake. Each frame is one binary message. */
+/** Completes the WebSocket handshake. Each frame is one message, binary by default. */
 export async function acceptWebSocket(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
-  { protocol = execSubprotocol, maxMessageBytes = maxExecFrameBytes } = {},
+  { protocol = execSubprotocol, maxMessageBytes = maxExecFrameBytes, isText = false } = {},
 ): Promise<ExecStream> {
   const handshakes = new WebSocketServer({
     noServer: true,
@@ -29,11 +29,13 @@ export async function acceptWebSocket(
   const onClose = () => reject(new Error("The client disconnected."));
   if (socket.destroyed) onClose();
   socket.once("close", onClose);
-  handshakes.handleUpgrade(request, socket, head, (webSocket) => resolve(toExecStream(webSocket)));
+  handshakes.handleUpgrade(request, socket, head, (webSocket) =>
+    resolve(toExecStream(webSocket, isText)),
+  );
   return await promise;
 }
 
-function toExecStream(webSocket: WebSocket): ExecStream {
+function toExecStream(webSocket: WebSocket, isText: boolean): ExecStream {
   // The next read or send reports the error.
   webSocket.on("error", () => undefined);
   const messages = on(webSocket, "message", { close: ["close"], highWaterMark: maxUnread });
@@ -41,7 +43,7 @@ function toExecStream(webSocket: WebSocket): ExecStream {
     send: async (frame, { signal }) => {
       signal.throwIfAborted();
       const { promise, resolve, reject } = Promise.withResolvers<void>();
-      webSocket.send(frame, (error) => (error ? reject(error) : resolve()));
+      webSocket.send(frame, { binary: !isText }, (error) => (error ? reject(error) : resolve()));
       await raceAbort(promise, signal);
     },
     async *frames() {

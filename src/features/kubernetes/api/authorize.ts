@@ -14,8 +14,8 @@ import type { Target, Verb } from "./request.ts";
 
 export const readVerbs: readonly Verb[] = ["get", "list", "watch"];
 
-/** A WebSocket opens these with GET, but a role that may `get` everything must not allow them. */
-const sessionSubresources = ["attach", "exec", "portforward"];
+/** GET can open these, but a role that may `get` everything must not allow them. */
+const sessionSubresources = ["attach", "exec", "portforward", "proxy"];
 
 /** The cluster-scoped kinds that a token for some namespaces may read. */
 const sharedKinds = [

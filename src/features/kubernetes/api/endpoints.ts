@@ -41,13 +41,15 @@ export function endpointsOf(resource: Resource): readonly Endpoint[] {
   const sessions = ["attach", "exec", "portforward"].map((name) =>
     endpoint(name, ["create", "get"]),
   );
+  const proxy = endpoint("proxy", ["create", "delete", "get", "patch", "update"]);
   return [
     endpoint(
       "",
       allVerbs.filter((verb) => supports(resource, verb)),
     ),
     ...(isScalable ? [endpoint("scale", ["get", "patch", "update"], scaleType)] : []),
-    ...(kind === "Pod" ? [endpoint("log", ["get"]), ...sessions] : []),
+    ...(kind === "Pod" ? [endpoint("log", ["get"]), ...sessions, proxy] : []),
+    ...(kind === "Service" ? [proxy] : []),
     ...Object.entries(actions).map(([name, { body }]) => endpoint(name, ["create"], body)),
   ];
 }

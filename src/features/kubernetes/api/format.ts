@@ -4,7 +4,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import { apiVersionOf, type KubeObject } from "../object.ts";
 import type { Entry } from "../projection/kind-cache.ts";
 import { StatusError } from "../status.ts";
-import type { Operation } from "./request.ts";
+import type { ApiRequest, Operation } from "./request.ts";
 
 export type Format = {
   /** Whether it shows the content that `StoredKind.load` adds. */
@@ -19,17 +19,34 @@ const metaVersion = "meta.k8s.io/v1";
 const serialized = new WeakMap<KubeObject, string>();
 
 export function negotiateFormat(operation: Operation): Format {
-  const accept = operation.header("accept") || "*/*";
-  for (const offer of accept.split(",")) {
-    const [type = "", ...parameters] = offer.split(";").map((part) => part.trim());
-    if (!["application/json", "application/*", "*/*"].includes(type)) continue;
-    const form = parameters.find((each) => each.startsWith("as="))?.slice("as=".length);
-    if (form === undefined) return objectFormat(operation);
-    if (!parameters.includes("v=v1")) continue;
+  for (const form of listAcceptedForms(operation)) {
+    if (form === "") return objectFormat(operation);
     if (form === "Table") return tableFormat(operation);
     if (form.startsWith("PartialObjectMetadata")) return metadataFormat;
   }
-  throw new StatusError("NotAcceptable", `Cannot respond with ${accept}. Accept application/json.`);
+  throw notAcceptable(operation);
+}
+
+/** For a review, which has no other form. A client that asks for protobuf also reads JSON. */
+export function requirePlainJson(request: ApiRequest): void {
+  const forms = listAcceptedForms(request);
+  if (forms.length > 0 && !forms.includes("")) throw notAcceptable(request);
+}
+
+/** The `as` parameter of each JSON type that the client accepts. Empty for whole objects. */
+function listAcceptedForms(request: ApiRequest): readonly string[] {
+  return (request.header("accept") || "*/*").split(",").flatMap((offer) => {
+    const [type = "", ...parameters] = offer.split(";").map((part) => part.trim());
+    if (!["application/json", "application/*", "*/*"].includes(type)) return [];
+    const form = parameters.find((each) => each.startsWith("as="))?.slice("as=".length);
+    if (form === undefined) return [""];
+    return parameters.includes("v=v1") ? [form] : [];
+  });
+}
+
+function notAcceptable(request: ApiRequest): StatusError {
+  const message = `Cannot respond with ${request.header("accept")}. Accept application/json.`;
+  return new StatusError("NotAcceptable", message);
 }
 
 function openList(head: object, resourceVersion: string, field = "items"): string {

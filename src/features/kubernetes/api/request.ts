@@ -7,6 +7,14 @@ import type { Projection } from "../projection/projection.ts";
 import type { Caller, Resource } from "../resource.ts";
 import { StatusError } from "../status.ts";
 
+/** Marks a protocol that runs over SPDY, either directly or inside a WebSocket. */
+export const spdyPrefix = "SPDY/3.1+";
+
+/** The protocol is empty for a WebSocket client that names none. */
+export type UpgradedStream = ExecStream & { readonly protocol: string };
+
+export type HeaderFields = Readonly<Record<string, string | string[] | undefined>>;
+
 export type ApiRequest = {
   readonly method: string;
   /** The decoded segments of the path. */
@@ -17,7 +25,9 @@ export type ApiRequest = {
   /** Call it only after authorization. */
   body(): Promise<Uint8Array>;
   /** Switches to one of these WebSocket subprotocols, or to SPDY. Absent unless the client asks. */
-  readonly upgrade?: (protocols: readonly string[]) => Promise<ExecStream>;
+  readonly upgrade?: (protocols: readonly string[]) => Promise<UpgradedStream>;
+  /** For the subresource `proxy`: what follows it in the URL, undecoded, and all headers. */
+  readonly proxied?: { readonly url: string; readonly headers: HeaderFields };
   readonly caller: Caller;
   /** Its warnings become headers of the reply. */
   readonly findings: Findings;
@@ -28,6 +38,7 @@ export type Reply = {
   readonly status?: number;
   /** Defaults to JSON. */
   readonly contentType?: string;
+  readonly headers?: HeaderFields;
   /** Whether the URL names this exact content, so that clients may cache it. */
   readonly isImmutable?: boolean;
   /** The headers are sent with a stream's first chunk, which may be empty. */
@@ -57,7 +68,7 @@ export type Target = {
 export type Operation = ApiRequest &
   Target & { readonly backend: Backend; readonly projection: Projection };
 
-/** A subresource of pods that streams, such as `log`. Returns no reply after an upgrade. */
+/** A subresource that streams from a pod, such as `log`. Returns no reply after an upgrade. */
 export type PodStream = (operation: Operation) => Promise<Reply | undefined>;
 
 export function jsonReply(value: unknown, status = 200): Reply {

@@ -10,6 +10,7 @@ import { readVerbs, requireAccess, resolveCaller } from "./authorize.ts";
 import { deleteCollection, deleteObject } from "./delete.ts";
 import { apiPathOf, createDiscovery } from "./discovery.ts";
 import { endpointsOf } from "./endpoints.ts";
+import { requirePlainJson } from "./format.ts";
 import { catchUp, getObject, listObjects, requireEntry } from "./read.ts";
 import {
   type ApiRequest,
@@ -89,6 +90,7 @@ async function review(request: ApiRequest, resources: readonly Resource[]) {
     (each) => `${apiPathOf(each)}/${each.plural}` === request.path.join("/"),
   );
   if (type === undefined || request.method !== "POST") return undefined;
+  requirePlainJson(request);
   const body = decodeBody(type, mediaTypeOf(request), await request.body());
   return jsonReply({ ...body, status: type.status(body, request.caller, resources) }, 201);
 }
@@ -119,6 +121,7 @@ function verbOf(request: ApiRequest, name: string, subresource: string): Verb {
   const { method } = request;
   if (method === "GET" && !subresource && readFlag(request, "watch")) return "watch";
   if (method === "GET") return name ? "get" : "list";
+  if (subresource === "proxy" && ["HEAD", "OPTIONS"].includes(method)) return "get";
   if (method === "DELETE") return name ? "delete" : "deletecollection";
   if (method === "POST" && (subresource || !name)) return "create";
   if (method === "PUT" && name) return "update";

@@ -7,6 +7,7 @@ import { createRouter, type Interceptor } from "../api/router.ts";
 import type { Backend } from "../backend.ts";
 import { serveExec } from "../streams/io/exec.ts";
 import { servePortForward } from "../streams/io/port-forward.ts";
+import { serveProxy } from "../streams/io/proxy.ts";
 import { serveLogs } from "../streams/logs.ts";
 import { decodeCached, encodeDocument } from "./body-codec.ts";
 import type { KubernetesDeps } from "./deps.ts";
@@ -38,6 +39,7 @@ export function createKubernetesApi(
     ["exec", (operation) => serveExec(operation, deps.openExec)],
     ["attach", (operation) => serveExec(operation, deps.openExec)],
     ["portforward", (operation) => servePortForward(operation, deps.openExec)],
+    ["proxy", (operation) => serveProxy(operation, deps.openExec)],
   ]);
   const route = createRouter(backend, createResources(deps), streams, intercept);
   const server = { ...backend, route, logger: deps.logger.child({ part: "api" }) };

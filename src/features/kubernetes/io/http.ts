@@ -21,6 +21,9 @@ const stallMs = 60_000;
 /** Clients limit the size of all headers, some to 16 KiB. */
 const maxWarningsLength = 12_000;
 
+/** The rest of such a URL is for the pod. */
+const proxyPath = /^\/api\/v1\/namespaces(?:\/[^/?]+){3}\/proxy(?=[/?]|$)/;
+
 const bodyTimeout = new StatusError("Timeout", "The request's body did not arrive in time.");
 
 type Server = Pick<Backend, "clock" | "view"> & { readonly route: Router; readonly logger: Logger };
@@ -63,18 +66,21 @@ function toApiRequest(
   findings: Findings,
   clock: Clock,
 ): ApiRequest {
-  const [, path = "", query] = /^([^?]*)(.*)$/s.exec(request.url ?? "") ?? [];
+  const { url = "", headers } = request;
+  const [proxyPrefix] = proxyPath.exec(url) ?? [];
+  const [, path = "", query] = /^([^?]*)(.*)$/s.exec(proxyPrefix ?? url) ?? [];
   const timeout = { timeoutMs: stallMs, signal: caller.signal, reason: bodyTimeout };
   return {
     method: request.method ?? "",
     path: path.split("/").filter(Boolean).map(decodeSegment),
     query: new URLSearchParams(query),
-    header: (name) => `${request.headers[name] ?? ""}`,
+    header: (name) => `${headers[name] ?? ""}`,
     body: lazy(() => withTimeout(clock, timeout, (signal) => raceAbort(readBody(request), signal))),
     ...(upgrade && {
       upgrade: async (protocols) =>
         (await import("./upgrade.ts")).acceptUpgrade(request, upgrade, protocols),
     }),
+    ...(proxyPrefix && { proxied: { url: url.slice(proxyPrefix.length), headers } }),
     caller,
     findings,
   };
@@ -128,6 +134,8 @@ async function sendReply(
 ) {
   const { status = 200, contentType = "application/json", isImmutable, body } = reply;
   response.statusCode = status;
+  for (const [name, value] of Object.entries(reply.headers ?? {}))
+    if (value !== undefined) response.setHeader(name, value);
   response.setHeader("content-type", contentType);
   response.setHeader("x-content-type-options", "nosniff");
   response.setHeader("cache-control", isImmutable ? "max-age=31536000, immutable" : "no-store");

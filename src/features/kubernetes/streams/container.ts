@@ -31,26 +31,26 @@ export async function findContainer(operation: Operation) {
   const status = [...containerStatuses, ...initContainerStatuses].find(
     (each) => each.name === name,
   );
-  return { task, name, status, container: nativeContainerName(view, task, name) || undefined };
+  return { pod, task, name, status, container: nativeContainerName(view, task, name) || undefined };
 }
 
-/** Checks that the caller may have the task's privileges, and upgrades the connection. */
+/** @throws unless the caller may have the task's privileges. */
+export function checkSessionAccess({ caller: { grant }, backend }: Operation, task: Task): void {
+  if (grant.role !== "admin") checkExecAccess(new TokenScope(grant, backend.view()), task.id);
+}
+
+/** Checks the caller's access, and upgrades the connection. */
 export async function upgradeForSession(
   operation: Operation,
   task: Task,
   protocols: readonly string[],
 ) {
-  const {
-    caller: { grant },
-    backend,
-    upgrade,
-    subresource,
-  } = operation;
-  if (grant.role !== "admin") checkExecAccess(new TokenScope(grant, backend.view()), task.id);
+  const { upgrade, subresource } = operation;
+  checkSessionAccess(operation, task);
   if (upgrade === undefined)
     throw new StatusError(
       "BadRequest",
-      `${subresource} needs a WebSocket. A proxy in between must pass the Upgrade header.`,
+      `${subresource} needs a WebSocket or SPDY. A proxy in between must pass the Upgrade header.`,
     );
   return await upgrade(protocols);
 }

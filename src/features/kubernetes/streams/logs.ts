@@ -13,8 +13,28 @@ import { findContainer } from "./container.ts";
 export type ReadLogs = TaskLogs["readContainer"];
 
 const utf8 = new TextEncoder();
+const protocols = ["binary.k8s.io", "base64.binary.k8s.io", ""];
 
-export async function serveLogs(operation: Operation, readLogs: ReadLogs): Promise<Reply> {
+export async function serveLogs(
+  operation: Operation,
+  readLogs: ReadLogs,
+): Promise<Reply | undefined> {
+  const { upgrade, caller } = operation;
+  const lines = await openLog(operation, readLogs);
+  if (upgrade === undefined || operation.header("upgrade").toLowerCase() !== "websocket")
+    return { contentType: "text/plain", body: lines };
+  const stream = await upgrade(protocols);
+  try {
+    for await (const line of lines) await stream.send(line, caller);
+    await stream.close(caller);
+  } catch (error) {
+    // The protocol has no errors, but a normal closure would pass for the end of the log.
+    stream.abort(new Error(messageOf(error)));
+  }
+  return undefined;
+}
+
+async function openLog(operation: Operation, readLogs: ReadLogs) {
   const { task, name, status, container } = await findContainer(operation);
   const { backend, caller } = operation;
   const previous = readFlag(operation, "previous");
@@ -48,7 +68,7 @@ export async function serveLogs(operation: Operation, readLogs: ReadLogs): Promi
   let remaining = readCount(operation, "limitBytes") ?? Number.POSITIVE_INFINITY;
 
   async function* stream() {
-    if (follow) yield "";
+    if (follow) yield new Uint8Array();
     try {
       for await (const { timeMs, text } of readLogs(task, options)) {
         const line = utf8.encode(
@@ -62,7 +82,7 @@ export async function serveLogs(operation: Operation, readLogs: ReadLogs): Promi
       throw unavailable(messageOf(error));
     }
   }
-  return { contentType: "text/plain", body: stream() };
+  return stream();
 }
 
 function readSince(operation: Operation): number | undefined {

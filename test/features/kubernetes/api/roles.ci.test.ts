@@ -148,7 +148,7 @@ function isAllowed(
   if (role === "admin") return true;
   if (namespaces && (scope === "foreign" || /^(clusterrole|persistentvolumes)/.test(path)))
     return false;
-  if (/get|list|watch/.test(verb) && !/exec|attach|portforward/.test(path))
+  if (/get|list|watch/.test(verb) && !/exec|attach|portforward|proxy/.test(path))
     return path !== "secrets" || role === "deploy";
   return role === "deploy" && scope !== "cluster" && path !== "resourcequotas";
 }
@@ -198,8 +198,7 @@ const podCases: readonly PodCase[] = [
     name: "reads-own",
     boundIn: "own",
     verbs: ["get", "list", "watch"],
-    isAllowed: (verb, path, scope) =>
-      scope === "own" && (isRead(verb, path) || (verb === "get" && path.endsWith("/proxy"))),
+    isAllowed: (verb, path, scope) => scope === "own" && isRead(verb, path),
   },
   {
     name: "all-own",
@@ -411,7 +410,7 @@ t.test("a deploy token can neither create nor enter a privileged pod", async (t)
     t.equal((await kube.tryApply(pod, { token, query })).status, 403);
   await kube.apply(pod);
   kube.run();
-  for (const session of ["exec?command=sh", "attach", "portforward"])
+  for (const session of ["exec?command=sh", "attach", "portforward", "proxy"])
     t.equal(
       (await kube.request("GET", `${kube.pathOf(pod)}/${session}`, { token })).status,
       403,

@@ -175,3 +175,11 @@ t.test("a viewer is told that a ConfigMap's data is left out", async (t) => {
   t.equal(body.data, undefined);
   t.match(warnings, /left out/);
 });
+
+t.test("a review that is requested only as a table gets 406", async (t) => {
+  await using kube = await KubeHarness.start();
+  const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+  const table = "application/json;as=Table;v=v1;g=meta.k8s.io";
+  t.equal((await kube.request("POST", path, { body: {}, accept: table })).status, 406);
+  t.equal((await kube.request("POST", path, { body: {}, accept: `${table},*/*` })).status, 201);
+});

@@ -1,4 +1,4 @@
-// Serves `pods/exec` and `pods/attach`. The first byte of each WebSocket message names a channel.
+// Serves `pods/exec` and `pods/attach`. The first byte of each message names a channel.
 
 import {
   type ExecEndFrame,
@@ -14,12 +14,19 @@ import { execRequestSchema, terminalSizeSchema } from "../../../../api/contract/
 import { ApiError } from "../../../../api/contract/problem.ts";
 import type { OpenExecSession } from "../../../../api/server/io/exec-endpoint.ts";
 import { toStatusError } from "../../api/errors.ts";
-import { type Operation, readFlag } from "../../api/request.ts";
+import { type Operation, readFlag, spdyPrefix, type UpgradedStream } from "../../api/request.ts";
 import { StatusError } from "../../status.ts";
 import { findContainer, upgradeForSession } from "../container.ts";
+import { acceptSpdyChannels, channels, versionOf } from "./channels.ts";
 
-const protocols = ["v5.channel.k8s.io", "v4.channel.k8s.io"];
-const channels = { stdin: 0, stdout: 1, stderr: 2, status: 3, resize: 4, close: 255 } as const;
+const versions = ["v5.", "v4.", "v3.", "v2.", ""].map((version) => `${version}channel.k8s.io`);
+const protocols = [
+  ...versions,
+  ...versions.map((name) => spdyPrefix + name),
+  "v4.base64.channel.k8s.io",
+  "base64.channel.k8s.io",
+  "",
+];
 
 export async function serveExec(operation: Operation, open: OpenExecSession): Promise<undefined> {
   const { task, container } = await findContainer(operation);
@@ -35,7 +42,9 @@ export async function serveExec(operation: Operation, open: OpenExecSession): Pr
   });
   if (request === undefined)
     throw new StatusError("BadRequest", "Give the command to run after --.");
-  const stream = await upgradeForSession(operation, task, protocols);
+  const upgraded = await upgradeForSession(operation, task, protocols);
+  const isSpdy = upgraded.protocol.startsWith(spdyPrefix);
+  const stream = isSpdy ? await acceptSpdyChannels(upgraded, operation) : upgraded;
   sendHeartbeats(stream, operation).catch(() => undefined);
   await open(request, toExecChannel(stream, operation), caller);
   return undefined;
@@ -45,11 +54,11 @@ export async function serveExec(operation: Operation, open: OpenExecSession): Pr
 async function sendHeartbeats(stream: ExecStream, { backend, caller }: Operation): Promise<never> {
   for (;;) {
     await backend.clock.sleep(defaultExecTiming.heartbeatIntervalMs, caller);
-    await stream.send(Uint8Array.of(channels.status), caller);
+    await stream.send(Uint8Array.of(channels.error), caller);
   }
 }
 
-function toExecChannel(stream: ExecStream, operation: Operation): ExecChannel {
+function toExecChannel(stream: UpgradedStream, operation: Operation): ExecChannel {
   let failure: ExecEndFrame | undefined;
   const frames = (async function* () {
     for await (const message of stream.frames()) yield* decodeMessage(message);
@@ -70,7 +79,7 @@ function toExecChannel(stream: ExecStream, operation: Operation): ExecChannel {
       if (frame.kind === "output" && readFlag(operation, frame.stream))
         await send(channels[frame.stream], frame.bytes);
       else if (frame.kind === "exited" || frame.kind === "detached" || frame.kind === "error")
-        await send(channels.status, Buffer.from(JSON.stringify(toStatus(failure ?? frame))));
+        await send(channels.error, encodeResult(failure ?? frame, stream.protocol));
     },
     close: () => stream.close(operation.caller),
     abort: (reason) => stream.abort(reason),
@@ -105,7 +114,13 @@ export function decodeMessage(message: Uint8Array): readonly ExecFrame[] {
   }
 }
 
-function toStatus(frame: ExecEndFrame): object {
+/** Before version 4, a failure is plain text, and success is empty. */
+function encodeResult(frame: ExecEndFrame, protocol: string): Buffer {
+  const status = toStatus(frame);
+  return Buffer.from(versionOf(protocol) >= 4 ? JSON.stringify(status) : (status.message ?? ""));
+}
+
+function toStatus(frame: ExecEndFrame): Record<string, unknown> & { readonly message?: string } {
   if (frame.kind === "error")
     return toStatusError(new ApiError(frame.code, frame.message)).toStatus();
   if (frame.kind === "detached" || frame.exitCode === 0) return { metadata: {}, status: "Success" };

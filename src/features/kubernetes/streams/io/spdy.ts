@@ -1,8 +1,10 @@
-// The server side of SPDY/3.1, as far as port forwarding uses it. Kubernetes clients implement no
+// The server side of SPDY/3.1, as far as Kubernetes uses it. Its clients implement no
 // flow control, so backpressure comes from the connection.
 
 import { constants, createInflate, deflateRawSync, deflateSync } from "node:zlib";
+import type { ExecStream } from "../../../../api/contract/exec/link.ts";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../../lib/frames.ts";
+import type { Abortable } from "../../../../lib/index.ts";
 import { spdyDictionary as dictionary } from "./spdy-dictionary.ts";
 
 export type SpdyFrame =
@@ -27,7 +29,24 @@ const frameFormat: FrameFormat = {
   },
 };
 
-/** Throws at the first malformed frame. Skips the types that port forwarding does not need. */
+/** Reads a client's frames, accepting each of its streams and answering its pings. */
+export async function* serveSpdy(
+  stream: ExecStream,
+  options: Abortable,
+): AsyncGenerator<SpdyFrame, undefined> {
+  let lastId = 0;
+  for await (const frame of readSpdyFrames(stream.frames())) {
+    if (frame.kind === "open") {
+      if (frame.id <= lastId) throw new Error(`Stream ${frame.id} is out of order.`);
+      await stream.send(encodeReply(frame.id, lastId === 0), options);
+      lastId = frame.id;
+    }
+    if (frame.kind === "ping") await stream.send(encodePing(frame.id), options);
+    else yield frame;
+  }
+}
+
+/** Throws at the first malformed frame. Skips the types that Kubernetes does not use. */
 export async function* readSpdyFrames(chunks: AsyncIterable<Uint8Array>): AsyncIterable<SpdyFrame> {
   const reader = new FrameReader(frameFormat);
   using decoder = new HeaderDecoder();
@@ -89,12 +108,12 @@ export function encodeData(id: number, bytes: Uint8Array, isLast = false): Buffe
   return frame;
 }
 
-export function encodePing(id: number): Buffer {
+function encodePing(id: number): Buffer {
   return encodeControl(controlTypes.ping, id, Buffer.alloc(0));
 }
 
 /** Accepts a stream, without headers. The first reply of a connection starts its zlib stream. */
-export function encodeReply(id: number, isFirst: boolean): Buffer {
+function encodeReply(id: number, isFirst: boolean): Buffer {
   const options = { dictionary, level: 0, finishFlush: constants.Z_SYNC_FLUSH };
   const block = (isFirst ? deflateSync : deflateRawSync)(Buffer.alloc(4), options);
   return encodeControl(controlTypes.synReply, id, block);

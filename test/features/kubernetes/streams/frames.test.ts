@@ -1,27 +1,13 @@
 import { Readable } from "node:stream";
-import { constants, deflateRawSync, deflateSync } from "node:zlib";
+import { deflateSync } from "node:zlib";
 import t from "tap";
 import { ApiError } from "../../../../src/api/contract/problem.ts";
 import { decodeMessage } from "../../../../src/features/kubernetes/streams/io/exec.ts";
 import { forwardPorts } from "../../../../src/features/kubernetes/streams/io/port-forward.ts";
 import { encodeData, readSpdyFrames } from "../../../../src/features/kubernetes/streams/io/spdy.ts";
 import { spdyDictionary as dictionary } from "../../../../src/features/kubernetes/streams/io/spdy-dictionary.ts";
-import { encodeFrame } from "../../../../src/lib/frames.ts";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
-
-function synStream(id: number, headers: Record<string, string>): Buffer {
-  const fields = Object.entries(headers)
-    .flat()
-    .map((text) => encodeFrame({ lengthBytes: 4 }, Buffer.from(text)));
-  const block = Buffer.concat([Buffer.of(0, 0, 0, fields.length / 2), ...fields]);
-  const flush = { finishFlush: constants.Z_SYNC_FLUSH };
-  const compressed =
-    id === 1 ? deflateSync(block, { dictionary, ...flush }) : deflateRawSync(block, flush);
-  return encodeData(
-    0x8003_0001,
-    Buffer.concat([Buffer.of(0, 0, 0, id), Buffer.alloc(6), compressed]),
-  );
-}
+import { synStream } from "./spdy-client.ts";
 
 const session = Buffer.concat([
   synStream(1, { streamtype: "error", port: "80", requestid: "0" }),
