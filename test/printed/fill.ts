@@ -67,7 +67,7 @@ const holes: readonly Substitution[] = [
   [/^protocol$/, "tcp", /blocked-ports\.ts|^skein owner /],
   [/^bridge$/, "docker0"],
   [/^range$/, "198.18.0.0/15"],
-  [/^route$/, "ip route replace local 198.18.0.0/15 dev lo"],
+  [/^route$/, "ip route replace local 198.18.0.0/15 dev lo src 127.0.0.1"],
 ];
 
 /** Values for the uppercase placeholders that a reader fills in. */

@@ -3,6 +3,9 @@
 import type { Direction, PortRange } from "../../model/state/policies/policy-record.ts";
 import type { DiscoveryTable, IpProtocol } from "./discovery-table.ts";
 
+/** The address from which the host's processes reach virtual IPs. */
+export const hostSourceAddress = "127.0.0.1";
+
 /** A port of a virtual IP that has a listener behind it. */
 export type ServiceAddressPort = {
   readonly protocol: IpProtocol;

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { numberToIpv4, parseCidr } from "../../../model/state/index.ts";
 import { type KernelRoute, parseKernelRoutes, parseRouteTables } from "../host-routes.ts";
+import { hostSourceAddress } from "../nat-plan.ts";
 import { dnsPort } from "../plan-nat.ts";
 
 const probeTimeoutMs = 1_000;
@@ -20,8 +21,13 @@ export function readAllRoutes(): Promise<readonly KernelRoute[]> {
   return runTool("ip", args).then(parseRouteTables, readKernelRoutes);
 }
 
+/**
+ * The proxy reaches a server on the host network at 127.0.0.1, from the client's virtual IP. Without
+ * `src`, a UDP reply would come from that virtual IP, and match no flow.
+ */
 export function routeCommand(verb: "replace" | "del", range: string): readonly string[] {
-  return ["route", verb, "local", range, "dev", "lo"];
+  const source = verb === "replace" ? ["src", hostSourceAddress] : [];
+  return ["route", verb, "local", range, "dev", "lo", ...source];
 }
 
 /** Adds a local route for the range. Tolerates failure if an administrator has already added it. */

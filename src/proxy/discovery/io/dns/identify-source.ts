@@ -27,7 +27,7 @@ export function identifySource(
   const serviceTask = directory.containers.get(source);
   if (serviceTask !== undefined)
     return hasProcessExited(serviceTask.task) ? undefined : serviceTask;
-  // A host process that connects to a local address uses that address as its source.
+  // If the range's route names no source, a host process uses its destination as the source.
   return isInRange(directory.range, source) || source.startsWith("127.") ? "machine" : undefined;
 }
 
