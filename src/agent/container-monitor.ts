@@ -2,7 +2,7 @@
 // output.
 
 import type { AgentOptions } from "./agent.ts";
-import { findExpectedPorts, isServedByPredecessor } from "./expected-ports.ts";
+import { findExpectedPorts, isServedByPredecessor, listTargetPorts } from "./expected-ports.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { HealthMonitor } from "./health/health-monitor.ts";
 import type { ClosedPortEvidence } from "./health/port-readiness.ts";
@@ -37,8 +37,10 @@ export class ContainerMonitor implements AsyncDisposable {
     this.#localTasks = localTasks;
     this.networks = new NetworkMonitor({
       createSocketScanner: options.createSocketScanner,
-      findExpectedPorts: (each) =>
-        findExpectedPorts(each, options.state.get(), options.observations?.get()),
+      findExpectedPorts: (container) => ({
+        ...findExpectedPorts(container, options.state.get(), options.observations?.get()),
+        listTargetPorts: () => listTargetPorts(container, options.state.get()),
+      }),
       clock,
       onChange: onDetail,
     });

@@ -1,3 +1,4 @@
+import { listCandidateFrontends, resolveTargetPort } from "../model/state/frontends/select-pods.ts";
 import {
   type ClusterState,
   noObservations,
@@ -19,7 +20,18 @@ export type PortExpectation = {
   readonly isInit: boolean;
   /** The TCP ports that its predecessors listen on. */
   readonly ports: readonly number[];
+  /** Lists the TCP ports that frontends lead to at present. */
+  readonly listTargetPorts?: () => readonly number[];
 };
+
+export function listTargetPorts({ taskId }: Container, state: ClusterState): readonly number[] {
+  const task = state.tasks.get(taskId);
+  const sandbox = task && templateOf(state, task)?.sandbox;
+  if (task === undefined || sandbox === undefined) return [];
+  return listCandidateFrontends(state, task.service)
+    .flatMap(({ record }) => record.ports.filter(({ protocol }) => protocol === "tcp"))
+    .flatMap((port) => resolveTargetPort(port, sandbox) ?? []);
+}
 
 export function findExpectedPorts(
   container: Container,

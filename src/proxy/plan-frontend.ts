@@ -48,18 +48,20 @@ export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePla
   const hostRoutes = rules.flatMap((rule) => planHostRoutes(inputs, key, rule));
   if (record === undefined)
     return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
+  const discovery = planFrontendEntry(inputs, key);
   const ports = listPublishedPorts(record)
     .filter(isRoutedPort)
-    .map((port) =>
-      planPortRoute(
-        port,
-        planFrontendBackend(inputs, key, port.target, {
-          clients: [externalClient],
-          affinity: record.isSticky && "address",
-        }),
-      ),
-    );
-  return { key, ports, hostRoutes, discovery: planFrontendEntry(inputs, key) };
+    .map((port) => {
+      const backend = planFrontendBackend(inputs, key, port.target, {
+        clients: [externalClient],
+        affinity: record.isSticky && "address",
+      });
+      const isClosed = backend.endpoints.every(({ taskId }) =>
+        discovery?.tasks.find(({ id }) => id === taskId)?.closed?.includes(port.target),
+      );
+      return { ...planPortRoute(port, backend), ...(isClosed && { isClosed }) };
+    });
+  return { key, ports, hostRoutes, discovery };
 }
 
 /** Plans those targets of a rule that lead to this frontend. */
@@ -136,11 +138,25 @@ function planFrontendBackend(
   return {
     service: key,
     ...(appProtocol === "h2c" && { isH2c: true }),
-    endpoints: selectBestRanked(tasks).flatMap((task) => planEndpoint(inputs, task, port) ?? []),
+    endpoints: selectEndpointTasks(tasks, port).flatMap(
+      (task) => planEndpoint(inputs, task, port) ?? [],
+    ),
     ...((tiers ?? affinity) && {
       balancing: { ...(tiers && { tiers }), ...(affinity && { affinity }) },
     }),
   };
+}
+
+/** Selects the best-ranked pods. If none of them listens, others that do take their place. */
+function selectEndpointTasks(
+  tasks: readonly DiscoveryTask[],
+  port: number,
+): readonly DiscoveryTask[] {
+  const listens = ({ tcp }: DiscoveryTask) => tcp.includes(port);
+  const best = selectBestRanked(tasks);
+  return best.some(listens) || !tasks.some(listens)
+    ? best
+    : selectBestRanked(tasks.filter(listens));
 }
 
 function planEndpoint(

@@ -54,6 +54,8 @@ export type PublishedPort = {
    */
   readonly readsHttp2?: boolean | undefined;
   readonly backend: Backend;
+  /** No endpoint would accept, so the kernel refuses new connections. The port stays bound. */
+  readonly isClosed?: boolean | undefined;
   /** The PROXY protocol version sent to replicas. */
   readonly proxyProtocol?: "v1" | "v2" | undefined;
 };

@@ -23,6 +23,8 @@ import {
 const freshMs = 20;
 const minScanIntervalMs = 100;
 export const maxScanIntervalMs = 3_000;
+/** The limit while a frontend leads to a closed port. Other nodes refuse it until it is reported. */
+const closedTargetIntervalMs = 1_000;
 /**
  * After this many changes, an undeclared port is reported only if two consecutive reads find it.
  */
@@ -54,6 +56,7 @@ export class WatchedNetwork {
   #owner: SocketOwner | undefined;
   #fingerprint: string | undefined;
   #found: ReadonlySet<string> = new Set();
+  #targetPorts: readonly number[] = [];
   #changes = 0;
   #deadlineMs: number;
   #lastScan = 0;
@@ -81,10 +84,12 @@ export class WatchedNetwork {
    */
   get intervalMs(): number {
     const { tcp = [], udp = [] } = this.network ?? {};
-    const isExpected = tcp.length + udp.length === 0 || this.health?.health === "starting";
+    const hasClosedTarget = this.#targetPorts.some((port) => !tcp.includes(port));
+    const isExpected =
+      hasClosedTarget || tcp.length + udp.length === 0 || this.health?.health === "starting";
     const ageMs = this.#clock.monotonic() - this.#startedAtMs;
     return Math.min(
-      maxScanIntervalMs,
+      hasClosedTarget ? closedTargetIntervalMs : maxScanIntervalMs,
       Math.max(minScanIntervalMs, Math.round(ageMs / (isExpected ? 30 : 5))),
     );
   }
@@ -152,6 +157,7 @@ export class WatchedNetwork {
     const before = [this.network, this.health];
     this.#lastScan = scan.number;
     this.#fingerprint = fingerprint;
+    this.#targetPorts = this.#expected.listTargetPorts?.() ?? [];
     this.readAtMs = this.#clock.monotonic();
     this.checkedAtMs = this.readAtMs;
     if (listeners !== undefined) this.#applyPorts(selectOpenPorts(this.#holder, listeners));
@@ -163,7 +169,9 @@ export class WatchedNetwork {
   #applyPorts(found: readonly TaskPort[]): void {
     const keyOf = ({ protocol, target }: TaskPort) => `${target}/${protocol}`;
     const isStable = (port: TaskPort) =>
-      this.#found.has(keyOf(port)) || isDeclaredPort(this.#holder, port);
+      this.#found.has(keyOf(port)) ||
+      isDeclaredPort(this.#holder, port) ||
+      this.#targetPorts.includes(port.target);
     const ports = this.#changes < debounceAfterChanges ? found : found.filter(isStable);
     if (ports.length < found.length) this.#fingerprint = undefined;
     this.#found = new Set(found.map(keyOf));

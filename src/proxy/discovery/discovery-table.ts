@@ -33,6 +33,8 @@ const taskSchema = z.object({
     .array(z.object({ protocol, port, target: port }))
     .readonly()
     .optional(),
+  /** Behind a frontend, the frontend's TCP ports on which the task is known not to listen. */
+  closed: ports.optional(),
   /** The host name that the engine assigned, or a pod's name in its frontend's zone. */
   hostname: text.optional(),
   /** It uses the host network, so its connections appear to come from the host. */
@@ -158,6 +160,8 @@ export const ranks = {
   standby: 4,
   /** It may need connections to become healthy, if only from its own health check. */
   starting: 8,
+  /** A terminating pod is the last resort of a frontend that includes unready pods. */
+  lastResort: 15,
   /** It is reachable only through its slot's address. */
   unhealthy: 16,
   /** A pod keeps its address while it shuts down, unless its successor listens there. */

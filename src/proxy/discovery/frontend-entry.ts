@@ -11,6 +11,7 @@ import {
   selectPods,
 } from "../../model/state/frontends/select-pods.ts";
 import { taskAddress } from "../../model/state/index.ts";
+import { listClosedPorts } from "./closed-ports.ts";
 import {
   type DiscoveryService,
   type DiscoveryTask,
@@ -32,15 +33,22 @@ export function planFrontendEntry(
   if (frontend === undefined || address === undefined) return undefined;
   const { record, namespace } = frontend;
   const { isHeadless, externalName, isSticky } = record;
-  const byService = Map.groupBy(selectPods(state, frontend), ({ task }) => task.service);
+  const selected = selectPods(state, frontend);
+  // A successor without a readiness probe gets the traffic before its ports are reported.
+  const isReplacing = selected.some(({ task }) => task.desired !== "running");
+  const byService = Map.groupBy(selected, ({ task }) => task.service);
   const tasks = [...byService].flatMap(([service, pods]) => {
     const describeTask = createTaskDescriber(inputs, service);
     return pods.flatMap((pod) => {
       const podAddress = taskAddress(state, pod.task);
       if (podAddress === undefined) return [];
       const hostname = findPodHostname(pod, frontend);
+      const member = toMember(describeTask(pod.task, podAddress), pod, record);
+      const mayBeSuccessor = isReplacing && pod.task.desired === "running";
+      const closed = mayBeSuccessor ? [] : listClosedPorts(inputs, pod.task, member);
       return {
-        ...toMember(describeTask(pod.task, podAddress), pod, record),
+        ...member,
+        ...(closed.length > 0 && { closed }),
         ...(hostname && { hostname }),
       };
     });
@@ -81,7 +89,7 @@ function toMember(
     targets.flatMap(({ protocol, port, target }) =>
       protocol === wanted && own[protocol].includes(target) ? port : [],
     );
-  const rank = rankMember(ownRank ?? ranks.stopping, record);
+  const rank = rankMember(ownRank, record);
   return {
     ...own,
     tcp: listListening("tcp"),
@@ -91,8 +99,13 @@ function toMember(
   };
 }
 
-function rankMember(rank: number, { includesUnready }: FrontendRecord): number | undefined {
-  if (!includesUnready) return rank < ranks.starting ? rank : undefined;
+function rankMember(
+  rank: number | undefined,
+  { includesUnready }: FrontendRecord,
+): number | undefined {
+  if (!includesUnready) return rank !== undefined && rank < ranks.starting ? rank : undefined;
   // A pod that does not run gets no connections, but its peers can look up its name.
+  if (rank === undefined) return ranks.stopping;
+  if (rank === ranks.stopping) return ranks.lastResort;
   return rank & ~(ranks.starting | ranks.unhealthy);
 }

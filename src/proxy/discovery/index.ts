@@ -32,6 +32,7 @@ export {
   localityTiersSchema,
   planLocalityTiers,
 } from "./locality.ts";
+export type { ClosedPort } from "./nat-plan.ts";
 export { commonNetworks, findPolicyDenial } from "./network-policy.ts";
 export {
   diffNftTables,

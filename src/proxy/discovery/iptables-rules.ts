@@ -84,7 +84,7 @@ function buildNatChains(
 
 /** Builds the `filter` chains for traffic to the host itself. */
 function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
-  const { range, bridges, listeners, containers } = natPlan;
+  const { range, bridges, listeners, containers, closedPorts = [] } = natPlan;
   const refuse = `-j ${chain("REFUSE")}`;
   const egress = natPlan.podFilters?.filter(({ direction }) => direction === "egress") ?? [];
   return {
@@ -96,6 +96,10 @@ function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
       ...listeners
         .toSorted((a, b) => a - b)
         .map((port) => `! -d ${range} -p tcp --dport ${port} ${refuse}`),
+      ...closedPorts.map(({ address, port }) => {
+        const destination = address ? `-d ${address}` : `! -d ${range}`;
+        return `${destination} -p tcp --dport ${port} ${refuse}`;
+      }),
       `-i lo -d ${range} ${refuse}`,
       ...bridges.map((bridge) => `-i ${bridge} -j ${chain("BRIDGE")}`),
     ],

@@ -52,6 +52,9 @@ export type PodFilter = {
   readonly rules: readonly FilterRule[];
 };
 
+/** A published TCP port that the proxy has bound, on one IPv4 address or on all. */
+export type ClosedPort = { readonly address?: string; readonly port: number };
+
 export type NatPlan = {
   readonly range: string;
   /** The resolver's address, open to all local clients. */
@@ -74,6 +77,8 @@ export type NatPlan = {
   /** Each container is in exactly one group. */
   readonly groups: readonly PolicyGroup[];
   readonly podFilters?: readonly PodFilter[];
+  /** Published ports that refuse new connections. */
+  readonly closedPorts?: readonly ClosedPort[];
   readonly fastPaths: readonly FastPath[];
   /** Local containers, each with a frontend that may lead back to their own virtual IP. */
   readonly hairpins?: readonly { readonly address: string; readonly frontend: string }[];

@@ -215,12 +215,22 @@ function buildSnatRules({ range, containers }: NatPlan, hasTimeouts: boolean): P
 }
 
 function buildInputRules(natPlan: NatPlan): Part {
-  const { range, bridges, listeners } = natPlan;
+  const { range, bridges, listeners, closedPorts = [] } = natPlan;
   const exempt = ["ct state != new accept", "ct status dnat accept", "meta l4proto icmp accept"];
   return {
     sets: {
       bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
       listeners: { type: "inet_service", elements: listeners.map(String) },
+      closed_ports: {
+        type: "inet_service",
+        elements: closedPorts.flatMap(({ address, port }) => (address ? [] : `${port}`)),
+      },
+      closed_addresses: {
+        type: "ipv4_addr . inet_service",
+        elements: closedPorts.flatMap(({ address, port }) =>
+          address ? `${address} . ${port}` : [],
+        ),
+      },
     },
     chains: {
       refuse: { rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
@@ -234,6 +244,8 @@ function buildInputRules(natPlan: NatPlan): Part {
         rules: [
           ...exempt,
           "tcp dport @listeners goto refuse",
+          `ip daddr != ${range} tcp dport @closed_ports goto refuse`,
+          "ip daddr . tcp dport @closed_addresses goto refuse",
           "ip saddr @internal goto refuse",
           ...blockFromUnknown(natPlan),
           `ip daddr ${range} ip saddr @containers goto refuse`,

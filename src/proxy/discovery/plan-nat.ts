@@ -28,7 +28,7 @@ type Policy = {
   readonly members: readonly string[];
 };
 
-export type NatInputs = Pick<NatPlan, "resolver" | "bridges" | "subnets"> & {
+export type NatInputs = Pick<NatPlan, "resolver" | "bridges" | "subnets" | "closedPorts"> & {
   readonly directory: ServiceDirectory;
   readonly policies: ReadonlyMap<string, Policy>;
   /** The ports that have a listener, by owner: a service key, or the resolver's address. */
@@ -59,11 +59,25 @@ function listEntryPorts(entry: DirectoryEntry): readonly ServiceAddressPort[] {
   const tasks = listEligibleTasks(entry);
   return protocols.flatMap((protocol) => {
     const ports = new Set(tasks.flatMap((task) => task[protocol]));
-    for (const each of tasks.flatMap(({ targets = [] }) => targets))
-      if (each.protocol === protocol) ports.add(each.port);
+    for (const target of tasks.flatMap(listOpenTargets))
+      if (target.protocol === protocol) ports.add(target.port);
     for (const port of entry.service.wakesAt?.[protocol] ?? []) ports.add(port);
     return [...ports].map((port) => ({ protocol, address: entry.address, port }));
   });
+}
+
+function listOpenTargets({ targets = [], closed = [] }: DiscoveryTask) {
+  return targets.filter(({ protocol, port }) => protocol === "udp" || !closed.includes(port));
+}
+
+/** A frontend's closed ports keep their fast path, on which the pod itself refuses or accepts. */
+function listFastPathPorts(
+  { address, tasks }: DiscoveryService,
+  open: readonly ServiceAddressPort[] = [],
+): readonly ServiceAddressPort[] {
+  const closed = new Set(tasks.flatMap((task) => task.closed ?? []));
+  for (const { protocol, port } of open) if (protocol === "tcp") closed.delete(port);
+  return [...open, ...closed.values().map((port) => ({ protocol: "tcp", address, port }) as const)];
 }
 
 const tcpListeners = countIndex((ports: NatPlan["servicePorts"]) =>
@@ -92,7 +106,9 @@ export function planNat(
       planPolicyGroup(policy, directory, services, ports.get(apiOwner)),
     ),
     podFilters: planPodFilters(directory),
-    fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
+    fastPaths: services
+      .flatMap((service) => listFastPathPorts(service, ports.get(service.key)))
+      .flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
     hairpins: [...directory.containers].flatMap(([address, { task }]) =>
       directory.listFrontendsOf(task.address).map((each) => ({ address, frontend: each.address })),
     ),

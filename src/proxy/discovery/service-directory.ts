@@ -216,7 +216,7 @@ export function selectTargetTasks(
 /**
  * Lists the tasks that are known to listen on a port. For a published port without any, lists all
  * eligible tasks: media and FTP servers open a port just before the client connects. Likewise for a
- * frontend, whose pod may be ready before its port is reported.
+ * frontend, whose port is refused before this if its pods are known not to listen.
  */
 export function listListeningTasks(
   entry: DirectoryEntry,

@@ -35,6 +35,7 @@ import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
 import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { toBinding, withPublicAddress } from "./listeners/bindings.ts";
+import { planClosedPorts } from "./listeners/closed-ports.ts";
 import { ClusterPort } from "./listeners/cluster-port.ts";
 import { ConnectionLimit } from "./listeners/connection-limit.ts";
 import { Frontends } from "./listeners/frontends.ts";
@@ -183,7 +184,7 @@ export class ProxyEngine implements AsyncDisposable {
           return this.#current.table.head.unready ?? this.#impairment.check(isStrict) ?? "ready";
         },
         onAddressAdded: () => {
-          void this.#listeners.retry();
+          void this.#retryListeners();
           this.mesh.network.rebindPublishedPorts();
         },
         serveMesh: (socket, nodes) => this.mesh.transport.serve(socket, nodes),
@@ -342,8 +343,23 @@ export class ProxyEngine implements AsyncDisposable {
       await Promise.all([
         this.#updateListeners(),
         this.mesh.applyTable(this.#current.table, configuration, this.#https.port),
+        // A port that has got an endpoint opens in the same update of the rules.
+        this.#updateClosedPorts(),
       ]);
     } while (await this.#https.cedeIfTaken(configuration, this.#listeners));
+    await this.#updateClosedPorts();
+  }
+
+  async #updateClosedPorts(): Promise<void> {
+    if (this.#configuration === undefined) return;
+    await this.mesh.network.setClosedPorts(
+      planClosedPorts(this.#current.table, this.#configuration, this.#listeners),
+    );
+  }
+
+  async #retryListeners(): Promise<void> {
+    await this.#listeners.retry();
+    await this.#updateClosedPorts();
   }
 
   /** Most tables change only endpoints, which needs no pass over the listeners. */
@@ -384,6 +400,6 @@ export class ProxyEngine implements AsyncDisposable {
     this.#options.workerRole?.sweep?.(nowMs);
     this.mesh.sweep(nowMs);
     void this.#impairment.sweep(nowMs);
-    if (!this.#listeners.areAllOpen) void this.#listeners.retry();
+    if (!this.#listeners.areAllOpen) void this.#retryListeners();
   }
 }

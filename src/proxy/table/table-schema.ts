@@ -60,6 +60,7 @@ const publishedSchema = z.object({
   port,
   proxyProtocol: z.enum(["v1", "v2"]).optional(),
   appProtocol: z.enum(["auto", "http", "tcp"]),
+  isClosed: z.boolean().optional(),
   readsHttp2: z.boolean().optional(),
   backend: backendSchema,
 });

@@ -11,7 +11,7 @@ import {
   type KernelRoute,
   listContainerSubnets,
 } from "../host-routes.ts";
-import type { ServiceAddressPort } from "../nat-plan.ts";
+import type { ClosedPort, ServiceAddressPort } from "../nat-plan.ts";
 import {
   apiOwner,
   deniesAny,
@@ -184,6 +184,7 @@ export class HostNetwork {
   async apply(
     directory: ServiceDirectory,
     { ownPorts, hasChosenNetwork }: HostEnvironment,
+    closedPorts: readonly ClosedPort[],
   ): Promise<void> {
     const { resolver } = this;
     const failures = await this.#openListeners(directory, ownPorts);
@@ -200,7 +201,15 @@ export class HostNetwork {
     const { ports } = this.#listeners;
     this.#problems = describeFailures(failures);
     try {
-      await this.#writeRules({ directory, resolver, bridges, subnets, policies, ports });
+      await this.#writeRules({
+        directory,
+        resolver,
+        bridges,
+        subnets,
+        policies,
+        ports,
+        closedPorts,
+      });
       this.#listeners.closeUnused();
     } catch (error) {
       this.#problems = [

@@ -12,9 +12,10 @@ import {
 } from "../../../lib/index.ts";
 import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
+import { type PortProblem, reservedAddresses, sameValue } from "../../../model/state/index.ts";
 import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../discovery-status.ts";
 import type { IndexedDiscovery } from "../discovery-table.ts";
+import type { ClosedPort } from "../nat-plan.ts";
 import { findPolicyDenial } from "../network-policy.ts";
 import { withoutTasks } from "../plan-nat.ts";
 import { RefusalCounts } from "../refusal-counts.ts";
@@ -70,6 +71,7 @@ export class ServiceNetworkManager {
   #offStatus: DiscoveryStatus | undefined;
   /** Serializes changes to the host. */
   #steps: Promise<unknown> = Promise.resolve();
+  #closedPorts: readonly ClosedPort[] = [];
   #isClosed = false;
   #isChecking = false;
   #isRebindQueued = false;
@@ -106,6 +108,13 @@ export class ServiceNetworkManager {
     if (settings.way !== this.#settings?.way) this.#offStatus = undefined;
     this.#settings = settings;
     this.#setTable(withoutExitedTasks(table));
+    await this.#enqueue(() => this.#reconcile());
+  }
+
+  /** Replaces the published ports that the kernel refuses. */
+  async setClosedPorts(ports: readonly ClosedPort[]): Promise<void> {
+    if (sameValue(ports, this.#closedPorts)) return;
+    this.#closedPorts = ports;
     await this.#enqueue(() => this.#reconcile());
   }
 
@@ -172,6 +181,8 @@ export class ServiceNetworkManager {
     /** Ends the wait for connections, in place of the default grace period. */
     readonly drainSignal?: AbortSignal | undefined;
   }): Promise<{ readonly ended: Promise<unknown> }> {
+    // The rules may outlive this proxy, and must not block the next owner of a port.
+    if (!isReplaced) await this.setClosedPorts([]);
     await this.#enqueue(async () => {
       this.#isClosed = true;
       this.#published[Symbol.dispose]();
@@ -216,7 +227,7 @@ export class ServiceNetworkManager {
       // In a hot restart the old rules are active, so traffic arrives as soon as a socket is
       // adopted.
       if (hasInheritedSockets()) this.#applied.set(directory);
-      await this.#hostNetwork?.apply(directory, settings);
+      await this.#hostNetwork?.apply(directory, settings, this.#closedPorts);
     } catch (error) {
       this.#closeHostNetwork();
       this.#offStatus = { way: "off", ...explainNoRoute(error, range), problems: [] };

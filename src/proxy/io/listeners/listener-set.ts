@@ -75,8 +75,8 @@ export class ListenerSet implements AsyncDisposable {
     return this.#problems.length + this.#absent.size === 0;
   }
 
-  isOpen(port: number): boolean {
-    return this.#open.has(formatPortKey({ port }));
+  isOpen(port: number, address?: string): boolean {
+    return this.#open.has(formatPortKey({ port, address }));
   }
 
   isTaken(port: number): boolean {
