@@ -30,7 +30,7 @@ export function parseChainOwner(chain: string): string | undefined {
 
 /** Whether a chain has rules for each virtual IP. They are disjoint, so their order is irrelevant. */
 export function isAddressChain(table: IptablesTable, chain: string): boolean {
-  return table === "nat" && /-(DOORS|C\d+)$/.test(chain);
+  return table === "nat" && /-(DOORS|DENIED|C\d+)$/.test(chain);
 }
 
 type Parts = Readonly<Record<string, readonly string[]>>;
@@ -56,13 +56,14 @@ export function buildIptablesRules(natPlan: NatPlan): Ruleset {
  * would not reach the client.
  */
 function buildNatChains(
-  { range, resolver, bridges, servicePorts, groups }: NatPlan,
+  { range, resolver, bridges, servicePorts, groups, deniedPorts = [] }: NatPlan,
   chain: Namer,
 ): Parts {
   const served = new Set(servicePorts.map(({ address }) => address));
   const toListeners = (address: string) => `-d ${address} -j ${chain("DOORS")}`;
   return {
     FIRST: [
+      `-d ${range} -j ${chain("DENIED")}`,
       `-o lo ${toListeners(range)}`,
       ...bridges.map((bridge) => `-i ${bridge} -d ${range} -j ${chain("BRIDGE")}`),
     ],
@@ -72,6 +73,9 @@ function buildNatChains(
         `C${id}`,
         addresses.filter((address) => served.has(address)).map(toListeners),
       ]),
+    ),
+    DENIED: deniedPorts.map(
+      ({ source, address, port }) => `-s ${source} -d ${address} -p tcp --dport ${port} -j ACCEPT`,
     ),
     DOORS: servicePorts.map(
       ({ address, protocol, port, listener }) =>

@@ -52,6 +52,13 @@ export type PodFilter = {
   readonly rules: readonly FilterRule[];
 };
 
+/** A TCP port of a virtual IP that network policies deny to a local container, or to the host. */
+export type DeniedPort = {
+  readonly source: string;
+  readonly address: string;
+  readonly port: number;
+};
+
 /** A published TCP port that the proxy has bound, on one IPv4 address or on all. */
 export type ClosedPort = { readonly address?: string; readonly port: number };
 
@@ -77,6 +84,7 @@ export type NatPlan = {
   /** Each container is in exactly one group. */
   readonly groups: readonly PolicyGroup[];
   readonly podFilters?: readonly PodFilter[];
+  readonly deniedPorts?: readonly DeniedPort[];
   /** Published ports that refuse new connections. */
   readonly closedPorts?: readonly ClosedPort[];
   readonly fastPaths: readonly FastPath[];

@@ -104,26 +104,38 @@ function buildListenerRules({ servicePorts: all }: NatPlan): Part {
   };
 }
 
-function buildEntryRules({ range, resolver, groups }: NatPlan): Part {
+function buildEntryRules({ range, resolver, groups, deniedPorts = [] }: NatPlan): Part {
   // The engine's chain at priority -100 would apply its published ports to the range, which is
   // local. An identity translation ends NAT processing before that.
   const identityNat = [`ip daddr ${range} dnat to ip daddr`];
   // A flow that started while this table was missing stays untranslated in conntrack for as long as
   // it sends. A separate zone avoids those stale entries.
   const udpZone = [`ip daddr ${range} meta l4proto udp ct original zone set 7946`];
+  // Left untranslated, for `guard` to refuse.
+  const deny = `ip saddr . ip daddr . tcp dport @denied add @${refusedSet} { ip saddr . ip daddr counter } accept`;
   return {
     sets: {
+      denied: {
+        type: "ipv4_addr . ipv4_addr . inet_service",
+        elements: deniedPorts.map(
+          ({ source, address, port }) => `${source} . ${address} . ${port}`,
+        ),
+      },
       callers: buildGroupMap(groups, "calls"),
       [refusedSet]: { type: "ipv4_addr . ipv4_addr; flags dynamic; size 4096", elements: [] },
     },
     chains: {
       from_containers: {
         hook: "nat hook prerouting priority -110",
-        rules: [`ip daddr ${resolver} goto doors`, `ip daddr ${range} ip saddr vmap @callers`],
+        rules: [
+          `ip daddr ${resolver} goto doors`,
+          deny,
+          `ip daddr ${range} ip saddr vmap @callers`,
+        ],
       },
       from_machine: {
         hook: "nat hook output priority -110",
-        rules: [`ip daddr ${range} goto doors`],
+        rules: [deny, `ip daddr ${range} goto doors`],
       },
       zone_from_containers: { hook: "filter hook prerouting priority -300", rules: udpZone },
       zone_from_machine: { hook: "filter hook output priority -300", rules: udpZone },

@@ -3,6 +3,12 @@
 import { countIndex } from "../../lib/map-index.ts";
 import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import { apiAddress, apiPort } from "../../model/state/network/address-range.ts";
+import {
+  type DenialInputs,
+  findChangedSources,
+  listDependentFrontends,
+  planDeniedPorts,
+} from "./denied-ports.ts";
 import type { DiscoveryService, DiscoveryTask, IndexedDiscovery } from "./discovery-table.ts";
 import type { FastPath, NatPlan, NatUpdate, PolicyGroup, ServiceAddressPort } from "./nat-plan.ts";
 import { findPolicyDenial } from "./network-policy.ts";
@@ -28,12 +34,10 @@ type Policy = {
   readonly members: readonly string[];
 };
 
-export type NatInputs = Pick<NatPlan, "resolver" | "bridges" | "subnets" | "closedPorts"> & {
-  readonly directory: ServiceDirectory;
-  readonly policies: ReadonlyMap<string, Policy>;
-  /** The ports that have a listener, by owner: a service key, or the resolver's address. */
-  readonly ports: ReadonlyMap<string, NatPlan["servicePorts"]>;
-};
+export type NatInputs = Pick<NatPlan, "resolver" | "bridges" | "subnets" | "closedPorts"> &
+  DenialInputs & {
+    readonly policies: ReadonlyMap<string, Policy>;
+  };
 
 export function planResolverPorts(resolver: string): readonly ServiceAddressPort[] {
   return protocols.map((protocol) => ({ protocol, address: resolver, port: dnsPort }));
@@ -86,9 +90,15 @@ const tcpListeners = countIndex((ports: NatPlan["servicePorts"]) =>
 
 /** Plans the rules for the local containers, and for the virtual IPs of `owners`: by default, all. */
 export function planNat(
-  { directory, policies, ports, ...host }: NatInputs,
-  owners: readonly string[] = [host.resolver, apiOwner, ...directory.table.services.keys()],
+  inputs: NatInputs,
+  owners: readonly string[] = [
+    inputs.resolver,
+    apiOwner,
+    ...inputs.directory.table.services.keys(),
+  ],
+  changedSources: ReadonlySet<string> = new Set(),
 ): NatPlan {
+  const { directory, policies, ports, deniedPairsMax: _, ...host } = inputs;
   const services = owners.flatMap((key) => directory.table.services.get(key) ?? []);
   const servicePorts = owners.flatMap((key) => ports.get(key) ?? []);
   return {
@@ -106,6 +116,7 @@ export function planNat(
       planPolicyGroup(policy, directory, services, ports.get(apiOwner)),
     ),
     podFilters: planPodFilters(directory),
+    deniedPorts: planDeniedPorts(inputs, owners, changedSources),
     fastPaths: services
       .flatMap((service) => listFastPathPorts(service, ports.get(service.key)))
       .flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
@@ -132,13 +143,20 @@ export function planNatUpdate(before: NatInputs, after: NatInputs): NatUpdate {
     ...diffMaps(before.directory.table.services, services),
     ...diffMaps(before.ports, after.ports),
   ];
-  const owners = new Set([apiOwner, ...changes.map(({ key }) => key)]);
+  const frontends = [before, after].flatMap(({ directory }) =>
+    changes.flatMap(({ key }) => listDependentFrontends(directory, key)),
+  );
+  const owners = new Set([apiOwner, ...changes.map(({ key }) => key), ...frontends]);
   for (const change of diffMaps(before.policies, after.policies)) {
     const policy = change.before ?? change.after;
     if (policy === undefined || change.before?.id === change.after?.id) continue;
     for (const to of services.values()) if (mayReach(policy, to)) owners.add(to.key);
   }
-  return { before: planNat(before, [...owners]), after: planNat(after, [...owners]) };
+  const sources = findChangedSources(before, after);
+  return {
+    before: planNat(before, [...owners], sources),
+    after: planNat(after, [...owners], sources),
+  };
 }
 
 const allowListMentions = countIndex(({ key, allow }: DiscoveryService) =>

@@ -54,6 +54,17 @@ export function findPodDenial(
   );
 }
 
+/** Like `findPodDenial`, on the client's node. A node may always reach its own pods, as probes do. */
+export function checkPodPolicy(
+  directory: ServiceDirectory,
+  origin: ServiceTask | "machine" | "outside",
+  task: DiscoveryTask,
+  port: TargetPort,
+) {
+  if (origin === "machine" && task.nodeId === directory.table.self) return undefined;
+  return findPodDenial(directory, typeof origin === "string" ? undefined : origin, task, port);
+}
+
 /** A local container, by its bridge address. */
 type Neighbour = Party & { readonly bridgeAddress: string };
 

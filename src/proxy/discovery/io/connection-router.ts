@@ -11,7 +11,7 @@ import { type DiscoveryTask, ranks } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { findPolicyDenial } from "../network-policy.ts";
 import { canUseFastPath } from "../plan-nat.ts";
-import { findPodDenial } from "../pod-policy.ts";
+import { checkPodPolicy } from "../pod-policy.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import { TaskRoundRobin } from "../round-robin.ts";
 import { isStillWaking } from "../scale-from-zero.ts";
@@ -222,7 +222,7 @@ export class ConnectionRouter {
     servicePort: ServiceAddressPort,
     tasks: Iterable<DiscoveryTask>,
   ): Iterable<DiscoveryTask> {
-    let refusal: ReturnType<typeof findPodDenial>;
+    let refusal: ReturnType<typeof checkPodPolicy>;
     for (const task of tasks) {
       refusal = checkPodPolicy(directory, origin, task, servicePort);
       if (refusal === undefined) yield task;
@@ -327,22 +327,6 @@ export class ConnectionRouter {
     usage.begin(task.id);
     return () => usage.end(task.id);
   }
-}
-
-/** A node may always reach its own pods, as probes do. */
-function checkPodPolicy(
-  directory: ServiceDirectory,
-  origin: ConnectionOrigin,
-  task: DiscoveryTask,
-  servicePort: ServiceAddressPort,
-) {
-  if (origin === "machine" && task.nodeId === directory.table.self) return undefined;
-  return findPodDenial(
-    directory,
-    typeof origin === "string" ? undefined : origin,
-    task,
-    servicePort,
-  );
 }
 
 function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {

@@ -4,6 +4,7 @@
 import { messageOf } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { isInRange, parseCidr } from "../../../model/state/index.ts";
+import { hasIsolatedPods } from "../denied-ports.ts";
 import type { DiscoveryBackend, DiscoveryStatus } from "../discovery-status.ts";
 import {
   findBridges,
@@ -251,9 +252,10 @@ export class HostNetwork {
     return failures;
   }
 
-  async #writeRules(inputs: NatInputs): Promise<void> {
+  async #writeRules(desired: NatInputs): Promise<void> {
     const { firewall } = this.#choice;
     if (firewall === undefined) return;
+    const inputs = { ...desired, deniedPairsMax: firewall.deniedPairsMax };
     const written = this.#written;
     const writeAll = () => firewall.apply(planNat(inputs));
     this.#written = undefined;
@@ -282,7 +284,9 @@ export class HostNetwork {
   async takeRefused(): Promise<readonly RefusedPackets[]> {
     const written = this.#written;
     const refusesAny =
-      written && deniesAny(written.policies, [...written.directory.table.services.values()]);
+      written &&
+      (hasIsolatedPods(written.directory) ||
+        deniesAny(written.policies, [...written.directory.table.services.values()]));
     return (refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
   }
 

@@ -13,11 +13,12 @@ import {
 import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses, sameValue } from "../../../model/state/index.ts";
+import { findPortDenial } from "../denied-ports.ts";
 import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../discovery-status.ts";
 import type { IndexedDiscovery } from "../discovery-table.ts";
 import type { ClosedPort } from "../nat-plan.ts";
 import { findPolicyDenial } from "../network-policy.ts";
-import { withoutTasks } from "../plan-nat.ts";
+import { planServicePorts, withoutTasks } from "../plan-nat.ts";
 import { RefusalCounts } from "../refusal-counts.ts";
 import { listLocalServices, ServiceDirectory } from "../service-directory.ts";
 import { ConnectionDispatcher } from "./connection-dispatcher.ts";
@@ -30,6 +31,7 @@ import {
   explainNoRoute,
   removeOtherBackendRules,
 } from "./netfilter/choose-backend.ts";
+import type { RefusedPackets } from "./netfilter/firewall.ts";
 import { PublishedListeners } from "./published-listeners.ts";
 import { readStoredResolver } from "./resolver-lock.ts";
 
@@ -135,10 +137,8 @@ export class ServiceNetworkManager {
     await this.#enqueue(async () => {
       const directory = this.#applied.get();
       for (const packets of (await this.#hostNetwork?.takeRefused()) ?? []) {
-        const from = directory?.containers.get(packets.from)?.service;
-        const to = directory?.entries.get(packets.to)?.service;
-        const why = from && to && findPolicyDenial(from, to);
-        if (why) this.#refusals.add({ from: from.key, to: to.key, why }, packets.count);
+        const refusal = directory && explainRefusal(directory, packets);
+        if (refusal) this.#refusals.add(refusal, packets.count);
       }
     });
     return this.#refusals.take();
@@ -280,6 +280,19 @@ export class ServiceNetworkManager {
       ? this.#published.apply(directory, settings.host, settings.publicAddress)
       : this.#reconcile());
   }
+}
+
+/** The kernel counts by address, so any denied port of that address gives the reason. */
+function explainRefusal(directory: ServiceDirectory, packets: RefusedPackets) {
+  const from = directory.containers.get(packets.from)?.service;
+  const to = directory.entries.get(packets.to)?.service;
+  if (to === undefined) return undefined;
+  const why = from && findPolicyDenial(from, to);
+  if (why) return { from: from.key, to: to.key, why };
+  return planServicePorts(to)
+    .filter(({ protocol, address }) => protocol === "tcp" && address === packets.to)
+    .map((servicePort) => findPortDenial(directory, packets.from, servicePort))
+    .find((denial) => denial !== undefined);
 }
 
 function withoutExitedTasks(table: IndexedDiscovery): IndexedDiscovery {

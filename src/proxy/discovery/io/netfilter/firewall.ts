@@ -9,6 +9,8 @@ export type RefusedPackets = { readonly from: string; readonly to: string; reado
 export interface DiscoveryFirewall {
   /** Whether it implements the fast paths of a NAT plan. */
   readonly hasFastPath: boolean;
+  /** The most pairs of a source and a port for which it can afford rules. */
+  readonly deniedPairsMax: number;
   /** Limitations of this kernel, as full sentences. */
   readonly problems: readonly string[];
   /** Replaces all rules, including an earlier proxy's, as atomically as it can. */

@@ -36,6 +36,8 @@ export async function openIptables(resolver: string): Promise<DiscoveryFirewall>
 
 class Iptables implements DiscoveryFirewall {
   readonly hasFastPath = false;
+  /** Each new connection walks these rules. */
+  readonly deniedPairsMax = 2_000;
   problems: readonly string[] = [];
   readonly #resolver: string;
   #written: RuleCounts | undefined;

@@ -56,6 +56,7 @@ export function nft(lines: readonly string[], flags: readonly string[] = []): Pr
 
 class Nftables implements DiscoveryFirewall {
   readonly hasFastPath = true;
+  readonly deniedPairsMax = 50_000;
   readonly problems: readonly string[];
   readonly #table: string;
   readonly #capabilities: Capabilities;
