@@ -135,6 +135,7 @@ function planFrontendBackend(
     );
   });
   const { tiers } = entry;
+  const affinityTimeoutMs = affinity === "address" ? record?.affinityTimeoutMs : undefined;
   return {
     service: key,
     ...(appProtocol === "h2c" && { isH2c: true }),
@@ -142,7 +143,11 @@ function planFrontendBackend(
       (task) => planEndpoint(inputs, task, port) ?? [],
     ),
     ...((tiers ?? affinity) && {
-      balancing: { ...(tiers && { tiers }), ...(affinity && { affinity }) },
+      balancing: {
+        ...(tiers && { tiers }),
+        ...(affinity && { affinity }),
+        ...(affinityTimeoutMs && { affinityTimeoutMs }),
+      },
     }),
   };
 }

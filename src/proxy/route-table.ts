@@ -31,6 +31,8 @@ export type Endpoint = {
 /** Load balancing settings that differ from the defaults. */
 export type Balancing = BalanceSpec & {
   readonly affinity?: "cookie" | "address" | undefined;
+  /** Address affinity ends once a client has been idle for this long. */
+  readonly affinityTimeoutMs?: number | undefined;
   readonly tiers?: LocalityTiers | undefined;
   /** The canary endpoints and their share of requests, from 0 to 1. */
   readonly canary?: { readonly taskIds: readonly string[]; readonly share: number } | undefined;

@@ -3,6 +3,7 @@
 import { pickByRendezvous } from "../../lib/rendezvous.ts";
 import { hash32 } from "../../lib/text-hash.ts";
 import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
+import type { ClientSessions } from "../discovery/index.ts";
 import type { Backend, Balancing } from "../route-table.ts";
 import { affinityToken, StickyCookie } from "./affinity.ts";
 import type { ConnectionPins } from "./connection-pins.ts";
@@ -26,6 +27,8 @@ export class Balancer<E extends Replica> {
   readonly #stable: ReplicaPool<E>;
   readonly #canary: ReplicaPool<E>;
   readonly #draws: GoldenRatioSequence;
+  readonly #sessions: ClientSessions | undefined;
+  #service = "";
   #endpoints: readonly E[] = [];
   #balancing: Balancing = {};
   #canaryShare = 0;
@@ -34,7 +37,8 @@ export class Balancer<E extends Replica> {
   #retryCredit = retryCreditMax;
 
   /** `start` is the initial round-robin offset. It is random, so that nodes start differently. */
-  constructor(endpoints: readonly E[], start: number) {
+  constructor(endpoints: readonly E[], start: number, sessions?: ClientSessions) {
+    this.#sessions = sessions;
     this.#stable = new ReplicaPool(start);
     this.#canary = new ReplicaPool(start);
     this.#draws = new GoldenRatioSequence(start);
@@ -61,6 +65,7 @@ export class Balancer<E extends Replica> {
       canary?.taskIds.includes(taskId) ? "canaries" : "stable",
     );
     this.#endpoints = endpoints;
+    this.#service = service;
     this.#balancing = balancing;
     this.#stable.replace(stable, balancing);
     this.#canary.replace(canaries, balancing);
@@ -105,7 +110,7 @@ export class Balancer<E extends Replica> {
   next(nowMs: number, tried?: ReadonlySet<E>, client?: BalancerClient): E | undefined {
     const preferred =
       client !== undefined && this.hasAddressAffinity
-        ? this.#pickByAddress(hash32(client.address), nowMs, tried)
+        ? this.#pickByAddress(this.#hashClient(client, nowMs), nowMs, tried)
         : this.#drawPool().pick(nowMs, tried);
     return preferred ?? this.#pickAny(nowMs, tried);
   }
@@ -151,6 +156,11 @@ export class Balancer<E extends Replica> {
   #drawPool(): ReplicaPool<E> {
     const share = this.#canaryShare;
     return share > 0 && this.#draws.next() < share ? this.#canary : this.#stable;
+  }
+
+  #hashClient({ address }: BalancerClient, nowMs: number): number {
+    const affinity = { service: this.#service, timeoutMs: this.#balancing.affinityTimeoutMs };
+    return this.#sessions?.hash(address, affinity, nowMs) ?? hash32(address);
   }
 
   #pickByAddress(client: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {

@@ -70,6 +70,7 @@ const frontendSchema = z.object({
   isHeadless: optionalTrue,
   externalName: text.optional(),
   isSticky: optionalTrue,
+  affinityTimeoutMs: z.number().optional(),
 });
 
 export const discoveryServiceSchema = z.object({

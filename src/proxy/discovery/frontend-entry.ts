@@ -32,7 +32,7 @@ export function planFrontendEntry(
   const address = frontend?.record.address;
   if (frontend === undefined || address === undefined) return undefined;
   const { record, namespace } = frontend;
-  const { isHeadless, externalName, isSticky } = record;
+  const { isHeadless, externalName, isSticky, affinityTimeoutMs } = record;
   const selected = selectPods(state, frontend);
   // A successor without a readiness probe gets the traffic before its ports are reported.
   const isReplacing = selected.some(({ task }) => task.desired !== "running");
@@ -67,6 +67,7 @@ export function planFrontendEntry(
       ...(isHeadless && { isHeadless }),
       ...(externalName && { externalName }),
       ...(isSticky && { isSticky }),
+      ...(affinityTimeoutMs && { affinityTimeoutMs }),
     },
     ...planPublishedRanges(listPublishedPorts(record)),
     ...(tiers && { tiers }),

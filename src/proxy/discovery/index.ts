@@ -1,6 +1,7 @@
 /** Service discovery: DNS names, virtual IPs and the network policy between services. */
 
 export { findDestination } from "./authorize-connection.ts";
+export { ClientSessions } from "./client-sessions.ts";
 export { describeServices, listDependentServices } from "./describe-services.ts";
 export {
   type DiscoveryBackend,

@@ -2,7 +2,6 @@
 
 import { type Random, randomBelow } from "../../lib/index.ts";
 import { pickByRendezvous } from "../../lib/rendezvous.ts";
-import { hash32 } from "../../lib/text-hash.ts";
 import { type DiscoveryTask, type IpProtocol, ranks } from "./discovery-table.ts";
 import { groupByLocality } from "./locality.ts";
 import { type DirectoryEntry, listListeningTasks, selectTargetTasks } from "./service-directory.ts";
@@ -12,8 +11,8 @@ export type RoundRobinTarget = {
   readonly port: number;
   /** The kernel's fast path has already given local containers their share. */
   readonly isPastFastPath: boolean;
-  /** Identifies the client for session affinity. */
-  readonly client?: string | undefined;
+  /** Set for session affinity. */
+  readonly clientHash?: number | undefined;
 };
 
 type Rotation = { readonly tasks: readonly DiscoveryTask[]; cursor: number };
@@ -32,9 +31,9 @@ export class TaskRoundRobin {
     const rotation = this.#getRotation(entry, target);
     const { tasks, cursor } = rotation;
     const first =
-      entry.service.frontend?.isSticky && target.client !== undefined
+      target.clientHash !== undefined
         ? pickByRendezvous(
-            hash32(target.client),
+            target.clientHash,
             tasks.map((task) => ({ taskId: task.id, task })),
             () => true,
           )?.task

@@ -1,33 +1,15 @@
 // Per-client rate limiting with token buckets.
 
+import { type Buckets, RecentBuckets } from "../../lib/buckets.ts";
 import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
 import { ipv6Network } from "../ip-address.ts";
-
-/** A client's bucket is kept until at least this many other clients have been seen. */
-export const trackedClientsMin = 32_768;
 
 /** Groups IPv6 clients by /64, since one client controls the whole prefix. */
 export function clientKey(address: string): string {
   return address.includes(":") ? ipv6Network(address) : address;
 }
 
-/** Token buckets, each stored as the time at which it is full again. An unknown one is 0. */
-export interface Buckets {
-  update(key: string, change: (fullAtMs: number) => number): void;
-}
-
-class RecentBuckets implements Buckets {
-  #recent = new Map<string, number>();
-  #earlier = new Map<string, number>();
-
-  update(key: string, change: (fullAtMs: number) => number): void {
-    this.#recent.set(key, change(this.#recent.get(key) ?? this.#earlier.get(key) ?? 0));
-    if (this.#recent.size >= trackedClientsMin)
-      [this.#earlier, this.#recent] = [this.#recent, new Map()];
-  }
-}
-
-/** Limits the requests of each client to one route. */
+/** Limits the requests of each client to one route. A bucket is the time at which it is full again. */
 export class RateLimiter {
   readonly #intervalMs: number;
   readonly #aheadMs: number;

@@ -45,6 +45,7 @@ const endpointSchema = z.object({
 const balancingSchema = z.object({
   ...balanceSpec.shape,
   affinity: z.enum(["cookie", "address"]).optional(),
+  affinityTimeoutMs: z.number().optional(),
   tiers: localityTiersSchema.optional(),
   canary: z.object({ taskIds: z.array(text).readonly(), share: z.number() }).optional(),
 });

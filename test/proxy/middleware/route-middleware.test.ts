@@ -5,11 +5,12 @@ import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { brotliDecompressSync, createBrotliDecompress, createGunzip, gunzipSync } from "node:zlib";
 import t from "tap";
+import { trackedClientsMin } from "../../../src/lib/buckets.ts";
 import {
   PasswordVerifier,
   waitingPerClientMax,
 } from "../../../src/proxy/io/middleware/password-verifier.ts";
-import { RateLimiter, trackedClientsMin } from "../../../src/proxy/middleware/rate-limiter.ts";
+import { RateLimiter } from "../../../src/proxy/middleware/rate-limiter.ts";
 import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
 import {
   backend,

@@ -12,17 +12,21 @@ import type {
   FrontendRecord,
 } from "../../../model/state/frontends/frontend-record.ts";
 import { isAddressFree } from "../../../model/state/fsm/apply-addresses.ts";
+import {
+  affinityTimeoutMinVersion,
+  clusterVersionOf,
+} from "../../../model/state/fsm/cluster-version.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { Compiled, InspectContext, WriteContext } from "../resource.ts";
-import { allocatesNodePorts } from "./service-defaults.ts";
+import { allocatesNodePorts, defaultAffinitySeconds } from "./service-defaults.ts";
 
 export function compileService(
   service: IService,
   context: WriteContext<IService>,
 ): Compiled<IService> {
-  const record = toFrontend(service);
+  const record = { ...toFrontend(service), ...compileAffinityTimeout(service, context) };
   checkAddressFree(record, context);
   checkPortsFree(service, record, context);
   inspectService(service, context);
@@ -62,6 +66,22 @@ function toFrontend({ spec = {}, metadata }: IService): FrontendRecord {
     ...(spec.sessionAffinity === "ClientIP" && { isSticky: true }),
     ...(locality && { locality }),
   };
+}
+
+/** The default timeout needs no state, so that all nodes keep choosing the same pod for a client. */
+function compileAffinityTimeout(
+  { spec }: IService,
+  { view, findings }: WriteContext<IService>,
+): Pick<FrontendRecord, "affinityTimeoutMs"> {
+  const seconds = spec?.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds;
+  if (seconds === defaultAffinitySeconds) return {};
+  if (clusterVersionOf(view.state) >= affinityTimeoutMinVersion)
+    return { affinityTimeoutMs: seconds * 1_000 };
+  findings.warn(
+    "spec.sessionAffinityConfig.clientIP.timeoutSeconds",
+    "affinity does not expire yet. Upgrade every node, and then change the Service again",
+  );
+  return {};
 }
 
 function chooseLocality(

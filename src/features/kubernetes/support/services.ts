@@ -1,4 +1,3 @@
-import { defaultAffinitySeconds } from "../services/service-defaults.ts";
 import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
 
 export const serviceVerdicts: Verdicts = {
@@ -46,10 +45,9 @@ export const serviceVerdicts: Verdicts = {
     "UDP",
   ]),
   ...works("SessionAffinityConfig", "clientIP"),
-  ...warns(
+  ...works(
     "ClientIPConfig",
     "timeoutSeconds",
-    "affinity is a hash of the client's address, and does not expire",
-    [defaultAffinitySeconds],
+    "with the default, an idle client returns to the same pod",
   ),
 };

@@ -38,6 +38,8 @@ export const frontendRecordSchema = z.object({
   includesUnready: optionalTrue,
   /** Routes all connections from one client address to the same pod. */
   isSticky: optionalTrue,
+  /** A client that was idle for this long is balanced again. */
+  affinityTimeoutMs: z.int().positive().optional(),
   locality: z.enum(balanceLocalities).optional(),
 });
 

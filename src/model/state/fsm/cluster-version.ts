@@ -76,6 +76,8 @@ export const poolControlMinVersion = 8;
 export const podWritesMinVersion = 8;
 /** The labels, annotations and deadline of a running pod can change. */
 export const podEditsMinVersion = 8;
+/** The session affinity of a frontend can expire. */
+export const affinityTimeoutMinVersion = 8;
 /** Nodes announce the shutdown of their hosts. */
 export const shutdownMinVersion = 8;
 /** A node can extend its leases for a restart of its daemon. */
@@ -366,6 +368,14 @@ const versionGates: readonly {
     appliesTo: (command) =>
       command.kind === "put_object" &&
       (command.object.kind === "Lease" || command.isRenewal === true),
+  },
+  {
+    rules: affinityTimeoutMinVersion,
+    name: "A timeout for session affinity",
+    appliesTo: (command) =>
+      command.kind === "put_object" &&
+      command.record?.type === "frontend" &&
+      command.record.affinityTimeoutMs !== undefined,
   },
   {
     rules: shutdownMinVersion,

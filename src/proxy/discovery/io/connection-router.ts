@@ -7,6 +7,7 @@ import {
   type ConnectionAuthorization,
   findDestination,
 } from "../authorize-connection.ts";
+import { ClientSessions } from "../client-sessions.ts";
 import { type DiscoveryTask, ranks } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { findPolicyDenial } from "../network-policy.ts";
@@ -72,6 +73,7 @@ type Attempt = (
 export class ConnectionRouter {
   readonly #options: ConnectionRouterOptions & RouterContext;
   readonly #roundRobin: TaskRoundRobin;
+  readonly #sessions = new ClientSessions();
 
   constructor(options: ConnectionRouterOptions & RouterContext) {
     this.#options = options;
@@ -198,8 +200,8 @@ export class ConnectionRouter {
     )
       return false;
     const isPastFastPath = this.#isPastFastPath(origin, entry, servicePort);
-    const client = identifyClient(origin);
-    const tasks = this.#roundRobin.order(entry, { ...servicePort, isPastFastPath, client });
+    const clientHash = this.#hashClient(origin, entry);
+    const tasks = this.#roundRobin.order(entry, { ...servicePort, isPastFastPath, clientHash });
     const failedNodes = new Set<NodeId>();
     let attempts = 0;
     for (const task of this.#filterByPolicy(directory, origin, servicePort, tasks)) {
@@ -213,6 +215,14 @@ export class ConnectionRouter {
       if (failure !== "absent") failedNodes.add(task.nodeId);
     }
     return false;
+  }
+
+  /** Undefined without session affinity. */
+  #hashClient(origin: ConnectionOrigin, { service }: DirectoryEntry): number | undefined {
+    if (origin === "outside" || !service.frontend?.isSticky) return undefined;
+    const address = origin === "machine" ? origin : origin.task.address;
+    const affinity = { service: service.key, timeoutMs: service.frontend.affinityTimeoutMs };
+    return this.#sessions.hash(address, affinity, performance.now());
   }
 
   /** Skips the tasks that a network policy denies, and counts one refusal if none is left. */
@@ -332,9 +342,4 @@ export class ConnectionRouter {
 function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {
   if (typeof origin === "string") return { kind: origin };
   return { kind: "task", task: origin.task.id, address: origin.task.address };
-}
-
-function identifyClient(origin: ConnectionOrigin): string | undefined {
-  if (origin === "outside") return undefined;
-  return origin === "machine" ? origin : origin.task.address;
 }

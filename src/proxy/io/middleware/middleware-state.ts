@@ -1,9 +1,9 @@
 // State that the middleware of all routes shares: passwords, compressors, rate limits and trusted
 // proxies.
 
+import type { Buckets } from "../../../lib/buckets.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
-import type { Buckets } from "../../middleware/rate-limiter.ts";
 import { ConcurrencyLimit } from "../concurrency-limit.ts";
 import { PasswordVerifier } from "./password-verifier.ts";
 

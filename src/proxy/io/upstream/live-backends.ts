@@ -6,6 +6,7 @@ import { RefCountedMap } from "../../../lib/ref-counted.ts";
 import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
 import type { TrafficCounts } from "../../control-protocol.ts";
+import { ClientSessions } from "../../discovery/index.ts";
 import type { Backend, Endpoint } from "../../route-table.ts";
 import { emptyTable, findFallbackEndpoints, type IndexedTable } from "../../table/indexed-table.ts";
 import type { VersionedTable } from "../../table/table-patch.ts";
@@ -37,6 +38,7 @@ export class LiveBackends implements Disposable {
   readonly #context: ProxyContext;
   readonly #demands: DemandTracker;
   readonly #random: Random;
+  readonly #sessions = new ClientSessions(() => this.#context.middleware.buckets);
   #applied: { readonly table: IndexedTable; readonly nodeTimeoutMs?: number | undefined } = {
     table: emptyTable,
   };
@@ -150,8 +152,8 @@ export class LiveBackends implements Disposable {
     const known = this.#backends.get(key);
     // Use a wide range, since a backend starts with few endpoints and gains more later.
     const start = randomBelow(this.#random, cursorRange);
-    const balancer = known?.balancer ?? new Balancer(endpoints, start);
-    const sniffBalancer = known?.sniffBalancer ?? new Balancer(endpoints, start);
+    const balancer = known?.balancer ?? new Balancer(endpoints, start, this.#sessions);
+    const sniffBalancer = known?.sniffBalancer ?? new Balancer(endpoints, start, this.#sessions);
     balancer.replace(endpoints, backend);
     sniffBalancer.replace(endpoints, backend);
     const live = {

@@ -1,7 +1,7 @@
-// Rate limit buckets in memory that all worker threads share.
+// The buckets of rate limits and session affinity, in memory that all worker threads share.
 
 import { hash, randomFillSync } from "node:crypto";
-import type { Buckets } from "../../middleware/rate-limiter.ts";
+import type { Buckets } from "../../../lib/buckets.ts";
 
 const rows = 32_768;
 const bucketsPerRow = 8;

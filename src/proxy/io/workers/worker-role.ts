@@ -1,4 +1,4 @@
-import type { Buckets } from "../../middleware/rate-limiter.ts";
+import type { Buckets } from "../../../lib/buckets.ts";
 import type { IndexedTable } from "../../table/indexed-table.ts";
 import type { ConnectionCounts } from "../listeners/connection-limit.ts";
 import type { DesiredListener, PortSharer } from "../listeners/listener-set.ts";
