@@ -20,7 +20,7 @@ export const dataProtocols: readonly string[] = ["skein-data/2", "skein-data/1"]
 const taskOnlyProtocol = "skein-data/1";
 /** The mesh protocol that has a send window and bulk links. */
 export const bulkMeshProtocol = "skein-calls/3";
-/** ALPN names of the link that service connections share. `skein-calls/2` is reserved (decision 41). */
+/** ALPN names of the link that service connections share. `skein-calls/2` is reserved for release 0.2. */
 export const meshProtocols: readonly string[] = [bulkMeshProtocol, "skein-calls/1"];
 
 /** All TLS 1.3 suites. Node.js prefers AES-256, which is slower and stronger than the keys. */
