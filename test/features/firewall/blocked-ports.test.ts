@@ -83,6 +83,14 @@ t.test("hand-written iptables and nftables rules are traced too", async (t) => {
   ]);
 });
 
+t.test("a node port that the proxy refuses does not count as blocked", async (t) => {
+  const own = parseIptables(`-P INPUT ACCEPT
+-A INPUT -j SKEIN
+-A SKEIN -j SKEIN-198.18.0.1-NEW
+-A SKEIN-198.18.0.1-NEW -p tcp --dport 30000 -j REJECT`);
+  t.strictSame(commands([own], tcp(30_000)), []);
+});
+
 t.test("a node report truncates no command", async (t) => {
   const ports = Array.from({ length: 20 }, (_, index) =>
     tcp(20_000 + 10 * index, 20_005 + 10 * index),

@@ -24,6 +24,8 @@ export function parseIptables(listing: string): PacketFilter {
   const unquoted = listing.replaceAll(/"(?:\\.|[^"\\])*"/g, "text");
   const lines = unquoted.matchAll(/^-A (\S+)(.*?) -([jg]) (\S+)/gm);
   for (const [, chain = "", matches = "", verb, target = ""] of lines) {
+    // The proxy's own rules refuse a published port while it has no endpoint.
+    if (/^SKEIN-[\d.]+-/.test(chain)) continue;
     const options = matches.matchAll(/( !)? (-\S+)(?: ([^-!\s]\S*))?/g);
     const conditions = [...options].map(([, not, option = "", value = ""]) => {
       const condition = parseOption(option, value.split(","));
