@@ -85,6 +85,8 @@ function chooseFormat(backup: CompleteBackup): number {
   if (owners?.some(({ kind }) => kind === "repository")) return 5;
   if (objects?.some(({ record }) => record?.type === "pod")) return 5;
   if (objects?.some(({ record }) => hasUsersSecret(record))) return 5;
+  if (objects?.some(({ record }) => record?.type === "frontend" && record.affinityTimeoutMs))
+    return 5;
   if (automations?.some(isVersion8Source)) return 5;
   if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
   if (
