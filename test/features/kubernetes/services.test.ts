@@ -2,6 +2,7 @@ import t from "tap";
 import { serviceSpec } from "../../builders.ts";
 import { podsOf } from "../../model/state/objects/frontend-builders.ts";
 import { type Document, KubeHarness } from "./harness.ts";
+import { createPlanner } from "./routes/fixture.ts";
 
 function service(spec: object = {}, metadata: object = {}) {
   return {
@@ -39,6 +40,17 @@ t.test(
     t.equal(alias.spec.clusterIP, undefined);
   },
 );
+
+t.test("an affinity timeout reaches the cluster IP and the node port", async (t) => {
+  await using kube = await KubeHarness.start();
+  const sticky = { type: "NodePort", sessionAffinity: "ClientIP" };
+  await kube.apply(
+    service({ ...sticky, sessionAffinityConfig: { clientIP: { timeoutSeconds: 15 } } }),
+  );
+  const { names, publishedPorts } = createPlanner(kube)();
+  t.equal(names?.services.find(({ frontend }) => frontend)?.frontend?.affinityTimeoutMs, 15_000);
+  t.equal(publishedPorts[0]?.backend.balancing?.affinityTimeoutMs, 15_000);
+});
 
 t.test("an exported Service applies again, also one from another cluster", async (t) => {
   await using kube = await KubeHarness.start();

@@ -108,6 +108,19 @@ t.test(
   },
 );
 
+t.test("with unready pods included, a terminating pod serves while no other listens", async (t) => {
+  const ports = [{ ...webPort, nodePort: 30_000 }];
+  const cluster = webOn("n2", "n3").expose("web", { includesUnready: true, ports }).stop("web1");
+  const listEndpoints = () =>
+    planRoutes(cluster.inputs()).publishedPorts[0]?.backend.endpoints.map(({ taskId }) => taskId);
+  t.equal(targetsOf(cluster), "web2:80");
+  t.strictSame(listEndpoints(), ["web2"]);
+  t.equal(targetsOf(cluster.setNetwork("web2", { tcp: [] })), "web1:80");
+  t.strictSame(listEndpoints(), ["web1"]);
+  cluster.setMember("n2", "failed");
+  t.strictSame(listEndpoints(), ["web2"]);
+});
+
 t.test("a frontend prefers near pods if asked to, and avoids suspect nodes", async (t) => {
   const cluster = webOn("n1", "n2", "n3").setMember("n3", "suspect");
   t.equal(targetsOf(cluster), "web1:80 web2:80");

@@ -4,10 +4,26 @@ import { compileIpBlock } from "../../../../src/features/kubernetes/policies/ip-
 import { nodeId, randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 import { isInRange, parseCidr } from "../../../../src/model/state/index.ts";
 import { authorizeConnection } from "../../../../src/proxy/discovery/authorize-connection.ts";
-import { type IpProtocol, planStartupIsolation } from "../../../../src/proxy/discovery/index.ts";
-import type { PodFilter } from "../../../../src/proxy/discovery/nat-plan.ts";
+import {
+  type IpProtocol,
+  planStartupIsolation,
+  ServiceDirectory,
+} from "../../../../src/proxy/discovery/index.ts";
+import type { NatPlan, PodFilter } from "../../../../src/proxy/discovery/nat-plan.ts";
+import { buildIpTable } from "../../../../src/proxy/discovery/nft-rules.ts";
+import {
+  type NatInputs,
+  planNat,
+  planNatUpdate,
+} from "../../../../src/proxy/discovery/plan-nat.ts";
 import { planPodFilters } from "../../../../src/proxy/discovery/pod-policy.ts";
-import { defined, directoryOf } from "../../../proxy/discovery/discovery-fixture.ts";
+import {
+  discoveryOf,
+  type IndexedTable,
+  indexTable,
+  replaceEntries,
+} from "../../../../src/proxy/table/indexed-table.ts";
+import { defined, directoryOf, natInputsOf } from "../../../proxy/discovery/discovery-fixture.ts";
 import { KubeHarness } from "../harness.ts";
 import {
   application,
@@ -113,6 +129,41 @@ t.test("ingress rules select clients by pod, namespace and address", async (t) =
     t.strictSame(look().clientsOf("shop/db"), clients, JSON.stringify(from));
   }
   t.equal(look().clientsOf("shop/web").length, 3, "an unselected pod stays open");
+});
+
+t.test("the kernel refuses denied ports, and an update of its rules misses none", async (t) => {
+  const { kube, plan } = await start(t);
+  let table: IndexedTable | undefined;
+  const readInputs = () => {
+    table = indexTable(plan(), table);
+    return natInputsOf(new ServiceDirectory(defined(discoveryOf(table))));
+  };
+  const listRules = (natPlan: NatPlan) =>
+    new Set(buildIpTable(natPlan).sets.get("denied")?.elements);
+  let inputs = readInputs();
+  let installed = listRules(planNat(inputs));
+  /** Returns the clients to which the Service `db` is denied. */
+  const update = (limit: Pick<NatInputs, "deniedPairsMax"> = {}) => {
+    const fresh = readInputs();
+    const next = { ...fresh, ...limit, ports: replaceEntries(inputs.ports, fresh.ports) };
+    const { before, after } = planNatUpdate(inputs, next);
+    inputs = next;
+    installed = installed.difference(listRules(before)).union(listRules(after));
+    t.strictSame([...installed].sort(), [...listRules(planNat(next))].sort());
+    const { entries, containers } = next.directory;
+    const clients = defined(planNat(next).deniedPorts)
+      .filter(({ address }) => entries.get(address)?.service.key === "shop/svc:db")
+      .map(({ source }) => containers.get(source)?.service.key);
+    return [...new Set(clients)].sort();
+  };
+  await kube.apply(policy("shop/in", { ...app("db"), ingress: [{ from: [app("web")] }] }));
+  t.strictSame(update(), ["ops/web", "shop/job"]);
+  await kube.apply(policy("shop/in", { ...app("db"), ingress: [{ from: [app("job")] }] }));
+  t.strictSame(update(), ["ops/web", "shop/web"], "only the destination has changed");
+  await kube.apply(policy("shop/out", { ...app("job"), policyTypes: ["Egress"] }));
+  t.strictSame(update(), ["ops/web", "shop/job", "shop/web"], "only the source has changed");
+  t.strictSame(update({ deniedPairsMax: 10 }), [], "too many pairs are left to the proxy");
+  t.equal(update().length, 3);
 });
 
 t.test("ports match by name, range and protocol, and policies add up", async (t) => {
