@@ -46,6 +46,8 @@ export interface Probes {
       /** Set for the probes of a sandboxed pod. They override the defaults. */
       readonly headers?: readonly { readonly name: string; readonly value: string }[];
       readonly isTls?: true | undefined;
+      /** Follows redirects to any port of `host`. Those to other hosts pass. */
+      readonly followsRedirects?: boolean;
     },
     options: Abortable,
   ): Promise<HealthProbeResult>;

@@ -59,7 +59,7 @@ async function perform(
       return await probes.tcp({ address, port }, { signal });
     case "http": {
       const host = `${action.address ?? target.podAddress ?? address}:${port}`;
-      return await probes.http({ ...action, address, host }, { signal });
+      return await probes.http({ ...action, address, host, followsRedirects: true }, { signal });
     }
     case "grpc":
       return (

@@ -120,3 +120,35 @@ t.test("grpc passes only if the named service is serving", async (t) => {
   await once(server, "close");
   t.match(await check("", new AbortController()), { message: "ECONNREFUSED" });
 });
+
+t.test("a pod's probe follows redirects to its own host, and no others", async (t) => {
+  let requests = 0;
+  const failingPort = await listen(
+    t,
+    createServer((_, response) => response.writeHead(500).end()),
+  );
+  const server = createServer(({ url = "" }, response) => {
+    requests += 1;
+    const location = url === "/loop" ? url : url.split("?to=")[1];
+    if (location) response.writeHead(302, { location }).end();
+    else response.writeHead(Number(url.slice(1))).end();
+  });
+  const port = await listen(t, server);
+  const { signal } = new AbortController();
+  // A pod knows itself by another address than the node does.
+  const podAddress = "127.0.0.2";
+  const probe = (path: string, followsRedirects = true) =>
+    networkProbes.http(
+      { address, port, path, host: `${podAddress}:${port}`, followsRedirects },
+      { signal },
+    );
+
+  t.has(await probe("/loop"), { kind: "failed", message: "GET /loop was redirected 10 times." });
+  t.equal(requests, 10);
+  t.has(await probe("/?to=/200"), { kind: "passed" });
+  t.has(await probe("/?to=404"), { details: { httpStatus: 404 } });
+  t.has(await probe(`/?to=http://${podAddress}:${failingPort}/`), { details: { httpStatus: 500 } });
+  t.has(await probe(`/?to=//localhost:${failingPort}/`), { kind: "passed" }, "another host");
+  t.has(await probe("/302"), { kind: "passed" }, "no location");
+  t.has(await probe("/?to=/404", false), { kind: "passed" }, "a Compose health check");
+});

@@ -51,7 +51,7 @@ export const sandboxVerdicts: Verdicts = {
   ...works("SleepAction", "seconds"),
   ...works("GRPCAction", "port service"),
   ...works("HTTPGetAction", "port scheme httpHeaders"),
-  ...works("HTTPGetAction", "path", "A redirect passes, and is not followed"),
+  ...works("HTTPGetAction", "path", "Redirects to the same host are followed"),
   ...works("HTTPGetAction", "host", adminOnly),
   ...works("HTTPHeader", "name value"),
   ...works("TCPSocketAction", "port"),
