@@ -3,6 +3,7 @@ import { reportedFailure } from "../../model/reasons/failure.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { ClusterState, TaskStatus } from "../../model/state/index.ts";
 import { type EventDraft, type EventObject, taskObject } from "./event.ts";
+import { phaseOrder } from "../../model/state/task.ts";
 
 /**
  * Derives container events by comparing this node's task statuses. Containers that predate the
@@ -24,6 +25,12 @@ export function taskStatusEvents(
     known.delete(status.taskId);
     if (previous === status) continue;
     const { placedAtMs, ...fields } = fieldsFor(status.taskId);
+    if (status.sinceMs >= startedAtMs && hasRunUnseen(previous, status))
+      drafts.push({
+        reason: "Started",
+        ...fields,
+        message: "The container started, and has exited.",
+      });
     const found = diffStatus(previous, status, { startedAtMs, placedAtMs });
     for (const event of found) {
       const [reason, message, failure] = isShuttingDown ? asShutdownEvent(event) : event;
@@ -55,6 +62,14 @@ function asShutdownEvent(event: StatusEvent): StatusEvent {
   return isSuspended
     ? ["Stopped", "The container has stopped for the shutdown of its host."]
     : event;
+}
+
+/** Whether a task has ended whose container started and exited between two checks. */
+function hasRunUnseen(previous: TaskStatus | undefined, current: TaskStatus): boolean {
+  const wasStarting = phaseOrder[previous?.phase ?? "preparing"] < phaseOrder.running;
+  const isEnding = phaseOrder[current.phase] > phaseOrder.running;
+  const hasNewExit = current.exitCode !== undefined && previous?.exitCode === undefined;
+  return wasStarting && isEnding && hasNewExit && current.reason !== "command_not_found";
 }
 
 function diffStatus(

@@ -152,6 +152,8 @@ export type Resource<T extends KubeObject = KubeObject> = GroupVersionKind & {
   readonly columns?: readonly Column<T>[];
   /** Paths for field selectors, besides `metadata.name` and `metadata.namespace`. */
   readonly selectableFields?: readonly string[];
+  /** The paths of those that are named otherwise. */
+  readonly fieldPaths?: Readonly<Record<string, string>>;
   readonly stored?: StoredKind<T>;
   readonly derived?: DerivedKind<T>;
   readonly actions?: Readonly<Record<string, Action<T>>>;

@@ -2,7 +2,11 @@
 
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import type { ProjectionSpec } from "../../model/spec/pods/input-spec.ts";
-import { apiAuthoritySet, findAccount } from "../../model/state/accounts/accounts.ts";
+import {
+  apiAuthoritySet,
+  findAccount,
+  tokenDirectory,
+} from "../../model/state/accounts/accounts.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { PodFacts } from "./pod-facts.ts";
 import { type InputContext, inputError, resolveEntry } from "./resolve-inputs.ts";
@@ -21,7 +25,7 @@ const maxPodBytes = 64 * 2 ** 20;
 const pageBytes = 4_096;
 
 const tokenProjection: ProjectionSpec = {
-  target: "/var/run/secrets/kubernetes.io/serviceaccount",
+  target: tokenDirectory,
   files: [
     { name: "token", mode: 0o644, source: { kind: "token" } },
     { name: "namespace", mode: 0o644, source: { kind: "field", path: "metadata.namespace" } },

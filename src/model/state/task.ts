@@ -66,6 +66,8 @@ export type Task = {
   readonly held?: HeldResources;
   /** Set with `held` if it has a sandbox. */
   readonly pod?: PodIdentity;
+  /** Set with `pod`, within a size limit: the `source` of its sandbox. */
+  readonly podSource?: string;
 };
 
 export type PodIdentity = {

@@ -56,6 +56,16 @@ t.test("events are attached to Pods and workloads, and redacted for viewers", as
       ["RolledOut", deployment.metadata.uid],
     ],
   );
+  for (const [source, reason] of [
+    ["default-scheduler", "FailedScheduling"],
+    ["kubelet", "BackOff"],
+  ]) {
+    const { body } = await kube.request("GET", `/api/v1/events?fieldSelector=source=${source}`);
+    t.strictSame(
+      body.items.map((event: Document) => event.reason),
+      [reason],
+    );
+  }
   t.match(JSON.stringify(await list(kube.createToken({ role: "deploy" }))), "hunter2");
   t.notMatch(JSON.stringify(await list(kube.createToken({ role: "viewer" }))), "hunter2");
 });

@@ -40,6 +40,9 @@ const reasons: Readonly<Record<string, string>> = {
   Restarted: "BackOff",
 };
 
+const schedulerReasons = ["Placed", "Moved", "Pending"];
+const kubeletReasons = ["Started", "StartFailed", "Restarted", "Unhealthy", "Stopping", "Failed"];
+
 const columns: readonly Column<IEvent>[] = [
   { name: "Last Seen", cell: ({ lastTimestamp }, { nowMs }) => formatAge(lastTimestamp, nowMs) },
   { name: "Type", cell: ({ type = "" }) => type },
@@ -78,11 +81,14 @@ export function createEventResource(
     columns,
     selectableFields: [
       "reason",
+      "reportingComponent",
+      "source",
       "type",
       ...["apiVersion", "kind", "name", "namespace", "uid", "fieldPath"].map(
         (field) => `involvedObject.${field}`,
       ),
     ],
+    fieldPaths: { source: "source.component" },
     derived: {
       groups: (view) => [
         ...recent.map((event) => toGroup(event, view)),
@@ -217,7 +223,8 @@ function toEvent(
   publicMessage: string,
 ): IEvent {
   const timestamp = formatTime(parseTime(time));
-  const source = { component: "skein", ...(node && { host: kubeNodeName(node) }) };
+  const component = componentOf(involvedObject, reason);
+  const source = { component, ...(node && { host: kubeNodeName(node) }) };
   publicMessages.set(source, publicMessage);
   return {
     apiVersion: "v1",
@@ -234,8 +241,16 @@ function toEvent(
     reason: reasons[reason] ?? reason,
     message,
     source,
+    reportingComponent: component,
     count: 1,
     firstTimestamp: timestamp,
     lastTimestamp: timestamp,
   };
+}
+
+/** Tools select the events of a Pod by the component that would report them in Kubernetes. */
+function componentOf({ kind }: IObjectReference, reason: string): string {
+  if (kind !== "Pod") return "skein";
+  if (schedulerReasons.includes(reason)) return "default-scheduler";
+  return kubeletReasons.includes(reason) ? "kubelet" : "skein";
 }

@@ -41,6 +41,8 @@ type ContainerFacts = {
   readonly task: Task;
   readonly status: TaskStatus | undefined;
   readonly isReachable: boolean;
+  /** Whether the pod has init containers. */
+  readonly hasInit: boolean;
   /** The container's name and image in the task. */
   readonly name: string;
   readonly image: string;
@@ -57,7 +59,7 @@ export function containerStatus(
   const id = (reported ?? status)?.containerId ?? (exit ?? lastExit)?.containerId;
   return {
     name,
-    state: stateOf(lifecycle),
+    state: stateOf(lifecycle, facts),
     lastState: lastExit ? toTerminated(lastExit) : {},
     ready: lifecycle.isReady && facts.isReachable,
     restartCount: lifecycle.restarts,
@@ -99,15 +101,14 @@ function inferLifecycle(
   return { ...idle, failure, waitReason: status.startFailures ? "start_failed" : "backing_off" };
 }
 
-function stateOf({
-  exit,
-  startedAtMs,
-  waitReason = "creating",
-  failure,
-}: ContainerLifecycle): IContainerState {
+function stateOf(
+  { exit, startedAtMs, waitReason = "creating", failure }: ContainerLifecycle,
+  { hasInit }: ContainerFacts,
+): IContainerState {
   if (exit !== undefined) return toTerminated(exit);
   if (startedAtMs !== undefined) return { running: { startedAt: formatTime(startedAtMs) } };
-  const reason = (failure && startFailureReasons[failure.reason]) ?? waitReasons[waitReason];
+  const cause = hasInit && waitReason === "creating" ? "initializing" : waitReason;
+  const reason = (failure && startFailureReasons[failure.reason]) ?? waitReasons[cause];
   return { waiting: { reason, ...(failure && { message: failure.message }) } };
 }
 

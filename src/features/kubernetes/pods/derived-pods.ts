@@ -195,8 +195,9 @@ function controllerOf(service: Service, { revision, run = 0 }: Pick<Task, "revis
   return { ...dependentOf(service, "ReplicaSet", hash), labels: { [templateHashLabel]: hash } };
 }
 
-/** The template went with the service, so only the reported container names are known. */
+/** The template went with the service. Without a copy, only the reported names are known. */
 function orphanSpec({ observations }: View, task: Task): IPodSpec {
+  if (task.podSource !== undefined) return withBarePodDefaults(JSON.parse(task.podSource).spec);
   const { containers = [{ name: "", role: "main" }] } = statusOf(observations, task) ?? {};
   const service = splitServiceKey(task.service).name;
   return {

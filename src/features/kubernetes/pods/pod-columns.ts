@@ -5,7 +5,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Column } from "../resource.ts";
 import { formatAge } from "../time.ts";
 import type { Pod } from "./derived-pods.ts";
-import { findAwaitedInit } from "./pod-status.ts";
+import { listAwaitedInit } from "./pod-status.ts";
 
 export const podColumns: readonly Column<Pod>[] = [
   nameColumn,
@@ -41,9 +41,10 @@ function summarizeStatus({ metadata, spec, status = {} }: Pod): string {
   } = status;
   if (reason !== undefined) return reason;
   if (conditions?.some((each) => each.type === "Initialized" && each.status === "False")) {
-    const done = findAwaitedInit(spec, initContainerStatuses);
-    const problem = reasonOf(initContainerStatuses[done]);
-    const isProgressing = [undefined, "PodInitializing", "ContainerCreating"].includes(problem);
+    const awaited = listAwaitedInit(spec, initContainerStatuses);
+    const done = initContainerStatuses.length - awaited.length;
+    const problem = reasonOf(awaited[0]);
+    const isProgressing = problem === undefined || problem === "PodInitializing";
     return `Init:${isProgressing ? `${done}/${initContainerStatuses.length}` : problem}`;
   }
   const reasons = containerStatuses.flatMap((each) => reasonOf(each) ?? []);

@@ -22,6 +22,7 @@ import type { View } from "../resource.ts";
 import { formatTime } from "../time.ts";
 import { containerStatus } from "./container-status.ts";
 import { nativeContainerName } from "./find-task.ts";
+import { mountsToken, withTokenVolume } from "./token-volume.ts";
 
 /** Everything that a task's Pod shows of the cluster, so its values can serve as inputs. */
 export function observeTask({ state, observations, nowMs = 0 }: View, task: Task) {
@@ -32,6 +33,7 @@ export function observeTask({ state, observations, nowMs = 0 }: View, task: Task
     isReachable: hasCurrentReport(observations, task.nodeId, nowMs),
     node: state.nodes.get(task.nodeId),
     address: taskAddress(state, task),
+    hasToken: mountsToken(state, task),
   };
 }
 
@@ -56,18 +58,20 @@ export function placedPod(
   task: Task,
   view: View,
 ): { spec: IPodSpec; status: IPodStatus } {
-  const { template, status, isReachable, node, address } = observeTask(view, task);
+  const { template, status, isReachable, node, address, hasToken } = observeTask(view, task);
   const natives = template ? containersOf(template) : [];
+  const hasInit = spec.initContainers !== undefined;
   const describe = (container: IContainer) => {
     const name = nativeContainerName(view, task, container.name);
     const image = natives.find((each) => each.name === name)?.template.image ?? "";
-    return containerStatus(container, { task, status, isReachable, name, image });
+    return containerStatus(container, { task, status, isReachable, hasInit, name, image });
   };
   const containerStatuses = spec.containers.map(describe);
   const initContainerStatuses = spec.initContainers?.map(describe);
   const phase = phaseOf(task, status, containerStatuses);
-  const isInitialized =
-    containerStatuses.some(hasStarted) || findAwaitedInit(spec, initContainerStatuses) < 0;
+  const awaited = containerStatuses.some(hasStarted)
+    ? []
+    : listAwaitedInit(spec, initContainerStatuses);
   const isReady =
     isReachable &&
     task.desired === "running" &&
@@ -81,12 +85,15 @@ export function placedPod(
   const hostIP = node && splitAddress(node.address)?.host;
   const podIP = spec.hostNetwork ? hostIP : (address ?? status?.network?.address);
   return {
-    spec: { ...spec, ...(node && { nodeName: kubeNodeName(node.name) }) },
+    spec: {
+      ...(hasToken ? withTokenVolume(spec) : spec),
+      ...(node && { nodeName: kubeNodeName(node.name) }),
+    },
     status: {
       phase,
       conditions: [
         condition("PodReadyToStartContainers", status?.network !== undefined, task.createdAtMs),
-        condition("Initialized", isInitialized, task.createdAtMs),
+        initializedCondition(awaited, task.createdAtMs),
         ...readiness,
         condition("PodScheduled", true, task.createdAtMs),
       ],
@@ -103,6 +110,15 @@ export function placedPod(
       containerStatuses,
       qosClass: qosClassOf(spec),
     },
+  };
+}
+
+function initializedCondition(awaited: readonly IContainerStatus[], sinceMs: number) {
+  if (awaited.length === 0) return condition("Initialized", true, sinceMs);
+  return {
+    ...condition("Initialized", false, sinceMs),
+    reason: "ContainersNotInitialized",
+    message: `containers with incomplete status: [${awaited.map(({ name }) => name).join(" ")}]`,
   };
 }
 
@@ -129,12 +145,12 @@ function hasStarted({ state, lastState }: IContainerStatus): boolean {
   return !state?.waiting || state.waiting.reason === "CrashLoopBackOff" || !!lastState?.terminated;
 }
 
-/** The index of the first init container that holds up the others, or -1. */
-export function findAwaitedInit(
+/** The init containers that have yet to succeed, and the sidecars that have yet to start. */
+export function listAwaitedInit(
   { initContainers }: IPodSpec,
   statuses: readonly IContainerStatus[] = [],
-): number {
-  return statuses.findIndex(({ state, started }, i) =>
+): readonly IContainerStatus[] {
+  return statuses.filter(({ state, started }, i) =>
     initContainers?.[i]?.restartPolicy === "Always" ? !started : state?.terminated?.exitCode !== 0,
   );
 }

@@ -28,6 +28,7 @@ import { setPodDefaults } from "./pod-defaults.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
 import { planPodStop } from "./stop-pod.ts";
 import { validatePodSpec } from "./validate-pod.ts";
+import { hasTokenVolume, withoutTokenVolume, withTokenVolume } from "./token-volume.ts";
 
 export function podResource(images: ImagePinner): Resource<Pod> {
   return {
@@ -58,6 +59,9 @@ export function podResource(images: ImagePinner): Resource<Pod> {
       },
       prepare(pod, context) {
         const { previous } = context;
+        // An update may include the token volume or omit it, and changes nothing by that.
+        pod.spec = withoutTokenVolume(pod.spec);
+        if (previous && hasTokenVolume(previous.spec)) pod.spec = withTokenVolume(pod.spec);
         if (previous?.spec.nodeName) pod.spec.nodeName ??= previous.spec.nodeName;
         if (!previous)
           pod.spec = withRangeDefaults({ ...context, namespace: namespaceOf(pod) }, pod.spec);
@@ -111,7 +115,7 @@ function immutablePart({
 /** Edits of metadata, tolerations and the deadline stay outside the template, and restart nothing. */
 async function compile(pod: Pod, context: WriteContext<Pod>, images: ImagePinner) {
   const current = findService(context.view, context.stored);
-  const { tolerations, nodeName: _node, activeDeadlineSeconds: deadline, ...rest } = pod.spec;
+  const { tolerations, nodeName: _node, activeDeadlineSeconds: deadline, ...rest } = withoutTokenVolume(pod.spec);
   // The node that the scheduler chose is shown, but the pod is not tied to it.
   const { nodeName, activeDeadlineSeconds } = (current && podTemplateOf(current).spec) ?? pod.spec;
   const spec = {

@@ -20,6 +20,9 @@ export type AccessRequest = {
   readonly name: string;
 };
 
+/** Where containers find the token of their service account. */
+export const tokenDirectory = "/var/run/secrets/kubernetes.io/serviceaccount";
+
 /** Exists in every namespace. Each node fills it with the CA certificate of its own API. */
 export const apiAuthoritySet = { kind: "ConfigMap", name: "kube-root-ca.crt" } as const;
 

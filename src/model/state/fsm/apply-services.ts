@@ -11,7 +11,7 @@ import {
   markStopped,
   rejected,
 } from "../apply-result.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
 import { noteReplacedTargets } from "../network/port-targets.ts";
@@ -26,12 +26,13 @@ import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
-import { tasksByService } from "../task-indexes.ts";
+import type { Task } from "../task.ts";
+import { tasksByService, tasksOf } from "../task-indexes.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
-import { clusterVersionOf, portTargetsMinVersion } from "./cluster-version.ts";
+import { clusterVersionOf, podSourceMinVersion, portTargetsMinVersion } from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 export function putServices(
@@ -205,8 +206,20 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
     const storage = state.storage === undefined ? [] : writtenStorage(state, task);
     const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
     const pod = podIdentity(state, task);
-    const orphan = { ...stoppedTask, held, ...(pod && { pod }) };
+    const podSource = findPodSource(state, task);
+    const orphan = { ...stoppedTask, held, ...(pod && { pod }), ...(podSource && { podSource }) };
     tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : orphan);
   }
   return { ...state, services: services.finish(), tasks: tasks.finish() };
+}
+
+/** For all tasks of a service together, since a snapshot repeats the text for each. */
+const maxPodSourcesLength = 2 ** 20;
+
+/** The document that a terminating pod goes on showing. */
+function findPodSource(state: ClusterState, task: Task): string | undefined {
+  if (clusterVersionOf(state) < podSourceMinVersion || task.held !== undefined) return undefined;
+  const source = templateOf(state, task)?.sandbox?.source;
+  const copies = tasksOf(state, task.service).length;
+  return source && source.length * copies <= maxPodSourcesLength ? source : undefined;
 }

@@ -86,6 +86,8 @@ export const leaseExtensionMinVersion = 8;
 const publicAddressMinVersion = 8;
 /** Routes and ports can have allow-lists, and routes forward authentication. */
 const restrictionsMinVersion = 8;
+/** A task keeps its pod template after its service is removed. */
+export const podSourceMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

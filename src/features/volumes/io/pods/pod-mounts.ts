@@ -4,7 +4,7 @@ import { chmod, readdir, realpath, stat } from "node:fs/promises";
 import type { ContainerRequest } from "../../../../agent/runtime/index.ts";
 import { findMount } from "../../../../agent/runtime/io/mount-table.ts";
 import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
-import { type Abortable, messageOf, type TaskId } from "../../../../lib/index.ts";
+import { type Abortable, CodedError, messageOf, type TaskId } from "../../../../lib/index.ts";
 import { type MountSpec, mountsOf, storageKind } from "../../../../model/spec/index.ts";
 import {
   claimNameOf,
@@ -19,6 +19,7 @@ import { refusal, storageRefusal } from "../prepare-mounts.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
 import { type TaskAccess, TaskDirectories } from "./task-directories.ts";
 import { grantGroup } from "./untrusted-tree.ts";
+import { withRemedy } from "../../../../model/reasons/failure.ts";
 
 export class PodMounts {
   readonly #deps: VolumeDeps;
@@ -99,10 +100,12 @@ export class PodMounts {
     const prepare = async (mount: MountSpec) => {
       const storage = written.find(({ name }) => name === mount.source);
       if (storage) await this.#setPermissions(storage, access, checksRootGroupOnly);
-      return await this.#bind(expandSubpath(mount, request.template.environment), access);
+      return await this.#bind(mount, access);
     };
+    const { environment } = request.template;
+    const expanded = request.template.mounts.map((mount) => expandSubpath(mount, environment));
     const mounts = await this.#inTurn(request.taskId, () =>
-      Array.fromAsync(request.template.mounts, (mount) =>
+      Array.fromAsync(expanded, (mount) =>
         prepare(mount).catch((error: unknown) => {
           signal.throwIfAborted();
           const summary = `The mount at ${mount.target} cannot be prepared on ${this.#local.node}`;
@@ -211,7 +214,15 @@ function expandSubpath(mount: MountSpec, environment: Readonly<Record<string, st
   const subpath = mount.subpath?.replaceAll(/\$\$|\$\(([^)]*)\)/g, (_, name?: string) => {
     const value = name === undefined ? "$" : Object.hasOwn(environment, name) && environment[name];
     if (value) return value;
-    throw new Error(`the variable ${name} of its subPathExpr has no value`);
+    throw subpathError(mount, `uses the variable ${name}, which has no value`, "set it in env");
   });
+  if (subpath?.startsWith("/") || subpath?.split("/").includes(".."))
+    throw subpathError(mount, "leads outside the volume", 'make it a relative path without ".."');
   return { ...mount, subpath };
+}
+
+/** Omits the expanded path, which may come from a Secret. */
+function subpathError({ target }: MountSpec, problem: string, remedy: string): Error {
+  const summary = `The subPathExpr of the mount at ${target} ${problem}`;
+  return new CodedError("invalid", ...withRemedy(summary, remedy, "config_unavailable"));
 }

@@ -7,8 +7,10 @@ import { runTool } from "../../../../../lib/io/run-tool.ts";
 import type { Container, SandboxOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
-/** The hosts file is written last, so its first line shows that the setup is complete. */
-const header = "# Written by Skein.\n";
+/** The hosts file is written last, so this line shows that the setup is complete. */
+const marker = "# Written by Skein.\n";
+/** Programs detect a pod by the first line. Release 0.3 wrote only the marker. */
+const header = `# Kubernetes-managed hosts file.\n${marker}`;
 const table = "ip skein_pod";
 
 export async function configureSandbox(
@@ -24,7 +26,7 @@ export async function configureSandbox(
   );
   await using file = await open(HostsPath, constants.O_RDWR | constants.O_NOFOLLOW);
   const { buffer } = await file.read(Buffer.alloc(header.length), { position: 0 });
-  if (buffer.toString() === header) return;
+  if (buffer.includes(marker)) return;
   if (network?.address !== undefined && network.address !== address) {
     if (pid === undefined) throw new CodedError("ENOENT", "the daemon cannot see its processes");
     await addPodAddress(pid, { pod: address, bridge: network.address });
