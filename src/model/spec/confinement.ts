@@ -174,6 +174,7 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
   limits: amounts,
   reservations: amounts,
   genericResources: allow("kind", "count"),
+  countedResources: allow("name", "requests", "limits"),
   restart: allow("condition", "delayMs", "maxAttempts", "windowMs"),
   volumesFrom: allow("container", "readOnly"),
   // An admin may have given the source host paths, now or later.

@@ -298,6 +298,10 @@ const containerFields = {
   reservations: amounts,
   deviceRequests: z.array(deviceRequest).optional(),
   genericResources: z.array(genericResource).optional(),
+  /** Declared amounts that only quotas read, such as those of `ephemeral-storage`. */
+  countedResources: z
+    .array(z.strictObject({ name: text, requests: optionalPositive, limits: optionalPositive }))
+    .optional(),
   postStart: optionalHooks,
   preStop: optionalHooks,
   lifecycle: lifecycleSpec.optional(),

@@ -1,6 +1,10 @@
 import t from "tap";
 import { type Document, KubeHarness } from "./harness.ts";
 import { pod, template, workload } from "./workloads/manifests.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { apply, type Command } from "../../../src/model/state/index.ts";
+import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
+import { serviceSpec, template as taskTemplate } from "../../builders.ts";
 
 const core = (kind: string, spec: object, name = "a") => ({
   apiVersion: "v1",
@@ -127,6 +131,14 @@ const set = (replicas: number) =>
     template: template({ volumeMounts: [{ name: "a", mountPath: "/a" }] }),
   });
 
+const declaring = (name: string, amount: string, replicas: number) =>
+  deployment({ resources: { limits: { [name]: amount } } }, replicas);
+const classKey = (name: string, key: string) => `${name}.storageclass.storage.k8s.io/${key}`;
+const configMap = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } });
+const scratch = {
+  resources: { requests: { "ephemeral-storage": "1Gi" }, limits: { "ephemeral-storage": "3Gi" } },
+};
+
 for (const [hard, fitting, exceeding] of [
   [{ services: "1" }, balancer("a"), balancer("b")],
   [{ "services.nodeports": "1" }, balancer("a"), balancer("b")],
@@ -135,6 +147,29 @@ for (const [hard, fitting, exceeding] of [
   [{ "requests.storage": "2Gi" }, set(2), set(3)],
   [{ "limits.cpu": "1" }, deployment(limited, 2), deployment(limited, 3)],
   [{ "limits.memory": "0" }, claim("1"), pod()],
+  [{ "limits.cpu": "0" }, deployment({}, 0), deployment({}, 1)],
+  [{ configmaps: "2" }, configMap("a"), configMap("b")],
+  [{ "ephemeral-storage": "2Gi" }, deployment(scratch, 2), deployment(scratch, 3)],
+  [{ "limits.ephemeral-storage": "6Gi" }, deployment(scratch, 2), deployment(scratch, 3)],
+  [
+    { "requests.example.com/key": "4" },
+    declaring("example.com/key", "2", 2),
+    declaring("example.com/key", "5", 1),
+  ],
+  [
+    { "requests.nvidia.com/gpu": "1" },
+    declaring("nvidia.com/gpu", "1", 1),
+    declaring("nvidia.com/gpu", "1", 2),
+  ],
+  [
+    {
+      [classKey("skein-local", "requests.storage")]: "2Gi",
+      [classKey("gold", "requests.storage")]: "0",
+    },
+    set(2),
+    set(3),
+  ],
+  [{ [classKey("skein-local", "persistentvolumeclaims")]: "1" }, claim("5", "a"), claim("5", "b")],
 ])
   t.test(`a quota of ${Object.keys(hard)} shows its usage, and refuses more`, async (t) => {
     await using api = await KubeHarness.start();
@@ -142,6 +177,44 @@ for (const [hard, fitting, exceeding] of [
     await t.rejects(api.apply(exceeding), /403.*ResourceQuota default\/a/);
     t.strictSame((await api.get("ResourceQuota", "a")).status.used, hard);
   });
+
+t.test("a workload needs requests under a quota only once it may have pods", async (t) => {
+  await using api = await KubeHarness.start();
+  await api.apply(core("ResourceQuota", { hard: { cpu: "1" } }), deployment({}, 0));
+  await t.rejects(api.apply(deployment({}, 1)), /403.*resources.requests.cpu/);
+});
+
+t.test(
+  "a quota on a named resource waits for cluster version 8, and names older workloads",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    api.cluster.state = { ...api.cluster.state, rules: 7 };
+    await api.apply(deployment(scratch));
+    const before = { state: api.cluster.state, observations: api.cluster.observations };
+    api.cluster.state = { ...api.cluster.state, rules: 8 };
+    const quota = core("ResourceQuota", { hard: { "requests.ephemeral-storage": "9Gi" } });
+    t.match((await api.tryApply(quota)).warnings, "the ephemeral-storage of web is not counted");
+    const [object] = recordsOf(api.cluster.state, "quota").values();
+    const command = { kind: "put_object", record: object?.record } as Command;
+    t.match(checkVersionGates(command, before), /A quota on .* requires a newer version/);
+  },
+);
+
+t.test("a GPU quota counts Compose services, which cannot ask for all GPUs", async (t) => {
+  await using api = await KubeHarness.start();
+  await api.apply(core("ResourceQuota", { hard: { "requests.nvidia.com/gpu": "1" } }));
+  const deploy = (count?: number) => {
+    const spec = serviceSpec({
+      mode: { kind: "replicated", replicas: 1 },
+      template: taskTemplate({ deviceRequests: [{ capabilities: ["gpu"], count }] }),
+    });
+    const { state } = api.cluster;
+    return apply(state, state.index + 1, { kind: "put_services", specs: [spec], nowMs: 0 }).outcome;
+  };
+  t.not(deploy(1).kind, "rejected");
+  t.match(deploy(2), { kind: "rejected", message: /Quota exceeded/ });
+  t.match(deploy(), { kind: "rejected", message: /Set a count/ });
+});
 
 t.test("usage above a new quota may shrink", async (t) => {
   await using api = await KubeHarness.start();

@@ -3,35 +3,41 @@ import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import type { PodContainer } from "../../../model/spec/index.ts";
 import { parseQuantity } from "../quantity.ts";
 import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
+import { gpuDrivers } from "../../../model/spec/pods/named-resources.ts";
+import {
+  clusterVersionOf,
+  namedQuotasMinVersion,
+} from "../../../model/state/fsm/cluster-version.ts";
 
 /** Docker refuses a lower limit or reservation. */
 const minMemoryBytes = 6 * 2 ** 20;
-
-const gpuDrivers = new Map([
-  ["nvidia.com/gpu", "nvidia"],
-  ["amd.com/gpu", "amd"],
-]);
 
 /** Compiles a container's requests and limits. A request defaults to its limit. */
 export function compileResources(
   { resources = {} }: IContainer,
   path: string,
-  { findings }: PodContext,
+  { findings, view }: PodContext,
 ): Part<PodContainer> {
   const { limits = {} } = resources;
   const requests = { ...limits, ...resources.requests };
   const extended = Object.entries(requests).map(([name, quantity]): Part<PodContainer> => {
     const count = toCount(quantity);
-    if (name === "cpu" || name === "memory" || count === undefined) return {};
+    const limit = toCount(limits[name]);
+    if (name === "cpu" || name === "memory" || (count ?? limit) === undefined) return {};
     const at = `${path}.resources.${name in limits ? "limits" : "requests"}[${name}]`;
     const driver = gpuDrivers.get(name);
-    if (driver !== undefined) {
+    if (count && driver !== undefined) {
       findings.warn(at, "GPUs are not reserved, so the pods of one node share them");
       return { deviceRequests: [{ driver, count, capabilities: ["gpu"] }] };
     }
-    if (name.includes("/")) return { genericResources: [{ kind: name, count }] };
+    if (count && name.includes("/")) return { genericResources: [{ kind: name, count }] };
     findings.warn(at, "this resource is neither reserved nor limited");
-    return {};
+    if (clusterVersionOf(view.state) < namedQuotasMinVersion) return {};
+    return {
+      countedResources: [
+        { name, ...(count && { requests: count }), ...(limit && { limits: limit }) },
+      ],
+    };
   });
   const amounts = { limits: toAmounts(limits), reservations: toAmounts(requests) };
   return mergeParts<Part<PodContainer>>(amounts, extended);

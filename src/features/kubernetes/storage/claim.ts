@@ -5,6 +5,7 @@ import { isSharedVolume } from "../../../model/spec/index.ts";
 import { explainUnbound } from "../../../model/state/claims/bind-claims.ts";
 import {
   boundVolumeOf,
+  classOfClaim,
   builtInClass,
   claimKind,
   defaultClassOf,
@@ -169,8 +170,8 @@ function warnOfLocalVolume(
 function bindingOf(stored: StoredObject, { state }: View) {
   if (!hasRecord(stored, "claim")) return {};
   const volume = boundVolumeOf(state, stored);
-  const { volumeName, className = volume?.record.className ?? defaultClassOf(state) } =
-    stored.record;
+  const { volumeName } = stored.record;
+  const className = classOfClaim(state, stored);
   if (volume === undefined)
     return { className, volumeName, problem: explainUnbound(state, stored) };
   const { source } = volume.record.mount;

@@ -14,7 +14,11 @@ export const clusterVerdicts: Verdicts = {
     "there is no coordinated leader election. Remove this field",
   ),
   ...works("ResourceQuota", "spec"),
-  ...works("ResourceQuotaSpec", "hard", "pods, CPU, memory, storage requests and object counts"),
+  ...works(
+    "ResourceQuotaSpec",
+    "hard",
+    "Any resource that pods declare, claims by class, and object counts",
+  ),
   ...works("LimitRangeSpec", "limits", "Applied when a pod template or claim is written"),
   ...works("LimitRangeItem", "type min max default defaultRequest maxLimitRequestRatio"),
   ...refused(

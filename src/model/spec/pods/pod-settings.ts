@@ -7,7 +7,7 @@ import { podMountFields, podMountKinds } from "./mount-spec.ts";
 export function hasPodSettings(spec: ServiceSpec): boolean {
   const { owner, batch, update, template } = spec;
   const hasAny = (part: object, keys: readonly string[]) => keys.some((key) => key in part);
-  const containerKeys = ["lifecycle", ...Object.keys(containerInputFields)];
+  const containerKeys = ["lifecycle", "countedResources", ...Object.keys(containerInputFields)];
   return (
     (owner ?? batch ?? update.pods ?? template.sandbox) !== undefined ||
     template.pod?.others.length === 0 ||

@@ -65,6 +65,13 @@ export function boundClaimOf(state: ClusterState, { record }: PersistentVolume):
   return claim?.uid === record.claim?.uid && !record.isReleased ? claim : undefined;
 }
 
+/** A bound claim keeps its class when the default changes. */
+export function classOfClaim(state: ClusterState, claim: Claim): string {
+  return (
+    claim.record.className ?? boundVolumeOf(state, claim)?.record.className ?? defaultClassOf(state)
+  );
+}
+
 /** Of several default classes, the newest counts. */
 export function defaultClassOf(state: ClusterState): string {
   const defaults = [...recordsOf(state, "storage-class").values()].filter(

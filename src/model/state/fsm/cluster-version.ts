@@ -88,6 +88,8 @@ const publicAddressMinVersion = 8;
 const restrictionsMinVersion = 8;
 /** A task keeps its pod template after its service is removed. */
 export const podSourceMinVersion = 8;
+/** Quotas count resources and storage classes by name, and ask nothing of a service without tasks. */
+export const namedQuotasMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -353,6 +355,16 @@ const versionGates: readonly {
         command.owners.some(({ isExplicit }) => isExplicit)),
   },
   {
+    rules: namedQuotasMinVersion,
+    name: "A quota on a storage class, ephemeral storage, huge pages or an extended resource",
+    appliesTo: (command) => command.kind === "put_object" && hasNamedMeter(command.record),
+  },
+  {
+    rules: namedQuotasMinVersion,
+    name: "Counting ephemeral storage and huge pages",
+    appliesTo: inSomeContainer(({ countedResources }) => countedResources !== undefined),
+  },
+  {
     rules: objectsMinVersion,
     name: "Cordoning a node",
     appliesTo: ({ kind }) => kind === "cordon_node",
@@ -448,6 +460,10 @@ export function hasUsersSecret(record: StoredObject["record"]): boolean {
   return record?.type === "route" && record.rules.some(({ usersSecret }) => usersSecret);
 }
 
+function hasNamedMeter(record: StoredObject["record"]): boolean {
+  return record?.type === "quota" && (record.metered ?? []).some(({ meter }) => "name" in meter);
+}
+
 function hasCoverage(record: StoredObject["record"]): boolean {
   if (record?.type === "claim-set")
     return record.templates.some((template) => hasCoverage(template.record));
@@ -466,6 +482,18 @@ export function isVersion8Source({
 
 function isLegacyToken({ role, name, namespaces }: Token): boolean {
   return (role === "node" || role === "admin") && name === undefined && namespaces === undefined;
+}
+
+/** Includes the service that an object was compiled to. */
+function inSomeContainer(
+  has: (container: ServiceSpec["template"]) => boolean,
+): (command: Command) => boolean {
+  const isInSpec = (spec: ServiceSpec) =>
+    containersOf(spec.template).some(({ template }) => has(template));
+  return (command) =>
+    command.kind === "put_object"
+      ? command.spec !== undefined && isInSpec(command.spec)
+      : inSomeService(isInSpec)(command);
 }
 
 function inSomeService(has: (spec: ServiceSpec) => boolean): (command: Command) => boolean {

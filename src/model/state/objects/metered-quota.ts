@@ -1,13 +1,16 @@
-// Enforces the parts of quota records that the native quota lacks: object counts and total limits.
+// Enforces what quota records add to the native quota: objects, limits and named resources.
 
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { containersOf, peakAmounts } from "../../spec/pod.ts";
+import type { TaskTemplate } from "../../spec/service-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
-import { maxTaskCount } from "../quota.ts";
+import { isExemptWithoutTasks, maxTaskCount } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import type { QuotaMeter } from "./records.ts";
 import { describeObject, objectsInNamespace, recordsOf } from "./stored-object.ts";
+import { declaredAmount, takesAllGpus } from "../../spec/pods/named-resources.ts";
+import { classOfClaim } from "../claims/claims.ts";
 
 /** The commands by which users add to a namespace. Those of the scheduler are never rejected. */
 const meteredCommands: readonly Command["kind"][] = [
@@ -22,16 +25,24 @@ export function measureUsage(state: ClusterState, namespace: string, meter: Quot
     sum(recordsOf(state, "frontend", namespace), ({ record }) =>
       Math.min(record.ports.filter((port) => port[field]).length, maxPerFrontend),
     );
+  const sumTasks = (amountOf: (template: TaskTemplate) => number) =>
+    sum(state.services, ({ spec }) =>
+      spec.namespace === namespace
+        ? maxTaskCount(spec, state.nodes.size) * amountOf(spec.template)
+        : 0,
+    );
   switch (meter.kind) {
     case "objects":
       return sum(objectsInNamespace(state, namespace), ({ kind }) => Number(kind === meter.of));
     case "limits":
-      return sum(state.services, ({ spec }) =>
-        spec.namespace === namespace
-          ? maxTaskCount(spec, state.nodes.size) *
-            (peakAmounts(spec.template, "limits")[meter.of] ?? 0)
-          : 0,
-      );
+      return sumTasks((template) => peakAmounts(template, "limits")[meter.of] ?? 0);
+    case "resource":
+      return sumTasks((template) => declaredAmount(template, meter));
+    case "storage-class":
+      return sum(recordsOf(state, "claim", namespace), (claim) => {
+        if (classOfClaim(state, claim) !== meter.name) return 0;
+        return meter.of === "bytes" ? claim.record.bytes : 1;
+      });
     case "claimed-bytes":
       return sum(recordsOf(state, "claim", namespace), ({ record }) => record.bytes);
     case "node-ports":
@@ -66,32 +77,39 @@ export function checkMeteredQuotas(
 }
 
 function* findViolations(before: ClusterState, after: ClusterState, namespace: string) {
+  const added = listAddedContainers(before, after, namespace);
   for (const quota of recordsOf(after, "quota", namespace).values())
     for (const { name, meter, max } of quota.record.metered ?? []) {
       const usage = measureUsage(after, namespace, meter);
       if (usage > max && usage > measureUsage(before, namespace, meter))
         yield `Quota exceeded: ${describeObject(quota)} allows ${name}. See: kubectl describe quota -n ${namespace}`;
-      if (meter.kind === "limits" && addsUnlimited(before, after, namespace, meter.of))
+      if (
+        meter.kind === "resource" &&
+        added.some((container) => takesAllGpus(container, meter.name))
+      )
+        yield `${describeObject(quota)} allows ${name}, so no container may ask for all GPUs. Set a count.`;
+      if (meter.kind === "limits" && added.some(({ limits }) => !limits[meter.of]))
         yield `${describeObject(quota)} allows ${name}, so every container needs that limit. Set it in the container's resources.`;
     }
 }
 
-function addsUnlimited(
+/** The containers of the services that are new, changed or scaled up. */
+function listAddedContainers(
   before: ClusterState,
   after: ClusterState,
   namespace: string,
-  amount: "cpuMillis" | "memoryBytes",
-): boolean {
+): readonly TaskTemplate[] {
   const nodes = after.nodes.size;
-  return [...diffMaps(before.services, after.services)].some((change) => {
-    const [old, spec] = [change.before?.spec, change.after?.spec];
-    if (spec?.namespace !== namespace) return false;
+  return [...diffMaps(before.services, after.services)].flatMap((change) => {
+    const old = change.before?.spec;
+    const spec = change.after?.spec;
+    if (spec?.namespace !== namespace || isExemptWithoutTasks(after, spec)) return [];
     if (
       old &&
       sameValue(old.template, spec.template) &&
       maxTaskCount(spec, nodes) <= maxTaskCount(old, nodes)
     )
-      return false;
-    return containersOf(spec.template).some(({ template }) => !template.limits[amount]);
+      return [];
+    return containersOf(spec.template).map(({ template }) => template);
   });
 }

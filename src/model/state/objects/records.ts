@@ -17,6 +17,8 @@ export const overlaySchema = z.record(z.string(), z.string().nullable()).readonl
 const meterSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("objects"), of: z.string() }),
   z.object({ kind: z.literal("limits"), of: z.enum(["cpuMillis", "memoryBytes"]) }),
+  z.object({ kind: z.literal("resource"), name: z.string(), of: z.enum(["requests", "limits"]) }),
+  z.object({ kind: z.literal("storage-class"), name: z.string(), of: z.enum(["claims", "bytes"]) }),
   z.object({ kind: z.enum(["claimed-bytes", "node-ports", "load-balancers"]) }),
 ]);
 
