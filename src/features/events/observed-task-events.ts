@@ -2,8 +2,8 @@ import type { TaskId } from "../../lib/index.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { ClusterState, TaskStatus } from "../../model/state/index.ts";
-import { type EventDraft, type EventObject, taskObject } from "./event.ts";
 import { phaseOrder } from "../../model/state/task.ts";
+import { type EventDraft, type EventObject, taskObject } from "./event.ts";
 
 /**
  * Derives container events by comparing this node's task statuses. Containers that predate the

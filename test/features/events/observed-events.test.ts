@@ -258,3 +258,15 @@ t.test("a pending task is reported once, even when the numbers in its reason cha
     "a global task is named after its node",
   );
 });
+
+t.test("a container that exits between two checks has one Started event", async (t) => {
+  const reasonsOf = (...steps: readonly TaskStatus[]) =>
+    eventLines(...steps).map((line) => line.split(":")[0]);
+  const preparing = status({ phase: "preparing" });
+  const completed = status({ phase: "completed", exitCode: 0 });
+  const stopping = status({ phase: "stopping", exitCode: 0 });
+  t.strictSame(reasonsOf(preparing, completed), ["Started", "Completed"]);
+  t.strictSame(reasonsOf(preparing, stopping, completed), ["Started", "Completed"]);
+  t.strictSame(reasonsOf(preparing, status(), completed), ["Started", "Completed"]);
+  t.strictSame(reasonsOf(preparing, status({ phase: "failed" })), ["Failed"]);
+});

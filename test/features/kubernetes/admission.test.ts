@@ -1,10 +1,10 @@
 import t from "tap";
-import { type Document, KubeHarness } from "./harness.ts";
-import { pod, template, workload } from "./workloads/manifests.ts";
 import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
 import { serviceSpec, template as taskTemplate } from "../../builders.ts";
+import { type Document, KubeHarness } from "./harness.ts";
+import { pod, template, workload } from "./workloads/manifests.ts";
 
 const core = (kind: string, spec: object, name = "a") => ({
   apiVersion: "v1",

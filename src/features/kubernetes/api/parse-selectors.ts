@@ -56,7 +56,10 @@ function parseLabelTerm(term: string): Requirement {
   );
 }
 
-function parseFieldTerm({ selectableFields = [], plural }: Resource, term: string) {
+function parseFieldTerm(
+  { selectableFields = [], fieldPaths = {}, plural }: Resource,
+  term: string,
+) {
   const known = ["metadata.name", "metadata.namespace", ...selectableFields];
   const [, path = "", symbol, escaped = ""] = /^([\w.]+)(==?|!=)(.*)$/s.exec(term) ?? [];
   if (!known.includes(path))
@@ -64,7 +67,8 @@ function parseFieldTerm({ selectableFields = [], plural }: Resource, term: strin
       "BadRequest",
       `Invalid field selector "${term}" for ${plural}. Write FIELD=VALUE or FIELD!=VALUE with one of: ${known.join(", ")}.`,
     );
-  const [keys, wanted] = [path.split("."), escaped.replaceAll(/\\(.)/g, "$1")];
+  const keys = (fieldPaths[path] ?? path).split(".");
+  const wanted = escaped.replaceAll(/\\(.)/g, "$1");
   return (object: KubeObject) => {
     const value = keys.reduce<unknown>((parent, key) => Object(parent)[key], object);
     // An absent field has the zero value of its type.

@@ -1,15 +1,15 @@
 // ResourceQuota, which sets the native quota of its namespace and meters its objects.
 
 import type { IResourceQuota } from "kubernetes-models/v1/ResourceQuota";
+import { declaredAmount, type NamedResource } from "../../../model/spec/pods/named-resources.ts";
 import { measureUsage } from "../../../model/state/objects/metered-quota.ts";
 import type { QuotaMeter, RecordOf } from "../../../model/state/objects/records.ts";
 import { objectsInNamespace, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { computeNamespaceUsage } from "../../../model/state/quota.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
+import { namespaceOf } from "../object.ts";
 import { formatCpu, formatMemory, parseQuantity } from "../quantity.ts";
 import type { Column, Resource, View, WriteContext } from "../resource.ts";
-import { declaredAmount, type NamedResource } from "../../../model/spec/pods/named-resources.ts";
-import { namespaceOf } from "../object.ts";
 import { podTemplateOf } from "../workloads/workload.ts";
 
 type Quota = Required<RecordOf<"quota">>;

@@ -1,13 +1,13 @@
 import type { IContainer } from "kubernetes-models/v1/Container";
 import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import type { PodContainer } from "../../../model/spec/index.ts";
-import { parseQuantity } from "../quantity.ts";
-import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
 import { gpuDrivers } from "../../../model/spec/pods/named-resources.ts";
 import {
   clusterVersionOf,
   namedQuotasMinVersion,
 } from "../../../model/state/fsm/cluster-version.ts";
+import { parseQuantity } from "../quantity.ts";
+import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
 
 /** Docker refuses a lower limit or reservation. */
 const minMemoryBytes = 6 * 2 ** 20;

@@ -27,8 +27,8 @@ import { podColumns } from "./pod-columns.ts";
 import { setPodDefaults } from "./pod-defaults.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
 import { planPodStop } from "./stop-pod.ts";
-import { validatePodSpec } from "./validate-pod.ts";
 import { hasTokenVolume, withoutTokenVolume, withTokenVolume } from "./token-volume.ts";
+import { validatePodSpec } from "./validate-pod.ts";
 
 export function podResource(images: ImagePinner): Resource<Pod> {
   return {

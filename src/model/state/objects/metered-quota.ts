@@ -2,15 +2,15 @@
 
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { containersOf, peakAmounts } from "../../spec/pod.ts";
+import { declaredAmount, takesAllGpus } from "../../spec/pods/named-resources.ts";
 import type { TaskTemplate } from "../../spec/service-spec.ts";
+import { classOfClaim } from "../claims/claims.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
 import { isExemptWithoutTasks, maxTaskCount } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import type { QuotaMeter } from "./records.ts";
 import { describeObject, objectsInNamespace, recordsOf } from "./stored-object.ts";
-import { declaredAmount, takesAllGpus } from "../../spec/pods/named-resources.ts";
-import { classOfClaim } from "../claims/claims.ts";
 
 /** The commands by which users add to a namespace. Those of the scheduler are never rejected. */
 const meteredCommands: readonly Command["kind"][] = [

@@ -5,6 +5,7 @@ import type { ContainerRequest } from "../../../../agent/runtime/index.ts";
 import { findMount } from "../../../../agent/runtime/io/mount-table.ts";
 import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
 import { type Abortable, CodedError, messageOf, type TaskId } from "../../../../lib/index.ts";
+import { withRemedy } from "../../../../model/reasons/failure.ts";
 import { type MountSpec, mountsOf, storageKind } from "../../../../model/spec/index.ts";
 import {
   claimNameOf,
@@ -19,7 +20,6 @@ import { refusal, storageRefusal } from "../prepare-mounts.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
 import { type TaskAccess, TaskDirectories } from "./task-directories.ts";
 import { grantGroup } from "./untrusted-tree.ts";
-import { withRemedy } from "../../../../model/reasons/failure.ts";
 
 export class PodMounts {
   readonly #deps: VolumeDeps;
