@@ -255,6 +255,7 @@ class RunningAgent implements Agent {
       healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
       probeStateOf: this.#monitor.probes.stateOf,
       lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
+      terminationMessageOf: (containerId) => this.#monitor.terminationMessages.get(containerId),
       isDrained: (task) => isSuspending || drained(task),
       isSuspending,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,

@@ -22,6 +22,8 @@ export type AgentOptions = {
   readonly run?: ContainerRuntime["run"];
   /** Overrides `runtime.ensureImage` to add other image sources. */
   readonly ensureImage?: ContainerRuntime["ensureImage"];
+  /** Returns what an exited container of a pod has written to its termination log. */
+  readonly readTerminationLog?: (container: Container) => Promise<string>;
   readonly probes: Probes;
   /** If absent, tasks are assumed to listen on their declared ports. */
   readonly createSocketScanner?: () => SocketScanner;

@@ -12,6 +12,7 @@ import type { LocalTasks } from "./local-tasks.ts";
 import { NetworkMonitor } from "./network/network-monitor.ts";
 import type { Container } from "./runtime/index.ts";
 import { ProbeMonitor } from "./sandbox/probe-monitor.ts";
+import { TerminationMessages } from "./sandbox/termination-messages.ts";
 import { StartHookRunner } from "./start-hooks.ts";
 
 type Listener = {
@@ -30,6 +31,7 @@ export class ContainerMonitor implements AsyncDisposable {
   readonly limits: LimitMonitor;
   readonly networks: NetworkMonitor;
   readonly lastOutput: LastOutputCache;
+  readonly terminationMessages: TerminationMessages;
   #checked: readonly Container[] = [];
 
   constructor(options: AgentOptions, localTasks: LocalTasks, { onHealth, onDetail }: Listener) {
@@ -54,6 +56,12 @@ export class ContainerMonitor implements AsyncDisposable {
       onChange: onHealth,
     });
     this.lastOutput = new LastOutputCache({ runtime, clock });
+    this.terminationMessages = new TerminationMessages({
+      ...options,
+      fallsBackToLogs: (container) =>
+        localTasks.templateOfContainer(container)?.lifecycle?.terminationLog?.fallsBackToLogs ===
+        true,
+    });
     const { runCounters = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
       options;
     this.#hooks = new StartHookRunner({
@@ -86,6 +94,7 @@ export class ContainerMonitor implements AsyncDisposable {
   async inspect(listed: readonly Container[], signal: AbortSignal): Promise<readonly Container[]> {
     const containers = this.limits.watch(listed);
     await this.lastOutput.read(containers, signal);
+    await this.terminationMessages.read(containers, signal);
     await this.networks.watch(containers);
     return containers;
   }

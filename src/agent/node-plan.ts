@@ -21,6 +21,7 @@ export type NodePlanInput = {
   readonly probeStateOf?: ProbeLookup;
   /** Returns the last output of a failed container, or an empty string. */
   readonly lastOutputOf?: (containerId: string) => string;
+  readonly terminationMessageOf?: (containerId: string) => string | undefined;
   /** Whether the task receives no new requests and its in-flight requests have finished. */
   readonly isDrained: (task: Task) => boolean;
   /** Whether the task must not run here, because another node may be running it. */

@@ -67,12 +67,14 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     clusterBackup,
     workload,
     prestart,
+    readTerminationLog,
     forKubernetes,
   } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
   context.resources.use(startRouteUsers({ ...context, valueSets: secrets.valueSets, routeUsers }));
   const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart,
+    readTerminationLog,
     ensureImage: images.ensure,
     onIncident: (incident) => recordIncident(context, events, incident),
   });
@@ -191,6 +193,7 @@ function startWorkloadFeatures(
     readApiAuthority: async () => (await apiCertificate()).ca,
   };
   const takeover = startTakeover(context);
+  const { prestart: podInputs, readTerminationLog } = startPodInputs(context, values);
   const prestart = orderPrestartHooks({
     templates: createTemplatePrestart(context),
     logOrigin,
@@ -202,7 +205,7 @@ function startWorkloadFeatures(
     secrets: secrets.prestart,
     httpPort: reserveHttpPort(context),
     hostPorts,
-    podInputs: startPodInputs(context, values),
+    podInputs,
     labelMounts: labelOwnMounts(context.logger),
   });
   const workload = combineFeatures([
@@ -233,6 +236,7 @@ function startWorkloadFeatures(
     clusterBackup,
     workload,
     prestart,
+    readTerminationLog,
     forKubernetes: { ...values, apiCertificate },
   };
 }

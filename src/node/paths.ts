@@ -9,6 +9,8 @@ export type Paths = {
   readonly audit: string;
   /** The logs of removed containers. Other files in it get deleted. */
   readonly savedLogs: string;
+  /** The termination messages of exited containers. Other files in it get deleted. */
+  readonly terminationMessages: string;
   /** Temporary checkouts of Git sources. */
   readonly checkouts: string;
   /** The cache of the charts that Git sources have downloaded. */
@@ -112,6 +114,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     events: join(dataDirectory, "events"),
     audit: join(dataDirectory, "audit"),
     savedLogs: join(dataDirectory, "skein-saved-logs"),
+    terminationMessages: join(dataDirectory, "skein-termination-messages"),
     checkouts: join(dataDirectory, "checkouts"),
     charts: join(dataDirectory, "skein-charts"),
     containers: join(dataDirectory, "processes"),

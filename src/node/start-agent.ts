@@ -37,7 +37,9 @@ export async function startRuntime(
   return { runtime, runtimeKind: kind };
 }
 
-type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
+type AgentHooks = Required<
+  Pick<AgentOptions, "ensureImage" | "onIncident" | "readTerminationLog">
+> & {
   readonly prestart: PrestartHook;
   readonly gate: StartGate;
 };
@@ -45,7 +47,7 @@ type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
 /** Starts the agent on this node's runtime, with connection draining and fencing. */
 export async function startNodeAgent(
   context: NodeContext,
-  { ensureImage, onIncident, prestart, gate }: AgentHooks,
+  { ensureImage, onIncident, readTerminationLog, prestart, gate }: AgentHooks,
 ): Promise<{ readonly agent: Agent; readonly fence: FenceWatch }> {
   const { self, state, observations, isSettled, raft, proxy, runtime, clock, resources } = context;
   const logger = context.logger.child({ part: "agent" });
@@ -86,6 +88,7 @@ export async function startNodeAgent(
         const request = await prestart(planned, options);
         return await gate.run({ run }, request, options);
       },
+      readTerminationLog,
       probes: networkProbes,
       counters: kernelCounters,
       runCounters: {

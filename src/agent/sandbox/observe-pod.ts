@@ -111,7 +111,8 @@ function observeContainer(
     if (state.kind === "running") continue;
     const lastOutput = input.lastOutputOf?.(id) ?? "";
     const { failure } = describeExit(emptyTaskRecord, member, { ...state, lastOutput });
-    record = recordExit(record, describeEnd(record, state, failure), rule, input.monotonicMs);
+    const end = describeEnd(record, state, failure, input.terminationMessageOf?.(id));
+    record = recordExit(record, end, rule, input.monotonicMs);
   }
   const { running } = record;
   if (!running || input.busy.has(task.id) || runs.some(({ id }) => id === running.id))
@@ -125,11 +126,12 @@ function describeEnd(
   { running, stopCause }: ContainerRecord,
   { exitCode, finishedAtMs }: { readonly exitCode: number; readonly finishedAtMs: number },
   observed: TaskFailure,
+  message?: string,
 ): RunEnd {
   const failure = stopCause ?? observed;
   const { id: containerId = "", startedAtMs = finishedAtMs } = running ?? {};
   const exit = { containerId, exitCode, reason: failure.reason, startedAtMs, finishedAtMs };
-  return { exit, failure };
+  return { exit: message ? { ...exit, message } : exit, failure };
 }
 
 /** The index of the last member that has started in the current sandbox, or -1. */

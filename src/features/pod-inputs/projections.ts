@@ -1,6 +1,6 @@
 // Plans the projected directories of a container, and their files.
 
-import type { TaskTemplate } from "../../model/spec/index.ts";
+import type { MountSpec, TaskTemplate } from "../../model/spec/index.ts";
 import type { ProjectionSpec } from "../../model/spec/pods/input-spec.ts";
 import {
   apiAuthoritySet,
@@ -8,6 +8,7 @@ import {
   tokenDirectory,
 } from "../../model/state/accounts/accounts.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { defaultTerminationLogPath } from "../../model/state/termination-messages.ts";
 import type { PodFacts } from "./pod-facts.ts";
 import { type InputContext, inputError, resolveEntry } from "./resolve-inputs.ts";
 
@@ -126,6 +127,24 @@ export function listNested<Mount extends { readonly target: string }>(
       mount,
       path: toRelativePath(unalias(mount.target).slice(unalias(target).length), target),
     }));
+}
+
+/**
+ * Undefined if another mount is in the way: one at that path, a read-only one above it, in which
+ * the engine cannot create the mount point, or /dev, which is usually the host's.
+ */
+export function findTerminationLogTarget(
+  { lifecycle }: TaskTemplate,
+  mounts: readonly MountSpec[],
+): string | undefined {
+  const path = lifecycle?.terminationLog?.path ?? defaultTerminationLogPath;
+  const isInTheWay = ({ target, readOnly }: MountSpec) => {
+    if (unalias(target) === unalias(path)) return true;
+    return unalias(path).startsWith(`${unalias(target)}/`) && (readOnly || target === "/dev");
+  };
+  // Mounting over a device such as /dev/stdout or /dev/null would break the container.
+  const isDevice = /^\/dev\/(null|stdout|stderr)$/.test(path);
+  return isDevice || mounts.some(isInTheWay) ? undefined : path;
 }
 
 /** In most images, /var/run is a link to /run. */

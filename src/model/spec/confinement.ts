@@ -164,6 +164,7 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
     postStart: actionRules,
     preStop: actionRules,
     ...allow("isSidecar", "requiresNonRoot", "group", "closesStdin"),
+    terminationLog: allow("path", "fallsBackToLogs"),
   },
   variables: inputRules,
   // The node keeps file names and subpaths inside the directory.

@@ -25,6 +25,7 @@ import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
 import { replicationReportSchema } from "./replication/replication-report.ts";
 import { sameValue } from "./same-value.ts";
 import { maxListeningPorts, type TaskStatus } from "./task.ts";
+import { limitTerminationMessages, maxTerminationMessageBytes } from "./termination-messages.ts";
 import { maxProbeNameLength, maxProbes } from "./volumes/probed-storage.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -43,6 +44,9 @@ const maxPorts = 65_535;
 /** Above the limit for a pod. */
 const maxContainers = 64;
 
+/** For all termination messages of a node together. */
+const terminationBudgetBytes = 64 * 1024;
+
 const health = z.enum(["none", "starting", "healthy", "unhealthy"]);
 
 const exitSchema = z.object({
@@ -51,6 +55,7 @@ const exitSchema = z.object({
   reason: failureSchema.shape.reason,
   startedAtMs: z.number(),
   finishedAtMs: z.number(),
+  message: z.string().max(maxTerminationMessageBytes).exactOptional(),
 });
 
 const lifecycleSchema = z.object({
@@ -246,9 +251,12 @@ type WireReport = z.infer<typeof reportSchema>;
  */
 export function encodeReport(report: NodeReport, maxBytes = Number.POSITIVE_INFINITY): Uint8Array {
   const wire = toWire(report);
-  const bytes = packr.pack(wire);
+  const bytes = packr.pack({
+    ...wire,
+    tasks: limitTerminationMessages(report.tasks, terminationBudgetBytes),
+  });
   if (bytes.length <= maxBytes) return bytes;
-  const tasks = report.tasks.map((status) => {
+  const tasks = limitTerminationMessages(report.tasks, 0).map((status) => {
     const { reason: _reason, details: _details, output: _output, ...rest } = status;
     return { ...rest, message: encodeStoredFailure(reportedFailure(status)) };
   });

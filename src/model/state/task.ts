@@ -157,6 +157,8 @@ export type ContainerExit = {
   readonly reason: FailureCode;
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
+  /** The termination message. The container wrote it, so it is as confidential as its logs. */
+  readonly message?: string;
 };
 
 /** The observed state of a task, reported only by its node. `(restarts, phase)` never decreases. */

@@ -119,6 +119,7 @@ t.test(
       );
       t.same(own.split("\n"), ["db", "db.peers.default.svc.cluster.local", podIP, "777"]);
       const files = await cluster.sh("server", "cat /etc/hosts /etc/resolv.conf");
+      t.match(files, /^# Kubernetes-managed hosts file/);
       t.match(files, /^192.0.2.7\tlegacy$/m);
       t.match(
         files,
@@ -245,10 +246,61 @@ t.test(
       );
     });
 
+    await test("containers leave termination messages", async (t) => {
+      const log = "/dev/termination-log";
+      const fromLogs = { terminationMessagePolicy: "FallbackToLogsOnError" };
+      const containers = [
+        container("default", `printf done > ${log}`),
+        container("custom", "printf elsewhere > /var/end", {
+          terminationMessagePath: "/var/end",
+          securityContext: { readOnlyRootFilesystem: true },
+        }),
+        container("failed", "echo one; printf two; exit 1", fromLogs),
+        container("passed", "echo unused", fromLogs),
+        container("both", `echo unused; printf file > ${log}; exit 1`, fromLogs),
+      ];
+      const flood = `dd if=/dev/zero of=${log} bs=1M count=20 || printf full > ${log}`;
+      await cluster.apply(
+        pod("notes", { restartPolicy: "Never", securityContext: { runAsUser: 1000 }, containers }),
+        pod("flood", { containers: [container("main", `busybox ${flood}`)] }),
+      );
+      await waitFor("notes", "phase", "Failed");
+      for (const [index, message] of [
+        "done",
+        "elsewhere",
+        "one\ntwo",
+        undefined,
+        "file",
+      ].entries()) {
+        const { state } = (await cluster.get("pod notes")).status.containerStatuses[index];
+        t.equal(state.terminated.message, message);
+      }
+      await waitFor("flood", "containerStatuses[0].lastState.terminated.message", "full");
+    });
+
+    await test("a subPathExpr that leaves its volume is a configuration error", async (t) => {
+      const main = container("main", idle, {
+        env: [{ name: "PART", value: ".." }],
+        volumeMounts: [{ name: "work", mountPath: "/work", subPathExpr: "$(PART)" }],
+      });
+      await cluster.apply(pod("subpath", { volumes: [{ name: "work" }], containers: [main] }));
+      await waitFor(
+        "subpath",
+        "containerStatuses[0].state.waiting.reason",
+        "CreateContainerConfigError",
+      );
+      t.match(await cluster.kubectl("get pod subpath -o json"), "leads outside the volume");
+    });
+
     await test("deleting pods removes all their containers", async (t) => {
       await cluster.kubectl("delete pods --all --timeout=120s");
       await watch.until("no container is left", timeoutMs, async () =>
         [1, 2].every((host) => hosts.docker(host, "ps", "-aq").stdout === ""),
+      );
+      await watch.until("no termination log is mounted", timeoutMs, async () =>
+        [1, 2].every(
+          (host) => !hosts.exec(host, ["cat", "/proc/mounts"]).stdout.includes("/termination"),
+        ),
       );
       t.notMatch(await cluster.skein("events"), "NetworkDegraded");
     });

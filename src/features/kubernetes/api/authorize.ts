@@ -1,5 +1,6 @@
 // Decides what a token's role and namespaces allow. Admission then checks the content of a write.
 
+import type { IPod } from "kubernetes-models/v1/Pod";
 import type { PodCaller } from "../../../api/server/access.ts";
 import { mask } from "../../../model/reasons/mask.ts";
 import { userNameOf } from "../../../model/state/accounts/account-name.ts";
@@ -8,6 +9,7 @@ import { parseSourceAuthor } from "../../../model/state/authority.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
+import { hideTerminationMessages } from "../pods/hide-messages.ts";
 import type { Caller, Resource, View } from "../resource.ts";
 import { objectError } from "../status.ts";
 import type { Target, Verb } from "./request.ts";
@@ -125,7 +127,7 @@ function coversNamespace({ namespaces }: Grant, name: string): boolean {
 
 /** Returns the object as the caller may see it, or undefined if it is hidden. */
 export function visibleTo(
-  { grant }: Caller,
+  { grant, pod }: Caller,
   resource: Resource,
   object: KubeObject,
   view: View,
@@ -134,6 +136,10 @@ export function visibleTo(
   const namespace = resource.kind === "Namespace" ? nameOf(object) : namespaceOf(object);
   if (namespace !== "" && !coversNamespace(grant, namespace)) return undefined;
   const visible = resource.redact ? resource.redact(object, grant, view) : object;
+  if (pod && visible && resource.kind === "Pod") {
+    const logs = { verb: "get", group: "", resource: "pods/log", namespace, name: nameOf(object) };
+    return hideTerminationMessages(visible as IPod, () => pod.authorize(logs) !== undefined);
+  }
   if (grant.role !== "viewer" || visible?.metadata?.annotations === undefined) return visible;
   const masked = Object.entries(visible.metadata.annotations).map(([key, value]) => [
     key,

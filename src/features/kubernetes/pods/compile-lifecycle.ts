@@ -5,13 +5,20 @@ import type { ILifecycleHandler } from "kubernetes-models/v1/LifecycleHandler";
 import type { IProbe } from "kubernetes-models/v1/Probe";
 import type { ActionSpec, ProbeSpec } from "../../../model/spec/pods/lifecycle-spec.ts";
 import type { PodContainer } from "../../../model/spec/service-spec.ts";
+import {
+  clusterVersionOf,
+  terminationLogMinVersion,
+} from "../../../model/state/fsm/cluster-version.ts";
+import { defaultTerminationLogPath } from "../../../model/state/termination-messages.ts";
+import { toAbsolutePath } from "../storage/sources.ts";
 import type { Part, PodContext } from "./pod-context.ts";
 
 export function compileLifecycle(
   container: IContainer,
   path: string,
-  { spec, findings }: PodContext,
+  pod: PodContext,
 ): Part<PodContainer> {
+  const { spec, findings } = pod;
   const { lifecycle = {}, restartPolicy, stdinOnce } = container;
   const ports = [container, ...spec.containers].flatMap((each) => each.ports ?? []);
   const action = (field: string, handler: Handler | undefined) =>
@@ -45,8 +52,21 @@ export function compileLifecycle(
       preStop: action("lifecycle.preStop", lifecycle.preStop),
       isSidecar: isSidecar || undefined,
       closesStdin: stdinOnce || undefined,
+      terminationLog: compileTerminationLog(container, path, pod),
     },
   };
+}
+
+function compileTerminationLog(container: IContainer, at: string, { view, findings }: PodContext) {
+  const path = toAbsolutePath(container.terminationMessagePath || defaultTerminationLogPath);
+  const fallsBackToLogs = container.terminationMessagePolicy === "FallbackToLogsOnError";
+  if (path === defaultTerminationLogPath && !fallsBackToLogs) return undefined;
+  if (clusterVersionOf(view.state) >= terminationLogMinVersion) return { path, fallsBackToLogs };
+  findings.warn(
+    at,
+    "terminationMessagePath and terminationMessagePolicy need Skein 0.4 on every node. Upgrade, then restart the workload",
+  );
+  return undefined;
 }
 
 function compileProbe(action: ActionSpec | undefined, probe: IProbe = {}): ProbeSpec | undefined {

@@ -112,10 +112,12 @@ function stateOf(
   return { waiting: { reason, ...(failure && { message: failure.message }) } };
 }
 
-function toTerminated({ exitCode, reason, startedAtMs, finishedAtMs, containerId }: ContainerExit) {
+function toTerminated(exit: ContainerExit) {
+  const { exitCode, reason, message, startedAtMs, finishedAtMs, containerId } = exit;
   const terminated = {
     exitCode,
     reason: exitReasons[reason] ?? (exitCode === 0 ? "Completed" : "Error"),
+    ...(message && { message }),
     startedAt: formatTime(startedAtMs),
     finishedAt: formatTime(finishedAtMs),
     ...(containerId && { containerID: `docker://${containerId}` }),

@@ -3,6 +3,7 @@
 import type { IContainer } from "kubernetes-models/v1/Container";
 import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import type { IVolume } from "kubernetes-models/v1/Volume";
+import { defaultTerminationLogPath } from "../../../model/state/termination-messages.ts";
 
 export function setPodDefaults(spec: IPodSpec): void {
   spec.dnsPolicy ??= "ClusterFirst";
@@ -21,7 +22,7 @@ export function setPodDefaults(spec: IPodSpec): void {
 
 function setContainerDefaults(container: IContainer): void {
   container.imagePullPolicy ??= isLatest(container.image) ? "Always" : "IfNotPresent";
-  container.terminationMessagePath ??= "/dev/termination-log";
+  container.terminationMessagePath ??= defaultTerminationLogPath;
   container.terminationMessagePolicy ??= "File";
   for (const port of container.ports ?? []) port.protocol ??= "TCP";
   for (const { valueFrom } of container.env ?? [])

@@ -6,7 +6,6 @@ const adminOnly = "Needs the role admin";
 const sharedSecurity =
   "runAsUser runAsGroup runAsNonRoot seccompProfile appArmorProfile seLinuxOptions";
 const linuxOnly = "has no effect, because all nodes run Linux";
-const noMessage = "Skein records no termination messages. Use kubectl logs --previous";
 
 export const sandboxVerdicts: Verdicts = {
   ...works(
@@ -40,8 +39,7 @@ export const sandboxVerdicts: Verdicts = {
     "restartPolicyRules",
     "restarts do not depend on exit codes. Set the pod's restartPolicy",
   ),
-  ...warns("Container", "terminationMessagePath", noMessage, ["/dev/termination-log"]),
-  ...warns("Container", "terminationMessagePolicy", noMessage, ["File"]),
+  ...works("Container", "terminationMessagePath terminationMessagePolicy"),
   ...works("Probe", "exec httpGet tcpSocket grpc initialDelaySeconds timeoutSeconds"),
   ...works("Probe", "successThreshold failureThreshold terminationGracePeriodSeconds"),
   ...works("Probe", "periodSeconds", "Probes are more frequent until they first pass"),

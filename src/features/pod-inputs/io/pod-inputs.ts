@@ -31,6 +31,7 @@ import { expandCommand, planLauncher } from "../plan-launch.ts";
 import { findPodFacts, listImplicitVariables } from "../pod-facts.ts";
 import {
   checkPodBytes,
+  findTerminationLogTarget,
   listNested,
   listPossibleProjections,
   listProjections,
@@ -40,6 +41,7 @@ import {
 } from "../projections.ts";
 import type { InputContext } from "../resolve-inputs.ts";
 import { addMountPoint, findCurrentFiles, hasFiles, swapFiles } from "./projected-directory.ts";
+import { TerminationLogs } from "./termination-logs.ts";
 
 export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
   readonly runtime: Pick<ContainerRuntime, "info" | "list">;
@@ -47,6 +49,8 @@ export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
   readonly signer: NodeSigner;
   readonly readApiAuthority: () => Promise<string>;
   readonly locations: MemoryLocations;
+  /** On disk, for the termination messages of exited containers. */
+  readonly messageDirectory: string;
 };
 
 const launcherPath = "/.skein-launcher";
@@ -65,6 +69,7 @@ type Written = {
 };
 
 export class PodInputs {
+  readonly terminationLogs: TerminationLogs;
   readonly #deps: PodInputsDeps;
   readonly #memory: TaskMemory;
   readonly #digestKey: Uint8Array;
@@ -83,6 +88,7 @@ export class PodInputs {
   constructor(deps: PodInputsDeps) {
     this.#deps = deps;
     this.#memory = new TaskMemory(deps.locations);
+    this.terminationLogs = new TerminationLogs(this.#memory, deps.messageDirectory, deps.logger);
     // Private to this node, and the same after a restart.
     this.#digestKey = deps.signer.sign(Buffer.from("skein-projected-files/1"));
   }
@@ -111,6 +117,11 @@ export class PodInputs {
       template: request.template,
     };
     const mounts = await this.#mount(container, projections, environment);
+    const target = findTerminationLogTarget(request.template, mounts);
+    if (target !== undefined) {
+      const source = await this.terminationLogs.create(request);
+      mounts.push({ kind: "bind", source, target, readOnly: false });
+    }
     const template = { ...request.template, mounts };
     return await this.#withValues(container, { ...request, template }, environment);
   }
@@ -120,6 +131,7 @@ export class PodInputs {
    * not hold up the rest.
    */
   async refresh(options: Abortable): Promise<void> {
+    this.terminationLogs.emptyOversized();
     const failures: unknown[] = [];
     for (const task of this.#memory.tasks) {
       const pod = await this.#findPod(task, undefined, options);
@@ -144,12 +156,14 @@ export class PodInputs {
   /** A container needs its directories until it exits. Returns whether any are left for that reason. */
   async removeEnded(options: Abortable): Promise<boolean> {
     const { state, runtime } = this.#deps;
+    this.terminationLogs.retainSaved((id) => state.get().tasks.has(id));
     const ended = new Set(
       [...this.#memory.tasks].filter((id) => !mayStartContainers(state.get().tasks.get(id))),
     );
     if (ended.size === 0) return false;
     const running = (await runtime.list(options)).filter((each) => each.state.kind === "running");
     const exited = ended.difference(new Set(running.map(({ taskId }) => taskId)));
+    for (const id of exited) await this.terminationLogs.release(id);
     this.#memory.retain((id) => !exited.has(id));
     for (const id of exited) this.#written.delete(id);
     return exited.size < ended.size;

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import type { Container } from "../../../agent/runtime/index.ts";
 import { withQuietChanges } from "../../../lib/cell.ts";
 import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
 import { removeExecDirectory } from "../../../lib/io/exec-directory.ts";
@@ -22,13 +23,14 @@ const repairIntervalMs = 10_000;
 export function startPodInputs(
   context: NodeContext,
   sources: Pick<PodInputsDeps, "valueSets" | "readApiAuthority">,
-): PrestartHooks["podInputs"] {
+) {
   const { self, state, isSettled, removedBy, clock, logger, resources } = context;
   const own = podFilesPath(self);
   const shared = sharedPodFilesPath(self);
+  const messageDirectory = context.paths.terminationMessages;
   resources.defer(async () => {
     if (removedBy.get() === undefined) return;
-    for (const directory of [own, shared]) await removeExecDirectory(directory);
+    for (const directory of [own, shared, messageDirectory]) await removeExecDirectory(directory);
   });
   const signal = abortOnDispose(resources);
   const load = lazy(async () => {
@@ -37,6 +39,7 @@ export function startPodInputs(
       ...context,
       ...sources,
       locations: { own, shared, prepareOwn: () => mountPodFiles(own, context) },
+      messageDirectory,
       signer: createNodeSigner(context.identity),
     });
     const localEdits = selectChanges(withQuietChanges(state), (now) =>
@@ -63,11 +66,14 @@ export function startPodInputs(
     });
     return { inputs, controller };
   });
-  if (existsSync(own) || existsSync(shared)) load().catch(context.onFatal);
-  return async (request, bindVolumes, options) => {
+  if ([own, shared, messageDirectory].some(existsSync)) load().catch(context.onFatal);
+  const prestart: PrestartHooks["podInputs"] = async (request, bindVolumes, options) => {
     if (request.pod === undefined) return await bindVolumes(request, options);
     const { inputs, controller } = await load();
     // A source may change, or the task may stop, while its files are written.
     return await inputs.prepare(request, bindVolumes, options).finally(() => controller.wake());
   };
+  const readTerminationLog = async (container: Container) =>
+    await (await load()).inputs.terminationLogs.read(container);
+  return { prestart, readTerminationLog };
 }

@@ -90,6 +90,8 @@ const restrictionsMinVersion = 8;
 export const podSourceMinVersion = 8;
 /** Quotas count resources and storage classes by name, and ask nothing of a service without tasks. */
 export const namedQuotasMinVersion = 8;
+/** A container can set the path and policy of its termination message. */
+export const terminationLogMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -363,6 +365,11 @@ const versionGates: readonly {
     rules: namedQuotasMinVersion,
     name: "Counting ephemeral storage and huge pages",
     appliesTo: inSomeContainer(({ countedResources }) => countedResources !== undefined),
+  },
+  {
+    rules: terminationLogMinVersion,
+    name: "The path or policy of a termination message",
+    appliesTo: inSomeContainer(({ lifecycle }) => lifecycle?.terminationLog !== undefined),
   },
   {
     rules: objectsMinVersion,

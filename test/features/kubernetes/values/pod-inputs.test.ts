@@ -42,7 +42,14 @@ async function setUp(t: Test, ...manifests: readonly object[]) {
   const runtime = { info: async () => engine, list: async () => containers };
   const restartDaemon = (prepareOwn = async () => true) => {
     const locations = { own: directory, shared, prepareOwn };
-    return new PodInputs({ ...api.deps, runtime, locations, signer: signerOf("n1") });
+    const messageDirectory = `${memory}/messages`;
+    return new PodInputs({
+      ...api.deps,
+      runtime,
+      locations,
+      messageDirectory,
+      signer: signerOf("n1"),
+    });
   };
   const inputs = restartDaemon();
   const template = templateOf(api.cluster.state, task);
@@ -161,7 +168,7 @@ t.test("a start names what is missing, and then gives a Secret only to the launc
   t.notMatch(JSON.stringify(template), /hunter2/);
   t.strictSame(
     template.mounts.map(({ target }) => target),
-    ["/.skein-launcher"],
+    ["/dev/termination-log", "/.skein-launcher"],
   );
   // /dev/shm may be mounted with `noexec`.
   const launcher = `${t.testdir()}/launcher`;
@@ -329,3 +336,18 @@ t.test("the projected files of a pod are limited in number and in total size", a
   await t.rejects((await setUp(t, emptyKeys(4_100), mounting(1))).start(), /exceed 16 MiB/);
   await t.rejects((await setUp(t, emptyKeys(1_000), mounting(17))).start(), /exceed 64 MiB/);
 });
+
+for (const [terminationMessagePath, mount, isMounted] of [
+  ["/tmp/end", { mountPath: "/tmp" }, true],
+  ["/tmp/end", { mountPath: "/tmp", readOnly: true }, false],
+  ["/dev/termination-log", { mountPath: "/dev" }, false],
+  ["/dev/stdout", { mountPath: "/tmp" }, false],
+] as const)
+  t.test(
+    `a termination log at ${terminationMessagePath} beside ${JSON.stringify(mount)}`,
+    async (t) => {
+      const container = { terminationMessagePath, volumeMounts: [{ name: "a", ...mount }] };
+      const { start } = await setUp(t, pod(container, { volumes: [{ name: "a" }] }));
+      t.equal(existsSync((await start()).at(terminationMessagePath)), isMounted);
+    },
+  );
