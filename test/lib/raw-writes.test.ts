@@ -56,7 +56,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/volumes/io/pods/untrusted-tree.ts": [1, "followed by syncDirectory"],
   "src/features/pod-inputs/io/pod-inputs.ts": [1, "on tmpfs"],
   "src/features/pod-inputs/io/projected-directory.ts": [7, "on tmpfs"],
-  "src/features/pod-inputs/io/termination-logs.ts": [4, "on tmpfs, or best effort like logs"],
+  "src/features/pod-inputs/io/termination-logs.ts": [5, "on tmpfs, or best effort like logs"],
   "src/features/pod-inputs/io/mount-pod-files.ts": [1, "on tmpfs"],
   "src/features/public-address/io/keepalived.ts": [1, "made again at each start of keepalived"],
   "src/lib/io/oom-score.ts": [1, "procfs"],

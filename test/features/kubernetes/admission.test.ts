@@ -205,6 +205,7 @@ t.test("a GPU quota counts Compose services, which cannot ask for all GPUs", asy
   await api.apply(core("ResourceQuota", { hard: { "requests.nvidia.com/gpu": "1" } }));
   const deploy = (count?: number) => {
     const spec = serviceSpec({
+      namespace: "default",
       mode: { kind: "replicated", replicas: 1 },
       template: taskTemplate({ deviceRequests: [{ capabilities: ["gpu"], count }] }),
     });

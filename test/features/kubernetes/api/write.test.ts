@@ -145,7 +145,7 @@ t.test("ResourceQuotas set the native quota to their lowest limits", async (t) =
   t.strictSame(kube.cluster.state.quotas.get("default"), { tasks: 2, cpuMillis: 1_500 });
   await kube.delete("ResourceQuota", "a");
   t.strictSame(kube.cluster.state.quotas.get("default"), { tasks: 2 });
-  await t.rejects(kube.apply(quota("c", { "count/events": 1 })), /422.*spec.hard\[hugepages-2Mi\]/);
+  await t.rejects(kube.apply(quota("c", { "count/events": 1 })), /422.*spec.hard\[count\/events\]/);
 });
 
 t.test("a built-in object keeps its age when it is edited", async (t) => {

@@ -1,5 +1,8 @@
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
+import { taskId } from "../../../../src/lib/index.ts";
+import { mask } from "../../../../src/model/reasons/mask.ts";
+import { exitedContainer } from "../../../model/state/exited-container.ts";
 import { KubeHarness } from "../harness.ts";
 import { connectAsPod } from "../pod-client.ts";
 import { pod } from "../workloads/manifests.ts";
@@ -88,3 +91,22 @@ for (const [kind, name, code] of [
     t.equal(await status(`${own}/configmaps`), code);
   });
 }
+
+t.test(
+  "termination messages are masked for viewers, and for pods that may not get logs",
+  async (t) => {
+    const { api, open } = await setUp(t);
+    api.cluster.setStatus(taskId("t0001"), { containers: [exitedContainer("hunter2")] });
+    const readWith = async (...resources: readonly string[]) => {
+      const rules = [{ apiGroups: [""], resources, verbs: ["get", "list"] }];
+      await api.apply(object("Role", "one", { rules }), binding("RoleBinding", "Role", "one"));
+      const { items } = JSON.parse(await text(await open(`${own}/pods`)));
+      return items[0].status.containerStatuses[0].state.terminated.message;
+    };
+    t.equal(await readWith("pods"), mask);
+    t.equal(await readWith("pods", "pods/log"), "hunter2");
+    const token = api.createToken({ role: "viewer" });
+    const { body } = await api.request("GET", `${own}/pods/web`, { token });
+    t.equal(body.status.containerStatuses[0].state.terminated.message, mask);
+  },
+);
