@@ -30,6 +30,7 @@ import type { WithSpec } from "../workloads/workload-resource.ts";
 import { withBarePodDefaults } from "./bare-pod-defaults.ts";
 import { findPodTask, serviceLabel } from "./find-task.ts";
 import { setPodDefaults } from "./pod-defaults.ts";
+import { withoutTokenVolume } from "./token-volume.ts";
 
 type Pod = WithSpec<IPod>;
 
@@ -111,7 +112,10 @@ function fixedPart(pod: Pod) {
     ...(finalizers && { finalizers }),
     ...(ownerReferences && { ownerReferences }),
   };
-  return normalizeContent(podType, { metadata, spec: withBarePodDefaults(spec) });
+  return normalizeContent(podType, {
+    metadata,
+    spec: withoutTokenVolume(withBarePodDefaults(spec)),
+  });
 }
 
 function editablePart({ metadata = {}, spec }: Pod) {

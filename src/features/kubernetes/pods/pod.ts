@@ -115,7 +115,12 @@ function immutablePart({
 /** Edits of metadata, tolerations and the deadline stay outside the template, and restart nothing. */
 async function compile(pod: Pod, context: WriteContext<Pod>, images: ImagePinner) {
   const current = findService(context.view, context.stored);
-  const { tolerations, nodeName: _node, activeDeadlineSeconds: deadline, ...rest } = withoutTokenVolume(pod.spec);
+  const {
+    tolerations,
+    nodeName: _node,
+    activeDeadlineSeconds: deadline,
+    ...rest
+  } = withoutTokenVolume(pod.spec);
   // The node that the scheduler chose is shown, but the pod is not tied to it.
   const { nodeName, activeDeadlineSeconds } = (current && podTemplateOf(current).spec) ?? pod.spec;
   const spec = {

@@ -467,7 +467,7 @@ export function hasUsersSecret(record: StoredObject["record"]): boolean {
   return record?.type === "route" && record.rules.some(({ usersSecret }) => usersSecret);
 }
 
-function hasNamedMeter(record: StoredObject["record"]): boolean {
+export function hasNamedMeter(record: StoredObject["record"]): boolean {
   return record?.type === "quota" && (record.metered ?? []).some(({ meter }) => "name" in meter);
 }
 

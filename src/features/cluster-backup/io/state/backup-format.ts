@@ -6,14 +6,18 @@ import { quotaSchema } from "../../../../api/contract/common/quota.ts";
 import type { Backup } from "../../../../api/contract/index.ts";
 import { CodedError } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
-import { findNewerSetting } from "../../../../model/spec/index.ts";
+import { containersOf, findNewerSetting } from "../../../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/service-spec.ts";
 import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../../../model/state/backups/cluster-backup.ts";
-import { hasUsersSecret, isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
+import {
+  hasNamedMeter,
+  hasUsersSecret,
+  isVersion8Source,
+} from "../../../../model/state/fsm/cluster-version.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
@@ -88,6 +92,8 @@ function chooseFormat(backup: CompleteBackup): number {
   if (objects?.some(({ record }) => record?.type === "frontend" && record.affinityTimeoutMs))
     return 5;
   if (automations?.some(isVersion8Source)) return 5;
+  if (objects?.some(({ record }) => hasNamedMeter(record))) return 5;
+  if (objects?.some(({ spec }) => spec && hasVersion8Container(spec))) return 5;
   if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
   if (
     (objects ?? groups ?? offSite ?? automations) !== undefined ||
@@ -95,6 +101,12 @@ function chooseFormat(backup: CompleteBackup): number {
   )
     return 4;
   return values === undefined && findNewerSetting(services) === undefined ? 2 : 3;
+}
+
+function hasVersion8Container(spec: ServiceSpec): boolean {
+  return containersOf(spec.template).some(
+    ({ template }) => template.countedResources ?? template.lifecycle?.terminationLog,
+  );
 }
 
 /** Serializes a backup and appends its checksum. */
