@@ -145,9 +145,9 @@ function listUncounted({ state }: View, namespace: string, resource: NamedResour
     const { spec } = service;
     if (spec.namespace !== namespace || declaredAmount(spec.template, resource) > 0) return false;
     const { containers = [], initContainers = [] } = podTemplateOf(service).spec ?? {};
-    return [...containers, ...initContainers].some(({ resources = {} }) => {
-      const declared = { ...resources.limits, ...resources[resource.of] };
-      return (parseQuantity(declared[resource.name]) ?? 0) > 0;
+    return [...containers, ...initContainers].some(({ resources }) => {
+      const { name, of } = resource;
+      return (parseQuantity(resources?.[of]?.[name] ?? resources?.limits?.[name]) ?? 0) > 0;
     });
   });
 }
