@@ -2,9 +2,11 @@
 
 import { anyHost, hostRouteName } from "../model/spec/network/ingress-patterns.ts";
 import type { ProxyOptions } from "../model/spec/network/ingress-spec.ts";
+import { listRestrictions } from "../model/spec/network/restrictions.ts";
 import { normalizeHostName, toWildcardName } from "./http/client-hello.ts";
 import {
   canonicalizeEscapes,
+  decodeUnreserved,
   isPathPrefix,
   isPlainPath,
   listLenientForms,
@@ -39,8 +41,12 @@ type Rule<T> = Match<T> & {
   readonly isExact: boolean;
   /** For an access-controlled route: its path as lenient applications interpret it. */
   readonly guarded: string | undefined;
+  readonly isRestricted: boolean;
   readonly dependsOnPath: boolean;
 };
+
+/** A Host header that every program reads alike: a name or an address, and perhaps a port. */
+const plainHost = /^(?:[\w-]+(?:\.[\w-]+)*\.?|\[[\da-f:.]+\])?(?::\d+)?$/i;
 
 /**
  * Finds the route for a host and path. An exact host wins over a single-label wildcard, and that
@@ -52,6 +58,8 @@ export class HostRouter<T> {
   readonly #rules = new Map<string, readonly Rule<T>[]>();
   /** Each host's own rules, by route name. */
   readonly #ownRules = new Map<string, Map<string, Rule<T>>>();
+  /** The hosts that have a restricted rule. */
+  readonly #restrictedHosts = new Set<string>();
 
   /** Of several routes with the same host and path, the first wins. */
   constructor(routes: readonly Route<T>[]) {
@@ -80,6 +88,12 @@ export class HostRouter<T> {
   }
 
   #orderRules(host: string): void {
+    const isRestricted = this.#ownRules
+      .get(host)
+      ?.values()
+      .some((rule) => rule.isRestricted);
+    if (isRestricted) this.#restrictedHosts.add(host);
+    else this.#restrictedHosts.delete(host);
     if (!this.#ownRules.get(host)?.size) {
       this.#ownRules.delete(host);
       this.#rules.delete(host);
@@ -94,7 +108,10 @@ export class HostRouter<T> {
 
   /** `host` is a Host header, with or without a port. `target` is a request target. */
   match(host: string, target: string): Match<T> | undefined {
-    const rules = this.#rules.get(host) ?? this.#findRules(normalizeHostName(host));
+    const known = this.#rules.get(host);
+    const disguised = known === undefined ? this.#matchDisguisedHost(host) : undefined;
+    if (disguised !== undefined) return disguised;
+    const rules = known ?? this.#findRules(normalizeHostName(host));
     if (rules === undefined || target === "*") return undefined;
     if (rules[0]?.dependsOnPath === false) return rules[0];
     const path = stripQuery(target);
@@ -103,6 +120,22 @@ export class HostRouter<T> {
       if (rule.guarded !== undefined || rule.path !== rule.decodedPath)
         return matchNormalized(rules, target);
       if (matchesPath(rule, path)) return rule;
+    }
+    return undefined;
+  }
+
+  /** Rejects a malformed Host header that a replica might read as a host with restrictions. */
+  #matchDisguisedHost(host: string): Match<T> | undefined {
+    if (this.#restrictedHosts.size === 0 || plainHost.test(host)) return undefined;
+    const names =
+      decodeUnreserved(host)
+        .toLowerCase()
+        .match(/[\w-]+(?:\.[\w-]+)*/g) ?? [];
+    for (const name of new Set([normalizeHostName(host), ...names])) {
+      const rule = this.#findRules(name)?.find(({ isRestricted }) => isRestricted);
+      if (rule === undefined) continue;
+      const refusal = "The Host header is ambiguous. Send only the host name and port.";
+      return { value: rule.value, normalized: { refusal } };
     }
     return undefined;
   }
@@ -120,15 +153,36 @@ function compileRule<T>({
   options = {},
   value,
 }: Route<T>): Rule<T> {
-  const guarded = isGuarded(options) && !isExact ? normalizeLeniently(rawPath) : undefined;
+  const isRestricted = listRestrictions(options).length > 0;
+  const needsGuard = isExact ? isRestricted : isGuarded(options);
+  const guarded = needsGuard ? normalizeLeniently(rawPath) : undefined;
   // Many applications treat `/admin` and `/admin/` as the same resource.
-  const path = guarded === undefined ? rawPath : stripTrailingSlash(rawPath) || "/";
-  const dependsOnPath = path !== "/" || isExact || changesPath(options);
-  return { value, path, decodedPath: canonicalizeEscapes(path), isExact, guarded, dependsOnPath };
+  const path = guarded === undefined || isExact ? rawPath : stripTrailingSlash(rawPath) || "/";
+  // An authenticator may have rules by path, so it must see the same one as the replica.
+  const readsPath = changesPath(options) || options.forwardAuth !== undefined;
+  const dependsOnPath = path !== "/" || isExact || readsPath;
+  return {
+    value,
+    path,
+    decodedPath: canonicalizeEscapes(path),
+    isExact,
+    guarded,
+    isRestricted,
+    dependsOnPath,
+  };
 }
 
 function matchesPath<T>({ decodedPath, isExact }: Rule<T>, path: string): boolean {
   return isExact ? path === decodedPath : isPathPrefix(decodedPath, path);
+}
+
+/** Whether a path that went to `matched` belongs to an earlier rule when it is read leniently. */
+function isBypassed<T>({ guarded, isExact }: Rule<T>, matched: Rule<T>, loose: string): boolean {
+  if (guarded === undefined) return false;
+  if (!isExact) return loose.startsWith(guarded);
+  // An exact `/admin` often comes with a prefix `/admin`, which is meant to get `/admin/`.
+  const isRestrictedAlike = matched.isRestricted && matched.guarded === guarded;
+  return loose === guarded && !isRestrictedAlike;
 }
 
 function byPrecedence<T>(a: Rule<T>, b: Rule<T>): number {
@@ -159,9 +213,7 @@ function matchNormalized<T>(rules: readonly Rule<T>[], target: string): Match<T>
           refusal: "The path contains a disguised `..` segment. Remove it from the URL.",
         },
       };
-    const bypassed = rules
-      .slice(0, index)
-      .find(({ guarded }) => guarded && loose.startsWith(guarded));
+    const bypassed = rules.slice(0, index).find((earlier) => isBypassed(earlier, rule, loose));
     if (bypassed === undefined) continue;
     return {
       value,

@@ -9,6 +9,7 @@ export type {
   TrafficCounts,
 } from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
+export { findAuthenticator } from "./find-authenticator.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
 export { RouteMiddleware } from "./middleware/route-middleware.ts";

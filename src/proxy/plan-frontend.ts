@@ -3,6 +3,7 @@
 import type { ServiceKey } from "../lib/index.ts";
 import { redirectsToHttps } from "../model/state/certificates/views.ts";
 import {
+  allowedSourcesOf,
   findFrontend,
   findFrontendPort,
   listPublishedPorts,
@@ -43,11 +44,13 @@ import type { Backend, Balancing, Endpoint, HostRoute } from "./route-table.ts";
 
 /** Like `planService`, for the key of a frontend. */
 export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
-  const record = findFrontend(inputs.state, key)?.record;
+  const frontend = findFrontend(inputs.state, key);
   const rules = rulesByBackend(activeRules(inputs.state)).get(key) ?? [];
   const hostRoutes = rules.flatMap((rule) => planHostRoutes(inputs, key, rule));
-  if (record === undefined)
+  if (frontend === undefined)
     return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
+  const { record } = frontend;
+  const allow = allowedSourcesOf(inputs.state, frontend);
   const discovery = planFrontendEntry(inputs, key);
   const ports = listPublishedPorts(record)
     .filter(isRoutedPort)
@@ -59,7 +62,11 @@ export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePla
       const isClosed = backend.endpoints.every(({ taskId }) =>
         discovery?.tasks.find(({ id }) => id === taskId)?.closed?.includes(port.target),
       );
-      return { ...planPortRoute(port, backend), ...(isClosed && { isClosed }) };
+      return {
+        ...planPortRoute(port, backend),
+        ...(isClosed && { isClosed }),
+        ...(allow && { allow }),
+      };
     });
   return { key, ports, hostRoutes, discovery };
 }
@@ -114,7 +121,7 @@ type BackendUse = {
 };
 
 /** Plans the backend of a TCP port, given by number or name. It is empty if there is no such port. */
-function planFrontendBackend(
+export function planFrontendBackend(
   inputs: RoutingInputs,
   key: ServiceKey,
   wanted: number | string,

@@ -2,6 +2,7 @@
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
+import { hasNewerRestriction } from "../model/spec/network/restrictions.ts";
 import { redirectsToHttps } from "../model/state/certificates/views.ts";
 import { listCandidateFrontends, resolveTargetPort } from "../model/state/frontends/select-pods.ts";
 import {
@@ -385,7 +386,7 @@ function planCanary(
 
 /**
  * Merges the routes that services claim for one host and path. Only weighted routes can share it.
- * They redirect together, and one without basic auth users inherits those of the first with any.
+ * They redirect together, and share their restrictions.
  */
 export function mergeHostRoutes(all: readonly HostRoute[]): readonly HostRoute[] {
   // An admin has set this up, so not even the owner of the host can take its path.
@@ -398,11 +399,29 @@ export function mergeHostRoutes(all: readonly HostRoute[]): readonly HostRoute[]
     options?.weight === undefined ? undefined : backend.service,
   );
   const routes = [...rivals.values()].flatMap((group) => group.slice(0, 1));
-  const users = routes.find(({ options }) => options?.users !== undefined)?.options?.users;
   const redirects = claims.some((route) => route.redirectsToHttps);
   return routes.map((route) => ({
-    ...route,
-    ...(users && route.options?.users === undefined && { options: { ...route.options, users } }),
+    ...routes.reduce(inheritRestrictions, route),
     ...(redirects && { redirectsToHttps: true }),
   }));
+}
+
+/** Gives a route each kind of restriction that it lacks and that another has. */
+function inheritRestrictions(route: HostRoute, other: HostRoute): HostRoute {
+  if (route === other) return route;
+  const { options: own = {} } = route;
+  const { options: theirs = {} } = other;
+  const { users = theirs.users, allow = theirs.allow, forwardAuth = theirs.forwardAuth } = own;
+  const { authenticator } = own.forwardAuth ? route : other;
+  // Without them, every client would have the address of its proxy, which may be allowed.
+  const trustedProxies =
+    own.trustedProxies ?? (hasNewerRestriction(other) && theirs.trustedProxies);
+  const options = {
+    ...own,
+    ...(users && { users }),
+    ...(allow && { allow }),
+    ...(forwardAuth && { forwardAuth }),
+    ...(trustedProxies && { trustedProxies }),
+  };
+  return { ...route, options, ...(authenticator && { authenticator }) };
 }

@@ -2,10 +2,11 @@
 
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
+import { hasNewerRestriction } from "../model/spec/network/restrictions.ts";
 import type { ProxyPortProblem } from "./control-protocol.ts";
 import { changesPath, isGuarded } from "./middleware/classify-options.ts";
 import type { HostRoute, RoutePlan, ScopedPort } from "./route-table.ts";
-import { flattenTable, type IndexedTable } from "./table/indexed-table.ts";
+import { flattenTable, type IndexedTable, updateEntries } from "./table/indexed-table.ts";
 
 /** The first revision with address-specific ports, large port ranges and a shared HTTP port. */
 const scopedPortsRevision = 4;
@@ -18,6 +19,9 @@ const middlewareRevision = 4;
 
 /** The first revision with access logs, frontends, and the matches and options of route records. */
 const recordsRevision = 5;
+
+/** The first revision with allow-lists and forward authentication. */
+const restrictionsRevision = 6;
 
 type ProxyInfo = { readonly revision: number; readonly socketPath: string };
 
@@ -33,17 +37,18 @@ export function findUnsupportedPorts(
   { revision, socketPath }: ProxyInfo,
   table: IndexedTable | undefined,
 ): readonly ProxyPortProblem[] {
-  if (revision >= scopedPortsRevision || table === undefined) return [];
+  if (revision >= restrictionsRevision || table === undefined) return [];
   const plan = flattenTable(table);
   const tcp: readonly ScopedPort[] = [
     ...(plan.narrowPorts ?? []),
-    ...plan.publishedPorts.filter((each) => each.proxyProtocol),
+    ...plan.publishedPorts.filter((each) => each.proxyProtocol ?? each.allow),
   ];
   const ports = [
     ...tcp.map((each) => ({ ...each, protocol: "tcp", count: 1 })),
     ...(plan.names?.services ?? []).flatMap(({ openings = [] }) => openings),
   ];
-  return ports.map(({ port, count, address, protocol }) => ({
+  const closed = revision < scopedPortsRevision ? ports : ports.filter(({ allow }) => allow);
+  return closed.map(({ port, count, address, protocol }) => ({
     port,
     ...(protocol === "udp" && { protocol }),
     ...(address && { address }),
@@ -56,18 +61,50 @@ export function findUnsupportedPorts(
 }
 
 /**
- * Finds the hosts with middleware that an older proxy would ignore. It does not normalize paths, so
- * every path of such a host is affected.
+ * Finds the hosts with middleware that an older proxy would ignore. It does not know all spellings
+ * of a path, so every path of such a host is affected.
  */
 export function findUnsupportedHosts(
   revision: number,
   hostRoutes: readonly HostRoute[],
 ): ReadonlySet<string> {
-  const routes = revision >= middlewareRevision ? [] : hostRoutes;
+  if (revision >= restrictionsRevision) return new Set();
+  const routes =
+    revision >= middlewareRevision ? hostRoutes.filter(hasNewerRestriction) : hostRoutes;
   const withMiddleware = routes.filter(
     ({ options = {} }) => isGuarded(options) || changesPath(options),
   );
   return new Set(withMiddleware.map(({ host }) => host));
+}
+
+/**
+ * Closes the hosts and ports whose restrictions an older proxy cannot enforce. It would ignore those
+ * of a port. For those of a route it would refuse the table, and keep serving the one before.
+ */
+export function closeRestricted(revision: number, table: IndexedTable): IndexedTable {
+  if (revision >= restrictionsRevision) return table;
+  const restricted = [...table.hostRoutes.values()].flat().filter(hasNewerRestriction);
+  const hosts = new Set(restricted.map(({ host }) => host));
+  const hostRoutes = [...table.hostRoutes]
+    .filter(([, routes]) => routes.some(({ host }) => hosts.has(host)))
+    .map(([key, routes]) => [key, routes.map(closeRoute)] as const);
+  const ports = [...table.ports]
+    .filter(([, { allow }]) => allow)
+    .map(([key]) => [key, undefined] as const);
+  const services = [...table.services]
+    .filter(([, { openings }]) => openings?.some(({ allow }) => allow))
+    .map(([key, service]) => [key, { ...service, openings: [] }] as const);
+  return {
+    ...table,
+    hostRoutes: updateEntries(table.hostRoutes, hostRoutes),
+    ports: updateEntries(table.ports, ports),
+    services: updateEntries(table.services, services),
+  };
+}
+
+/** Unlike a route without endpoints, one in maintenance wakes no service. */
+function closeRoute({ authenticator: _authenticator, ...route }: HostRoute): HostRoute {
+  return { ...route, options: { isInMaintenance: true } };
 }
 
 /**

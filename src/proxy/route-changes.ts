@@ -2,17 +2,14 @@
 // Everything that `planService` reads must be compared here.
 
 import { type NodeId, type ServiceKey, splitServiceKey } from "../lib/index.ts";
-import { groupIndex } from "../lib/map-index.ts";
 import { diffMaps } from "../lib/persistent-map.ts";
 import { type Frontend, frontendKey } from "../model/state/frontends/frontend.ts";
 import { listCandidateFrontends } from "../model/state/frontends/select-pods.ts";
 import {
   availabilityOf,
   changedServices,
-  compareText,
   isScaledToZero,
   routeToNode,
-  type Service,
   sameValue,
   serviceKeyOf,
   tasksOnNode,
@@ -25,10 +22,11 @@ import {
   rulesByBackend,
   rulesByHost,
 } from "../model/state/routes/active-rules.ts";
-import { findServiceBackend } from "../model/state/routes/backends.ts";
+import { findServiceBackend, servicesByHost } from "../model/state/routes/backends.ts";
 import { rulesWithUsersSecret } from "../model/state/routes/users-secrets.ts";
 import { hasWebhookRules, webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import { listDependentServices } from "./discovery/index.ts";
+import { listWithChangedAuthenticators } from "./plan-authenticators.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
 import type { RoutingInputs } from "./plan-routes.ts";
 
@@ -60,7 +58,9 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
   const frontends = findChangedFrontends(before, after, services);
   const sleeping = listSleepingBackends(before, after, frontends);
   const webhooks = mayChangeWebhooks(before, after) ? [webhookBackend] : [];
-  return { services: new Set([...services, ...frontends, ...sleeping, ...webhooks]), nodes };
+  const all = new Set([...services, ...frontends, ...sleeping, ...webhooks]);
+  for (const key of listWithChangedAuthenticators(before.state, after.state, all)) all.add(key);
+  return { services: all, nodes };
 }
 
 /** Their routes also depend on the other rules of their hosts. */
@@ -172,11 +172,6 @@ function selectNodeInputs(inputs: RoutingInputs, node: NodeId) {
     platform: reports.get(node)?.platform,
   };
 }
-
-const servicesByHost = groupIndex(
-  ({ spec }: Service) => spec.ingress.map(({ host }) => host),
-  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
-);
 
 /** A redirect to HTTPS begins with its certificate, and ends when that expires. */
 function listServicesWithChangedCertificates(

@@ -16,6 +16,7 @@ import {
   planDiscoverySettings,
   planStartupIsolation,
 } from "./discovery/index.ts";
+import { withAuthenticators } from "./plan-authenticators.ts";
 import { planFrontend } from "./plan-frontend.ts";
 import { findHttpsPortHolder } from "./plan-https.ts";
 import {
@@ -130,7 +131,8 @@ export function* replanRoutes(
 
 function planKey(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
   if (key === webhookBackend) return planWebhooks(inputs);
-  return parseFrontendKey(key) ? planFrontend(inputs, key) : planService(inputs, key);
+  const plan = parseFrontendKey(key) ? planFrontend(inputs, key) : planService(inputs, key);
+  return plan && withAuthenticators(inputs, plan);
 }
 
 /** Plans a whole table at once. */

@@ -58,6 +58,8 @@ export type PublishedPort = {
   readonly backend: Backend;
   /** No endpoint would accept, so the kernel refuses new connections. The port stays bound. */
   readonly isClosed?: boolean | undefined;
+  /** The client addresses that may connect. Absent for everyone. */
+  readonly allow?: readonly string[] | undefined;
   /** The PROXY protocol version sent to replicas. */
   readonly proxyProtocol?: "v1" | "v2" | undefined;
 };
@@ -76,6 +78,8 @@ export type HostRoute = {
   readonly hasNoTls?: boolean | undefined;
   readonly backend: Backend;
   readonly options?: ProxyOptions | undefined;
+  /** What the URL of `forwardAuth` resolves to. Without it, such a route admits nobody. */
+  readonly authenticator?: Backend | undefined;
   /** Redirects plain HTTP requests to HTTPS. */
   readonly redirectsToHttps?: boolean | undefined;
 };

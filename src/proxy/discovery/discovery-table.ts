@@ -61,6 +61,8 @@ const publishedRangeSchema = z.object({
   port,
   target: port,
   count: port,
+  /** The client addresses that may use it. Absent for everyone. */
+  allow: texts.optional(),
   /** Not bound on this node. Its tasks still get the port's traffic from other nodes. */
   isWithheld: optionalTrue,
 });

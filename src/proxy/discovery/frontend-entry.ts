@@ -2,7 +2,11 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import { networkName, podAttachments } from "../../model/spec/network/network-names.ts";
-import { findFrontend, listPublishedPorts } from "../../model/state/frontends/frontend.ts";
+import {
+  allowedSourcesOf,
+  findFrontend,
+  listPublishedPorts,
+} from "../../model/state/frontends/frontend.ts";
 import type { FrontendRecord } from "../../model/state/frontends/frontend-record.ts";
 import {
   findPodHostname,
@@ -69,7 +73,7 @@ export function planFrontendEntry(
       ...(isSticky && { isSticky }),
       ...(affinityTimeoutMs && { affinityTimeoutMs }),
     },
-    ...planPublishedRanges(listPublishedPorts(record)),
+    ...planPublishedRanges(listPublishedPorts(record), allowedSourcesOf(state, frontend)),
     ...(tiers && { tiers }),
     places: [],
     tasks,

@@ -2,7 +2,7 @@
 
 export { findDestination } from "./authorize-connection.ts";
 export { ClientSessions } from "./client-sessions.ts";
-export { describeServices, listDependentServices } from "./describe-services.ts";
+export { describeService, describeServices, listDependentServices } from "./describe-services.ts";
 export {
   type DiscoveryBackend,
   type DiscoveryStatus,

@@ -6,14 +6,24 @@ import type { DiscoveryService, IpProtocol, PublishedRange } from "./discovery-t
 type Published = Pick<DiscoveryService, "published" | "openings">;
 
 /** Plans the published ports that are forwarded like service connections: UDP and large ranges. */
-export function planPublishedRanges(ports: readonly PortSpec[]): Published {
+export function planPublishedRanges(
+  ports: readonly PortSpec[],
+  allow?: readonly string[],
+): Published {
   const all = ports.flatMap(({ mode, protocol, address, published: port, target, count }) =>
     mode === "ingress" && port !== undefined && (protocol === "udp" || count !== undefined)
-      ? { protocol, ...(address && { address }), port, target, count: count ?? 1 }
+      ? {
+          protocol,
+          ...(address && { address }),
+          port,
+          target,
+          count: count ?? 1,
+          ...(allow && { allow }),
+        }
       : [],
   );
   const { plain, openings } = Object.groupBy(all, ({ protocol, address, count }) =>
-    protocol === "udp" && address === undefined && count === 1 ? "plain" : "openings",
+    protocol === "udp" && address === undefined && count === 1 && !allow ? "plain" : "openings",
   );
   return {
     ...(plain && { published: plain.map(({ port, target }) => ({ port, target })) }),

@@ -25,6 +25,14 @@ export function removeDotSegments(path: string): string {
   return `/${kept.join("/")}${endsInDots ? "/" : ""}`.replace(/^\/+/, "/");
 }
 
+/** Decodes the characters that never need an escape (RFC 3986 §6.2.2.2). */
+export function decodeUnreserved(text: string): string {
+  return text.replace(/%[\da-f]{2}/gi, (code) => {
+    const character = percentDecode(code);
+    return /[\w.~-]/.test(character) ? character : code;
+  });
+}
+
 /** Canonicalizes percent-encoding without changing the number of segments. */
 export function canonicalizeEscapes(path: string): string {
   return path.replace(/%[\da-f]{2}/gi, (code) =>

@@ -184,3 +184,6 @@ export const probePauseMaxMs = 250;
 export const probesMax = 5;
 /** Concurrent HTTP/2 streams that stay pinned to their connection's replica. */
 export const pinnedStreamsMax = 8;
+
+/** Time for an authenticator's whole response. It includes finding a replica that accepts. */
+export const authTimeoutMs = 10_000;

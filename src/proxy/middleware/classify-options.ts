@@ -1,11 +1,13 @@
 // Classifies a route's options by the kind of middleware that they need.
 
 import type { ProxyOptions } from "../../model/spec/network/ingress-spec.ts";
+import { listRestrictions } from "../../model/spec/network/restrictions.ts";
 
 /** Whether a client would gain anything by bypassing the route's middleware. */
 export function isGuarded(options: ProxyOptions): boolean {
-  const { users, rateLimit, maxBodyBytes, isInMaintenance, requestHeaders } = options;
-  return (users ?? rateLimit ?? maxBodyBytes ?? isInMaintenance ?? requestHeaders) !== undefined;
+  const { rateLimit, maxBodyBytes, isInMaintenance, requestHeaders } = options;
+  if (listRestrictions(options).length > 0) return true;
+  return (rateLimit ?? maxBodyBytes ?? isInMaintenance ?? requestHeaders) !== undefined;
 }
 
 export function changesPath({
@@ -19,8 +21,10 @@ export function changesPath({
 
 /** Whether any middleware acts while the exchange is in progress. */
 export function needsMiddlewareExchange(options: ProxyOptions): boolean {
-  const { users, maxBodyBytes, timeoutMs, idleTimeoutMs, compresses } = options;
-  return (users ?? maxBodyBytes ?? timeoutMs ?? idleTimeoutMs ?? compresses) !== undefined;
+  const { users, forwardAuth, maxBodyBytes, timeoutMs, idleTimeoutMs, compresses } = options;
+  return (
+    (users ?? forwardAuth ?? maxBodyBytes ?? timeoutMs ?? idleTimeoutMs ?? compresses) !== undefined
+  );
 }
 
 /** Whether the route has any middleware. Its other options concern certificates and balancing. */

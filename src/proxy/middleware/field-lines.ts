@@ -29,3 +29,14 @@ export function createFieldWriter(fields: readonly Field[]): (lines: string) => 
   const added = fields.map(({ name, value }) => value && `${name}: ${value}\r\n`).join("");
   return (lines) => lines.replace(pattern, "") + added;
 }
+
+/** Creates a function that removes these fields in every spelling. */
+export function createFieldRemover(names: readonly string[]): (lines: string) => string {
+  return createFieldWriter(names.map((name) => ({ name, value: "" })));
+}
+
+/** Creates a function that returns only the lines of these fields. */
+export function createFieldSelector(names: readonly string[]): (lines: string) => string {
+  const pattern = new RegExp(`^(?:${names.map(RegExp.escape).join("|")}):.*\r\n`, "gim");
+  return (lines) => lines.match(pattern)?.join("") ?? "";
+}

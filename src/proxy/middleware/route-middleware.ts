@@ -1,3 +1,5 @@
+import { AllowList } from "../../model/spec/network/allow-list.ts";
+import { parseAuthUrl } from "../../model/spec/network/auth-url.ts";
 import type { ProxyOptions } from "../../model/spec/network/ingress-spec.ts";
 import {
   isPathPrefix,
@@ -6,7 +8,8 @@ import {
   stripTrailingSlash,
 } from "../http/url-path.ts";
 import { AddressRanges } from "../ip-address.ts";
-import { createFieldWriter } from "./field-lines.ts";
+import { AuthRequestWriter } from "./auth-request.ts";
+import { createFieldRemover, createFieldWriter } from "./field-lines.ts";
 import { type ForwardedClient, formatForwardingHeaders } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
@@ -17,6 +20,11 @@ export class RouteMiddleware {
   readonly options: ProxyOptions;
   readonly trustedProxies: AddressRanges | undefined;
   readonly limiter: RateLimiter | undefined;
+  readonly allowList: AllowList | undefined;
+  readonly authRequests: AuthRequestWriter | undefined;
+  /** Removes the fields that a client may not set, since some servers merge trailers into headers. */
+  readonly filterTrailers: (lines: string) => string;
+  readonly #removeIdentity: (lines: string) => string;
   readonly #path: string;
   readonly #setRequestFields: (lines: string) => string;
   readonly #setResponseFields: (lines: string) => string;
@@ -27,6 +35,16 @@ export class RouteMiddleware {
     this.options = options;
     this.trustedProxies = trustedProxies && new AddressRanges(trustedProxies);
     this.limiter = rateLimit && new RateLimiter(rateLimit, name);
+    const { allow, forwardAuth } = options;
+    const authUrl = forwardAuth && parseAuthUrl(forwardAuth.url);
+    const identity = forwardAuth?.headers ?? [];
+    this.allowList = allow && new AllowList(allow);
+    this.authRequests = authUrl && new AuthRequestWriter(authUrl, forwardAuth);
+    this.filterTrailers = createFieldRemover([
+      ...identity,
+      ...requestHeaders.map(({ name }) => name),
+    ]);
+    this.#removeIdentity = createFieldRemover(identity);
     this.#path = path;
     this.#setRequestFields = createFieldWriter(requestHeaders);
     this.#setResponseFields = createFieldWriter(responseHeaders);
@@ -71,9 +89,8 @@ export class RouteMiddleware {
     const stripped = this.options.stripsPrefix ? this.#path : "";
     const prefix = stripTrailingSlash(client.prefix ?? "") + stripTrailingSlash(stripped);
     const forwarding = formatForwardingHeaders(client, client.host) + (client.trustedLines ?? "");
-    return this.#setRequestFields(
-      lines + forwarding + (prefix && `X-Forwarded-Prefix: ${prefix}\r\n`),
-    );
+    const prefixLine = prefix && `X-Forwarded-Prefix: ${prefix}\r\n`;
+    return this.#removeIdentity(this.#setRequestFields(lines + forwarding + prefixLine));
   }
 
   responseLines(lines: string, { isTls }: ForwardedClient): string {

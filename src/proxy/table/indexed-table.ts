@@ -180,9 +180,17 @@ export function discoveryOf({ head, services, nodes }: IndexedTable): IndexedDis
   return head.names && { ...head.names, services, nodes };
 }
 
+/** Lists the backends to which a route or port sends requests. */
+export function backendsOf({
+  backend,
+  authenticator,
+}: Pick<HostRoute, "backend" | "authenticator">): readonly Backend[] {
+  return authenticator ? [backend, authenticator] : [backend];
+}
+
 const portsByService = groupIndex((port: PortRoute) => [port.backend.service], comparePorts);
 const hostRoutesByService = groupIndex(
-  (routes: readonly HostRoute[]) => routes.map(({ backend }) => backend.service),
+  (routes: readonly HostRoute[]) => routes.flatMap(backendsOf).map(({ service }) => service),
   ([a], [b]) => (a && b ? compareText(hostRouteName(a), hostRouteName(b)) : 0),
 );
 
@@ -190,9 +198,9 @@ const hostRoutesByService = groupIndex(
 export function listBackends(table: IndexedTable, service: ServiceKey): readonly Backend[] {
   const ports = portsByService(table.ports).get(service) ?? [];
   const hostRoutes = hostRoutesByService(table.hostRoutes).get(service)?.flat() ?? [];
-  return [...ports, ...hostRoutes].flatMap(({ backend }) =>
-    backend.service === service ? backend : [],
-  );
+  return [...ports, ...hostRoutes]
+    .flatMap(backendsOf)
+    .filter((backend) => backend.service === service);
 }
 
 /**
@@ -220,10 +228,15 @@ export function findFallbackEndpoints(
 /** Marks `nodes` as removed and drops their endpoints from the table. */
 export function withoutNodes(table: IndexedTable, nodes: readonly NodeId[]): IndexedTable {
   const isExcluded = ({ via }: Endpoint) => via.kind === "node" && nodes.includes(via.nodeId);
-  const filterRoute = <T extends { readonly backend: Backend }>(route: T): T => {
-    const endpoints = route.backend.endpoints.filter((endpoint) => !isExcluded(endpoint));
-    return { ...route, backend: { ...route.backend, endpoints } };
-  };
+  const filterBackend = (backend: Backend): Backend => ({
+    ...backend,
+    endpoints: backend.endpoints.filter((endpoint) => !isExcluded(endpoint)),
+  });
+  const filterRoute = <T extends Pick<HostRoute, "backend" | "authenticator">>(route: T): T => ({
+    ...route,
+    backend: filterBackend(route.backend),
+    ...(route.authenticator && { authenticator: filterBackend(route.authenticator) }),
+  });
   const { head, ports, hostRoutes } = table;
   return {
     ...withoutTasks(table, ({ nodeId }) => nodes.includes(nodeId)),

@@ -62,6 +62,7 @@ const publishedSchema = z.object({
   proxyProtocol: z.enum(["v1", "v2"]).optional(),
   appProtocol: z.enum(["auto", "http", "tcp"]),
   isClosed: z.boolean().optional(),
+  allow: z.array(text).readonly().optional(),
   readsHttp2: z.boolean().optional(),
   backend: backendSchema,
 });
@@ -73,6 +74,7 @@ const hostRouteSchema = z.object({
   targetIndex: z.int().optional(),
   backend: backendSchema,
   options: proxyOptionsSpec.optional(),
+  authenticator: backendSchema.optional(),
   hasNoTls: z.boolean().optional(),
   redirectsToHttps: z.boolean().optional(),
 });

@@ -18,6 +18,8 @@ export const accessEntrySchema = z.object({
   durationMs: z.number(),
   /** The task that got the request last, if any did. */
   taskId: z.string().optional(),
+  /** The route key that kept the request from the service, such as `allow`. */
+  deniedBy: z.string().optional(),
   /** The client did not get a complete response. */
   isAborted: z.literal(true).optional(),
 });

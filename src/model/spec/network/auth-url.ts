@@ -37,3 +37,9 @@ export function isSignInUrl(text: string): boolean {
 function isTemplate(text: string): boolean {
   return /^[!-~]{1,2048}$/.test(text) && !text.replace(variables, "").includes("$");
 }
+
+type Variable = "scheme" | "host" | "http_host" | "request_uri" | "escaped_request_uri";
+
+export function expandAuthUrl(text: string, values: Readonly<Record<Variable, string>>): string {
+  return text.replace(variables, (_, name: Variable) => values[name]);
+}

@@ -38,7 +38,9 @@ const forwardAuthSpec = z.strictObject({
   /** Names a service or a route of the cluster, never an outside server. */
   url: text.refine(parseAuthUrl, urlSyntax),
   /** Copied from the authenticator's response to the request. The client's own are removed. */
-  headers: z.array(headerRule.shape.name).optional(),
+  headers: z
+    .array(headerRule.shape.name.refine((name) => !/^host$/i.test(name), "cannot be Host"))
+    .optional(),
   /** Where a client is redirected when the authenticator responds with 401. */
   signIn: text.refine(isSignInUrl, urlSyntax).optional(),
 });
@@ -140,4 +142,5 @@ export const ingressRuleSpec = z.strictObject({
 });
 
 export type RouteOptions = z.infer<typeof routeOptionsSpec>;
+export type ForwardAuth = z.infer<typeof forwardAuthSpec>;
 export type ProxyOptions = z.infer<typeof proxyOptionsSpec>;

@@ -5,12 +5,12 @@ import {
   type ServiceSpec,
   volumeSourcesOf,
 } from "../../spec/index.ts";
+import { hasNewerRestriction } from "../../spec/network/restrictions.ts";
 import { hasPodSettings } from "../../spec/pods/pod-settings.ts";
 import { hasProtectedVolume } from "../../spec/storage/protection.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { StoredObject } from "../objects/stored-object.ts";
 import type { Observations } from "../observations.ts";
-import type { RouteTarget } from "../routes/route-record.ts";
 import type { Command } from "./command.ts";
 
 /**
@@ -454,13 +454,14 @@ function hasThinning(value: unknown): boolean {
 }
 
 function hasRestriction(command: Command): boolean {
-  const isRestricted = ({ options }: RouteTarget) =>
-    options?.allow !== undefined || options?.forwardAuth !== undefined;
   if (command.kind === "put_services")
-    return command.specs.some(({ ingress }) => ingress.some(isRestricted));
+    return command.specs.some(({ ingress }) => ingress.some(hasNewerRestriction));
   const record = command.kind === "put_object" ? command.record : undefined;
   if (record?.type === "frontend") return record.allow !== undefined;
-  return record?.type === "route" && record.rules.some(({ targets }) => targets.some(isRestricted));
+  return (
+    record?.type === "route" &&
+    record.rules.some(({ targets }) => targets.some(hasNewerRestriction))
+  );
 }
 
 export function hasUsersSecret(record: StoredObject["record"]): boolean {

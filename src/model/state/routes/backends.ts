@@ -1,8 +1,10 @@
 // Relates routes to services, whether a service's spec declares them or a route record does.
 
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
+import { filterIndex, groupIndex } from "../../../lib/map-index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { listRestrictions } from "../../spec/network/restrictions.ts";
+import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import {
   type Frontend,
   findFrontend,
@@ -11,9 +13,20 @@ import {
   parseFrontendKey,
 } from "../frontends/frontend.ts";
 import { listCandidateFrontends, resolveTargetPort } from "../frontends/select-pods.ts";
-import { activeRules, backendKeyOf, type HostRule, rulesByBackend } from "./active-rules.ts";
+import {
+  type ActiveRule,
+  activeRules,
+  backendKeyOf,
+  type HostRule,
+  rulesByBackend,
+} from "./active-rules.ts";
 import type { RouteTarget } from "./route-record.ts";
 import { listWebhookRules, webhookBackend } from "./webhook-rules.ts";
+
+export const servicesByHost = groupIndex(
+  ({ spec }: Service) => spec.ingress.map(({ host }) => host),
+  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+);
 
 /** Finds the Compose service that stands in for a missing frontend of the same name. */
 export function findServiceBackend(state: ClusterState, key: ServiceKey): Service | undefined {
@@ -79,4 +92,21 @@ export function* listAllRules(
       yield { key: backendKeyOf(rule, target), rule: { ...rule, options: target.options } };
   }
   for (const rule of listWebhookRules(state)) yield { key: webhookBackend, rule };
+}
+
+const isRestricted = ({ options }: RouteTarget) => listRestrictions(options).length > 0;
+const restrictedServices = filterIndex<ServiceKey, Service>(({ spec }) =>
+  spec.ingress.some(isRestricted),
+);
+const restrictedRules = filterIndex(({ targets }: ActiveRule) => targets.some(isRestricted));
+
+/** Like {@link listAllRules}, but visits only the rules that have a restriction. */
+export function* listRestrictedRules(state: ClusterState): ReturnType<typeof listAllRules> {
+  for (const [key, { spec }] of restrictedServices(state.services)) {
+    for (const rule of spec.ingress.filter(isRestricted)) yield { key, rule };
+  }
+  for (const rule of restrictedRules(activeRules(state)).values()) {
+    for (const target of rule.targets.filter(isRestricted))
+      yield { key: backendKeyOf(rule, target), rule: { ...rule, options: target.options } };
+  }
 }

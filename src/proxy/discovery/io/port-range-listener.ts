@@ -2,6 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
+import { AllowList } from "../../../model/spec/network/allow-list.ts";
 import { formatPortRange } from "../../../model/spec/network/port-address.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { PublishedRange } from "../discovery-table.ts";
@@ -37,6 +38,7 @@ export class PortRangeListener implements Disposable {
       address: to,
       port: target + at - port,
     });
+    const allowList = binding.allow && new AllowList(binding.allow);
     this.#binding = binding;
     this.#unbound = Array.from({ length: count }, (_, i) => ({
       protocol,
@@ -45,8 +47,14 @@ export class PortRangeListener implements Disposable {
     }));
     this.#listeners = new ServiceListeners(
       {
-        onConnection: (socket, at) => handler.onPublishedConnection(socket, toTarget(at)),
-        onDatagram: (datagram, at) => handler.onPublishedDatagram(datagram, at, toTarget(at.port)),
+        onConnection: (socket, at) => {
+          if (allowList?.has(socket.remoteAddress ?? "") === false) socket.destroy();
+          else handler.onPublishedConnection(socket, toTarget(at));
+        },
+        onDatagram: (datagram, at) => {
+          if (allowList?.has(datagram.from.address) === false) return;
+          handler.onPublishedDatagram(datagram, at, toTarget(at.port));
+        },
       },
       { isRedirected: false },
     );

@@ -2,6 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import type { AccessEntry } from "../../../model/spec/network/access-entry.ts";
+import type { Restriction } from "../../../model/spec/network/restrictions.ts";
 import type { RequestHead } from "../../http/http-head.ts";
 import { stripQuery } from "../../http/url-path.ts";
 import type { ClientOrigin } from "../http1/origin.ts";
@@ -34,6 +35,7 @@ export class LoggedExchange implements ClientExchange, ExchangeClient {
   /** Set once the final response head has been sent. */
   #status: number | undefined;
   #bytes = 0;
+  #deniedBy: Restriction | undefined;
   #isLogged = false;
 
   constructor(
@@ -93,6 +95,10 @@ export class LoggedExchange implements ClientExchange, ExchangeClient {
     this.#count(before);
     this.#bytes += borrowed.length + after.length;
     return respondWithBorrowed(this.#client, before, borrowed, after);
+  }
+
+  denied(by: Restriction): void {
+    this.#deniedBy = by;
   }
 
   upstreamReady(): void {
@@ -156,6 +162,7 @@ export class LoggedExchange implements ClientExchange, ExchangeClient {
       bytes: this.#bytes,
       durationMs: Math.round(10 * (performance.now() - this.#startMs)) / 10,
       taskId: this.#inner.taskId,
+      deniedBy: this.#deniedBy,
       isAborted: isAborted || undefined,
     });
   }

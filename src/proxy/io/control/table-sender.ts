@@ -3,7 +3,7 @@
 import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import type { DiscoveryStatus } from "../../discovery/index.ts";
 import type { ProxyPortProblem, TableAck } from "../../index.ts";
-import { downgradePlan } from "../../proxy-compat.ts";
+import { closeRestricted, downgradePlan } from "../../proxy-compat.ts";
 import { flattenTable, type IndexedTable } from "../../table/indexed-table.ts";
 import { diffTables, noTable, type VersionedTable } from "../../table/table-patch.ts";
 import { ignoreRefused, type ProxySession } from "./proxy-sessions.ts";
@@ -60,8 +60,9 @@ export class RouteTableSender {
     });
   }
 
-  async #sendTable(session: ProxySession, table: IndexedTable): Promise<TableAck> {
+  async #sendTable(session: ProxySession, planned: IndexedTable): Promise<TableAck> {
     const { connection, revision, sentTable } = session;
+    const table = closeRestricted(revision, planned);
     const { signal, logger } = this.#options;
     if (!session.hasPatches) {
       const flat = {

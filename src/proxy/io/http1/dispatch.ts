@@ -117,7 +117,9 @@ function dispatchWithMiddleware(
     );
   const { options } = pipeline.middleware;
   const canWakeTimeOut = found.backend.demand?.holdMs !== undefined;
+  const filtersTrailers = head.isChunked && options.requestHeaders !== undefined;
   return needsMiddlewareExchange(options) ||
+    filtersTrailers ||
     (canWakeTimeOut && options.maintenancePage !== undefined)
     ? new MiddlewareExchange({ pipeline, request, refusal, context, client, createUpstream: send })
     : send(
@@ -150,6 +152,6 @@ function createUpstreamExchange(
   { backend }: LiveRoute,
   { context }: Downstream,
   client: ExchangeClient,
-): ClientExchange {
+): HttpExchange {
   return new HttpExchange(request, backend, { context, client });
 }

@@ -53,7 +53,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   readonly asksUpgrade: boolean;
   keepsAlive: boolean;
   slabIndex = 0;
-  readonly #text: string;
+  #text: string;
   readonly #origin: ClientOrigin;
   /** The token from the affinity cookie. */
   readonly #token: string | undefined;
@@ -97,6 +97,12 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#backend = backend;
     this.#context = context;
     this.#client = client;
+  }
+
+  /** Adds header lines to the request. Call before `start`. */
+  addFields(lines: string): void {
+    const end = this.#text.indexOf("\r\n\r\n") + 2;
+    this.#text = this.#text.slice(0, end) + lines + this.#text.slice(end);
   }
 
   /** Sends the request, then calls `upstreamReady`, possibly synchronously. */

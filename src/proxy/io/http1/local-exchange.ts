@@ -30,6 +30,7 @@ export class LocalExchange implements ClientExchange {
     const keepsAlive = this.#keepsAlive;
     if (this.#response.status >= 400) context.counters.refusals += 1;
     const flags = { keepsAlive, isHttp10: head.isHttp10, isHead: head.method === "head" };
+    if (this.#response.deniedBy) client.denied?.(this.#response.deniedBy);
     client.respond(formatLocalResponse(this.#response, flags));
     client.exchangeEnded({ keepsAlive });
   }

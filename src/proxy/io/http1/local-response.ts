@@ -1,4 +1,5 @@
 import { http } from "../../../lib/io/http.ts";
+import type { Restriction } from "../../../model/spec/network/restrictions.ts";
 
 /** A response that the proxy generates itself, such as an error or a redirect. */
 export type LocalResponse = {
@@ -6,9 +7,10 @@ export type LocalResponse = {
   /** Appended to the status and reason phrase in a plain text body. */
   readonly message?: string | undefined;
   /** Replaces the plain text body. */
-  readonly page?: { readonly type: string; readonly text: string } | undefined;
+  readonly page?: { readonly type: string; readonly text: string | Buffer } | undefined;
   /** Extra header lines, each with its CRLF. */
   readonly fields?: string | undefined;
+  readonly deniedBy?: Restriction;
 };
 
 type RequestFlags = {

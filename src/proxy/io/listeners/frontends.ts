@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { countIndex } from "../../../lib/map-index.ts";
+import { AllowList } from "../../../model/spec/network/allow-list.ts";
 import { parseBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type ClientHello, normalizeHostName, toWildcardName } from "../../http/client-hello.ts";
@@ -22,7 +23,16 @@ import { SniSniffer } from "./sni-sniffer.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { TlsTerminator } from "./tls-terminator.ts";
 
-type LivePort = PortRoute & { readonly live: LiveBackend };
+type LivePort = PortRoute & {
+  readonly live: LiveBackend;
+  readonly allowList: AllowList | undefined;
+};
+
+/** For a client outside its allow-list, a port is not published. */
+function ifAllowed(port: LivePort | undefined, socket: Socket): LivePort | undefined {
+  if (port?.allowList === undefined) return port;
+  return port.allowList.has(createClientOrigin(socket).address) ? port : undefined;
+}
 
 const countHosts = countIndex((routes: readonly HostRoute[]) => routes.map(({ host }) => host));
 const countTlsHosts = countIndex((routes: readonly HostRoute[]) =>
@@ -70,7 +80,11 @@ export class Frontends {
       }
       const { proxyProtocol } = port;
       const live = retain({ key, route: portRouteName(port.address, port.port) }, port.backend);
-      this.#ports.set(key, { ...port, live: proxyProtocol ? { ...live, proxyProtocol } : live });
+      this.#ports.set(key, {
+        ...port,
+        live: proxyProtocol ? { ...live, proxyProtocol } : live,
+        allowList: port.allow && new AllowList(port.allow),
+      });
     }
     this.#scopedPorts = countScopedPorts(table.ports);
     this.#routedHosts = countHosts(table.hostRoutes);
@@ -123,17 +137,17 @@ export class Frontends {
   #createHandler(port: ScopedPort): ServeSocket {
     const context = this.#context;
     const key = formatPortKey(port);
-    const current = () => this.#ports.get(key)?.live;
-    const route = routeTo(current);
-    if (port.readsHttp2)
-      return (socket) =>
-        new ProtocolSniffer(socket, current, context, { route, http2Route: route });
-    const handlers: Record<ScopedPort["appProtocol"], ServeSocket> = {
-      http: (socket) => serveHttp(socket, route, context),
-      tcp: (socket) => new RelayedConnection(socket, current, { context }),
-      auto: (socket) => new ProtocolSniffer(socket, current, context),
+    return (socket) => {
+      const current = () => ifAllowed(this.#ports.get(key), socket)?.live;
+      // A relay without a backend closes the connection.
+      if (current() === undefined) return new RelayedConnection(socket, current, { context });
+      const route = routeTo(current);
+      if (port.readsHttp2)
+        return new ProtocolSniffer(socket, current, context, { route, http2Route: route });
+      if (port.appProtocol === "http") return serveHttp(socket, route, context);
+      if (port.appProtocol === "tcp") return new RelayedConnection(socket, current, { context });
+      return new ProtocolSniffer(socket, current, context);
     };
-    return handlers[port.appProtocol];
   }
 
   #serveSecure(socket: Socket, port: number): ServedConnection {
@@ -210,9 +224,9 @@ export class Frontends {
     const own = this.#scopedPorts.has(port)
       ? parseBindAddress(socket.localAddress ?? "")
       : undefined;
-    return (
+    const published =
       this.#ports.get(formatPortKey({ port, address: own })) ??
-      this.#ports.get(formatPortKey({ port }))
-    );
+      this.#ports.get(formatPortKey({ port }));
+    return ifAllowed(published, socket);
   }
 }

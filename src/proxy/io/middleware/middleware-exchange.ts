@@ -6,7 +6,7 @@ import { longestTimerMs } from "../../../lib/io/system.ts";
 import { ChunkedScanner } from "../../http/chunked.ts";
 import { isCompressible, toCompressedHead, withVary } from "../../middleware/compression.ts";
 import type { ProxyContext } from "../context.ts";
-import type { ForwardedRequest } from "../http1/http-exchange.ts";
+import type { ForwardedRequest, HttpExchange } from "../http1/http-exchange.ts";
 import { formatLocalResponse, type LocalResponse } from "../http1/local-response.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { Compressor } from "./compressor.ts";
@@ -20,14 +20,14 @@ type ExchangeOptions = {
   readonly refusal: Promise<LocalResponse | undefined> | undefined;
   readonly context: ProxyContext;
   readonly client: ExchangeClient;
-  readonly createUpstream: (request: ForwardedRequest, client: ExchangeClient) => ClientExchange;
+  readonly createUpstream: (request: ForwardedRequest, client: ExchangeClient) => HttpExchange;
 };
 
 /** Acts as the exchange towards the client, and as the client towards the inner exchange. */
 export class MiddlewareExchange implements ClientExchange, ExchangeClient {
   readonly #options: ExchangeOptions;
   readonly #client: ExchangeClient;
-  readonly #inner: ClientExchange;
+  readonly #inner: HttpExchange;
   #keepsAlive: boolean;
   #isDone = false;
   #isAborted = false;
@@ -63,7 +63,9 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
   write(data: string | Buffer): boolean {
     this.#idleTimer?.refresh();
     this.#count(data);
-    return this.#isDone || this.#inner.write(data);
+    if (this.#isDone) return true;
+    const { filterTrailers } = this.#options.pipeline.middleware;
+    return this.#inner.write(typeof data === "string" ? filterTrailers(data) : data);
   }
 
   requestSent(): void {
@@ -89,6 +91,7 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
 
   abort(status?: number): void {
     this.#isAborted = true;
+    this.#options.pipeline.forwardAuth?.cancel();
     this.#finish();
     this.#inner.abort(status);
   }
@@ -139,6 +142,8 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
       this.#options.pipeline.middleware.options.idleTimeoutMs,
     );
     if (this.isSent) this.#startResponseTimer();
+    const { forwardAuth } = this.#options.pipeline;
+    if (forwardAuth !== undefined) this.#inner.addFields(forwardAuth.identityLines);
     this.#inner.start();
   }
 
@@ -218,9 +223,10 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
     }
     const { pipeline, request, context } = this.#options;
     const keepsAlive = this.#keepsAlive;
-    if (response.status === 504)
+    if (response.status === 504 && response.deniedBy === undefined)
       context.failures.record(`${pipeline.head.host}: ${response.message}`, context.nowMs());
     if (response.status >= 400) context.counters.refusals += 1;
+    if (response.deniedBy) this.#client.denied?.(response.deniedBy);
     this.#client.respond(
       formatLocalResponse(pipeline.decorate(response), { ...request, keepsAlive }),
     );

@@ -9,8 +9,11 @@ import { isAcmeChallenge, RouteMiddleware } from "../../middleware/route-middlew
 import type { ProxyContext } from "../context.ts";
 import type { LocalResponse } from "../http1/local-response.ts";
 import type { ClientOrigin } from "../http1/origin.ts";
+import type { LiveBackend } from "../upstream/find-endpoint.ts";
+import { ForwardAuthCheck } from "./forward-auth.ts";
 import type { PasswordVerdict } from "./password-verifier.ts";
 import {
+  addressDenied,
   authFailureResponses,
   contentTooLarge,
   maintenanceResponse,
@@ -21,12 +24,15 @@ import {
 /** What a route requires besides forwarding. */
 export type RoutePolicy = {
   readonly middleware?: RouteMiddleware | undefined;
+  readonly authenticator?: LiveBackend | undefined;
   readonly redirectsToHttps?: boolean | undefined;
   /** Specific to this request. */
   readonly normalized?: NormalizedTarget | undefined;
 };
 
 type Source = { readonly origin: ClientOrigin; readonly context: ProxyContext };
+
+type Verdict = LocalResponse | undefined | Promise<LocalResponse | undefined>;
 
 const noMiddleware = new RouteMiddleware("/", {});
 
@@ -42,6 +48,7 @@ export class RequestPipeline {
   readonly middleware: RouteMiddleware;
   /** The client to balance by. A trusted proxy's connection carries many clients' requests. */
   readonly origin: ClientOrigin;
+  readonly forwardAuth: ForwardAuthCheck | undefined;
   readonly #policy: RoutePolicy;
   readonly #context: ProxyContext;
   readonly #client: ForwardedClient;
@@ -64,14 +71,22 @@ export class RequestPipeline {
       : peer;
     const { address, isTls } = this.#client;
     this.origin = this.#client === peer ? origin : { ...origin, address, isTls, pins: undefined };
+    if (middleware.options.forwardAuth === undefined) return;
+    const method = head.startLine.slice(0, head.startLine.indexOf(" "));
+    this.forwardAuth = new ForwardAuthCheck(
+      { method, host: head.host, target: this.#target, lines: this.#lines, address, isTls },
+      context,
+    );
   }
 
   /**
-   * Returns the response of the first middleware that stops the request. Async for new credentials.
+   * Returns the response of the first middleware that stops the request. Async for new credentials
+   * and for forward authentication.
    */
-  evaluate(): LocalResponse | undefined | Promise<LocalResponse | undefined> {
-    const { options, limiter } = this.middleware;
+  evaluate(): Verdict {
+    const { options, limiter, allowList } = this.middleware;
     const { address } = this.#client;
+    if (allowList?.has(address) === false) return addressDenied(address);
     const refusal = this.#policy.normalized?.refusal;
     if (refusal !== undefined) return { status: 400, message: refusal };
     const secure = this.#secureLocation();
@@ -80,10 +95,10 @@ export class RequestPipeline {
     // Not the turn's cached time: another worker may have updated the bucket since.
     const waitMs = limiter?.take(address, performance.now(), this.#context.middleware.buckets) ?? 0;
     if (waitMs > 0) return tooManyRequests(waitMs);
-    if (options.users === undefined) return this.#evaluateAfterAuth("valid");
+    if (options.users === undefined) return this.#evaluateAfterPassword("valid");
     const verdict = this.#context.middleware.passwords.check(this.#lines, options.users, address);
-    if (typeof verdict === "string") return this.#evaluateAfterAuth(verdict);
-    return verdict.then((found) => this.#evaluateAfterAuth(found));
+    if (typeof verdict === "string") return this.#evaluateAfterPassword(verdict);
+    return verdict.then((found) => this.#evaluateAfterPassword(found));
   }
 
   /** The request line and header fields to send upstream. */
@@ -101,7 +116,10 @@ export class RequestPipeline {
   }
 
   processResponseHead(head: string): string {
-    return this.middleware.responseLines(head, this.#client);
+    return this.middleware.responseLines(
+      head + (this.forwardAuth?.cookieLines ?? ""),
+      this.#client,
+    );
   }
 
   /** Applies the response header middleware to a locally generated response. */
@@ -109,8 +127,15 @@ export class RequestPipeline {
     return { ...response, fields: this.processResponseHead(response.fields ?? "") };
   }
 
-  #evaluateAfterAuth(verdict: PasswordVerdict): LocalResponse | undefined {
+  #evaluateAfterPassword(verdict: PasswordVerdict): Verdict {
     if (verdict !== "valid") return authFailureResponses[verdict];
+    if (this.forwardAuth === undefined) return this.#evaluateAdmitted();
+    return this.forwardAuth
+      .run(this.middleware.authRequests, this.#policy.authenticator)
+      .then((denial) => denial ?? this.#evaluateAdmitted());
+  }
+
+  #evaluateAdmitted(): LocalResponse | undefined {
     const {
       redirect,
       redirectParts,

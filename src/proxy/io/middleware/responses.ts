@@ -7,6 +7,7 @@ import type { LocalResponse } from "../http1/local-response.ts";
 export const authFailureResponses: Record<"invalid" | "busy", LocalResponse> = {
   invalid: {
     status: 401,
+    deniedBy: "basic_auth",
     fields: 'WWW-Authenticate: Basic realm="restricted", charset="UTF-8"\r\n',
   },
   busy: {
@@ -14,6 +15,14 @@ export const authFailureResponses: Record<"invalid" | "busy", LocalResponse> = {
     message: "Cannot verify the password right now. Try again in a moment.",
   },
 };
+
+export function addressDenied(address: string): LocalResponse {
+  return {
+    status: 403,
+    message: `The address ${address} may not use this route.`,
+    deniedBy: "allow",
+  };
+}
 
 export function tooManyRequests(waitMs: number): LocalResponse {
   return { status: 429, fields: `Retry-After: ${Math.ceil(waitMs / 1_000)}\r\n` };

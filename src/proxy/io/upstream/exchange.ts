@@ -2,6 +2,7 @@
 // upstream.
 
 import type { TaskId } from "../../../lib/index.ts";
+import type { Restriction } from "../../../model/spec/network/restrictions.ts";
 
 /** nginx's status for a client that closed the connection before the response. */
 export const clientClosedStatus = 499;
@@ -65,7 +66,10 @@ export interface ClientExchange {
   readonly taskId?: TaskId | undefined;
   /** May call the client, and even complete the exchange, synchronously. */
   start(): void;
-  /** Sends more of the body after `upstreamReady`. Returns false to wait for `upstreamDrained`. */
+  /**
+   * Sends more of the body after `upstreamReady`. Returns false to wait for `upstreamDrained`.
+   * Data is a buffer. Only the end of a chunked body is a string, which has all its trailers.
+   */
   write(data: string | Buffer): boolean;
   /** Avoids a copy. Implement it only if the bytes are not retained. */
   writeBorrowed?(borrowed: Buffer): boolean;
@@ -84,6 +88,8 @@ export interface ExchangeClient {
   respond(data: string | Buffer): boolean;
   /** Avoids a copy. Implement it only if the bytes are not retained. */
   respondBorrowed?(before: string, borrowed: Buffer, after: string): boolean;
+  /** Precedes the response to a request that one of the route's restrictions has stopped. */
+  denied?(by: Restriction): void;
   /** The head has been sent: the body may follow. */
   upstreamReady(): void;
   upstreamDrained(): void;

@@ -7,8 +7,13 @@ import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
 import type { TrafficCounts } from "../../control-protocol.ts";
 import { ClientSessions } from "../../discovery/index.ts";
-import type { Backend, Endpoint } from "../../route-table.ts";
-import { emptyTable, findFallbackEndpoints, type IndexedTable } from "../../table/indexed-table.ts";
+import type { Backend, Endpoint, HostRoute } from "../../route-table.ts";
+import {
+  backendsOf,
+  emptyTable,
+  findFallbackEndpoints,
+  type IndexedTable,
+} from "../../table/indexed-table.ts";
 import type { VersionedTable } from "../../table/table-patch.ts";
 import type { Preamble } from "../../tunnel-preamble.ts";
 import type { ProxyContext } from "../context.ts";
@@ -89,8 +94,8 @@ export class LiveBackends implements Disposable {
         before && after ? [] : key,
       ),
     );
-    const isOutdated = ({ backend }: { readonly backend: Backend }) =>
-      hasNewTimeout || remetered.has(backend.service);
+    const isOutdated = (route: Pick<HostRoute, "backend" | "authenticator">) =>
+      hasNewTimeout || backendsOf(route).some(({ service }) => remetered.has(service));
     const list = <V>(
       before: ReadonlyMap<string, V>,
       after: ReadonlyMap<string, V>,

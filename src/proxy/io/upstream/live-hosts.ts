@@ -22,10 +22,16 @@ export class LiveHosts {
       const middleware = this.#retainMiddleware(key, route);
       const { redirectsToHttps, options } = route;
       const loggedAs = options?.logsAccess && hostRouteName(route);
-      return { ...route, value: { backend, middleware, redirectsToHttps, loggedAs } };
+      const authenticator =
+        route.authenticator &&
+        retain({ key: formatAuthenticatorKey(route), route: "forward_auth" }, route.authenticator);
+      return {
+        ...route,
+        value: { backend, authenticator, middleware, redirectsToHttps, loggedAs },
+      };
     });
-    for (const key of new Set(before.map(formatRouteKey)).difference(
-      new Set(after.map(formatRouteKey)),
+    for (const key of new Set(before.flatMap(listBackendKeys)).difference(
+      new Set(after.flatMap(listBackendKeys)),
     )) {
       release(key);
       this.#middleware.delete(key);
@@ -47,6 +53,15 @@ export class LiveHosts {
       ? match?.value
       : { ...match.value, normalized: match.normalized };
   }
+}
+
+function listBackendKeys(route: HostRoute): readonly string[] {
+  const key = formatRouteKey(route);
+  return route.authenticator ? [key, formatAuthenticatorKey(route)] : [key];
+}
+
+function formatAuthenticatorKey(route: HostRoute): string {
+  return `${formatRouteKey(route)} authenticator`;
 }
 
 function formatRouteKey(route: HostRoute): string {
