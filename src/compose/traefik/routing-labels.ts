@@ -88,7 +88,7 @@ function traefikHint(found: string, labels: Texts, entries: readonly Json[] | un
   }
   if (entries === undefined) return "`skein convert` explains what its `x-ingress` needs";
   // Keep passwords and headers out of CI logs.
-  if (/"(?:basic_auth|\w+_headers)":/.test(JSON.stringify(entries))) {
+  if (/"(?:\w+_auth|\w+_headers)":/.test(JSON.stringify(entries))) {
     return "`skein convert` writes the equivalent `x-ingress`";
   }
   return `${formatHint(entries)}, or see \`skein convert\``;

@@ -1,3 +1,4 @@
+import { restrictionKeys } from "../../model/spec/network/restrictions.ts";
 import type { TraefikRouter } from "./traefik-routers.ts";
 
 /**
@@ -89,7 +90,8 @@ function overlaps(other: TraefikRouter, router: TraefikRouter, isRefused: boolea
       if (otherHost === undefined ? !countsOnAnyHost : otherHost !== host) return false;
       // For Traefik, a password on `/admin` also guards `/admin.php`.
       const guardsMore =
-        !otherPath.endsWith("/") && other.keys.some((keys) => "basic_auth" in keys);
+        !otherPath.endsWith("/") &&
+        other.keys.some((keys) => restrictionKeys.some((key) => key in keys));
       if (otherPath.startsWith(path))
         return isRefused || guardsMore || otherPath === path || !outranks;
       return path.startsWith(otherPath) && outranks;

@@ -1,6 +1,9 @@
 // Translates Traefik middlewares to `x-ingress` options.
 
 import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
+import { isAddressRange } from "../../model/spec/network/address-ranges.ts";
+import { intersectRanges } from "../../model/spec/network/allow-list.ts";
+import { parseAuthUrl } from "../../model/spec/network/auth-url.ts";
 import {
   detectHashKind,
   framingHeaderPattern,
@@ -8,7 +11,7 @@ import {
 } from "../../model/spec/network/ingress-patterns.ts";
 import { readBoolean } from "../../model/spec/scalars.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
-import { splitUsers } from "../compile/ingress/compile-middleware.ts";
+import { splitRanges, splitUsers } from "../compile/ingress/compile-middleware.ts";
 import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 
 /** The options of an `x-ingress` entry. */
@@ -43,6 +46,13 @@ const namedHeaders: Readonly<Record<string, readonly [name: string, value?: stri
   permissionspolicy: ["Permissions-Policy"],
 };
 
+/** `ipStrategy` is not read: it takes the address from a header, whoever has sent that. */
+const allowList: Translator = {
+  reads: /^sourcerange(?:\[\d+\])?$/,
+  ignores: /^rejectstatuscode$/,
+  keys: allowKeys,
+};
+
 const translators = new Map(
   Object.entries<Translator>({
     redirectscheme: {
@@ -63,6 +73,14 @@ const translators = new Map(
       keys: headerKeys,
     },
     basicauth: { reads: /^(?:users(?!file)|removeheader)/, ignores: /^realm$/, keys: userKeys },
+    ipallowlist: allowList,
+    ipwhitelist: allowList,
+    forwardauth: {
+      reads:
+        /^(?:address|trustforwardheader|preservelocationheader|authresponseheaders|addauthcookiestoresponse)(?:\[\d+\])?$/,
+      ignores: /^(?:headerfield|maxresponsebodysize)$/,
+      keys: forwardAuthKeys,
+    },
     compress: { reads: /^$/, ignores: /./, keys: () => ({ compress: true }) },
     retry: { reads: /^$/, ignores: /./, keys: () => ({}) },
     ratelimit: { reads: /^(?:average|period|burst)$/, keys: rateKeys },
@@ -124,7 +142,11 @@ export function listDroppedSettings({ name, kind = "", settings }: Middleware): 
 
 /** Requests pass through middlewares in order, and responses in reverse order. */
 function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undefined {
-  const names = [first, second].flatMap(Object.keys).filter((key) => !key.endsWith("_headers"));
+  if ("forward_auth" in second && changesAuthRequest(first)) return undefined;
+  const allow = mergeAllowLists(first["allow"], second["allow"]);
+  if (Array.isArray(allow) && allow.length === 0) return undefined;
+  const isMerged = (key: string) => key === "allow" || key.endsWith("_headers");
+  const names = [first, second].flatMap(Object.keys).filter((key) => !isMerged(key));
   const features = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
   if (new Set(features).size < features.length) return undefined;
   const merged = (key: string, ...all: IngressKeys[]) => ({
@@ -133,9 +155,34 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
   return omitEmpty({
     ...first,
     ...second,
+    allow,
     ...merged("request_headers", first, second),
     ...merged("response_headers", second, first),
   });
+}
+
+function mergeAllowLists(first: Json | undefined, second: Json | undefined): Json | undefined {
+  if (!Array.isArray(first) || !Array.isArray(second)) return first ?? second;
+  return intersectRanges(first.flatMap(splitRanges), second.flatMap(splitRanges));
+}
+
+/** Traefik's authenticator sees what earlier middlewares changed. Skein's sees the original request. */
+function changesAuthRequest(earlier: IngressKeys): boolean {
+  if ("strip_prefix" in earlier || "rewrite" in earlier) return true;
+  return Object.keys(earlier["request_headers"] ?? {}).some((name) => name !== "X-Forwarded-Proto");
+}
+
+/** Does not split lists, since a whole list may come from one variable. */
+function allowKeys(settings: TraefikLabels): IngressKeys | undefined {
+  const allow = [...settings].flatMap(([key, list]) => (key.startsWith("sourcerange") ? list : []));
+  const isValid = allow.length > 0 && allow.flatMap(splitRanges).every(isAddressRange);
+  return isValid ? { allow } : undefined;
+}
+
+function forwardAuthKeys(settings: TraefikLabels): IngressKeys | undefined {
+  const url = settings.get("address") ?? "";
+  const headers = listAt(settings, "authresponseheaders").filter(Boolean);
+  return parseAuthUrl(url) && { forward_auth: omitEmpty({ url, headers }) };
 }
 
 function stripKeys(settings: TraefikLabels, { path }: RouteTarget): IngressKeys | undefined {

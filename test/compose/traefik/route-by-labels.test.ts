@@ -71,6 +71,49 @@ t.test("a middleware of an entry point protects its routes", async (t) => {
   t.equal(rulesOf(deploy({ flags, labels: [login] }))[0]?.options?.users?.[0]?.name, "ann");
 });
 
+const restrictions = [
+  "middlewares.lan.ipAllowList.sourceRange=10.0.0.0/8, fd00::/8",
+  "middlewares.office.ipWhiteList.sourceRange[0]=10.1.0.0/16",
+  "middlewares.sso.forwardAuth.address=http://auth:9091/verify?rd=x",
+  "middlewares.sso.forwardAuth.trustForwardHeader=true",
+  "middlewares.sso.forwardAuth.authResponseHeaders=Remote-User, Remote-Groups",
+  "middlewares.all.chain.middlewares=lan,office@docker,sso",
+];
+
+t.test("allow-lists and forwardAuth are translated, converted and exported", async (t) => {
+  const setup = { labels: ["routers.a.middlewares=all", ...restrictions] };
+  const manifest = deploy(setup);
+  t.strictSame(rulesOf(manifest)[0]?.options, {
+    allow: ["10.1.0.0/16"],
+    forwardAuth: { url: "http://auth:9091/verify?rd=x", headers: ["Remote-User", "Remote-Groups"] },
+  });
+  t.strictSame(rulesOf(convert(setup)), rulesOf(manifest));
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
+  const [single] = rulesOf(deploy({ labels: ["routers.a.middlewares=lan", ...restrictions] }));
+  t.strictSame(single?.options, { allow: ["10.0.0.0/8", "fd00::/8"] });
+});
+
+t.test("a restriction that would be weaker than Traefik's leaves no route", async (t) => {
+  for (const [used, label] of [
+    ["x", "x.chain.middlewares=lan,missing"],
+    ["x", "x.ipallowlist.sourcerange="],
+    ["lan,x", "x.ipallowlist.sourcerange=192.0.2.1"],
+    ["sso", "sso.forwardauth.authResponseHeadersRegex=^Remote-"],
+    ["sso,x", "x.forwardauth.address=http://second"],
+    ["x,sso", "x.addprefix.prefix=/admin"],
+    ["x,sso", "x.headers.customrequestheaders.X-Required-Role=admin"],
+  ]) {
+    const labels = [`routers.a.middlewares=${used}`, `middlewares.${label}`, ...restrictions];
+    t.strictSame(rulesOf(deploy({ labels })), [], label);
+  }
+  const admin = [
+    "routers.b.rule=Host(`a.test`) && PathPrefix(`/admin`)",
+    "routers.b.middlewares=lan",
+  ];
+  const paths = rulesOf(deploy({ labels: [...admin, ...restrictions] })).map(({ path }) => path);
+  t.strictSame(paths, ["/admin"], "the open router would get /admin.php");
+});
+
 t.test("protection that cannot be honoured leaves no route, also in `convert`", async (t) => {
   const admin = "routers.b.rule=Host(`a.test`) && PathPrefix(`/admin/`)";
   const dynamic = (text: string) => ({
@@ -85,6 +128,7 @@ t.test("protection that cannot be honoured leaves no route, also in `convert`", 
           "routers.a.middlewares=c",
           "middlewares.c.chain.middlewares=lan",
           "middlewares.lan.ipallowlist.sourcerange=10.0.0.0/8",
+          "middlewares.lan.ipallowlist.ipstrategy.depth=1",
         ],
       },
       /ipallowlist/,
