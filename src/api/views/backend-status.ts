@@ -35,7 +35,7 @@ import { findServiceBackend } from "../../model/state/routes/backends.ts";
 import type { RouteTarget } from "../../model/state/routes/route-record.ts";
 import { listenTimeoutMs, shouldRun, wrongPortTimeoutMs } from "./rollout/replica-failures.ts";
 
-type Cluster = {
+export type Cluster = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly nowMs: number;
@@ -216,12 +216,17 @@ function diagnoseMembers(cluster: Cluster, backend: Backend): BackendStatus {
   };
 }
 
-function deniesProxy(state: ClusterState, frontend: Frontend, port: FrontendPort): boolean {
+export function deniesProxy(
+  state: ClusterState,
+  frontend: Frontend,
+  port: FrontendPort,
+  clients = ingressProxies,
+): boolean {
   const pods = selectDesiredPods(state, frontend);
   const isAllowed = pods.some(({ task, sandbox }) => {
     const to = { policy: resolveTaskPolicy(state, task) };
     const target = { protocol: "tcp", port: resolveTargetPort(port, sandbox) ?? 0 } as const;
-    return ingressProxies.some((from) => findDeniedDirection(from, to, target) === undefined);
+    return clients.some((from) => findDeniedDirection(from, to, target) === undefined);
   });
   return pods.length > 0 && !isAllowed;
 }
@@ -254,6 +259,6 @@ function isIdle(state: ClusterState, service: Service): boolean {
   return listDesiredTasks(state, service).length === 0;
 }
 
-function misconfigured(cause: string, remedy: string): BackendStatus {
+export function misconfigured(cause: string, remedy: string): BackendStatus {
   return { kind: "misconfigured", cause, remedy, services: [] };
 }

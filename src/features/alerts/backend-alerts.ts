@@ -1,5 +1,6 @@
 // Detects routes and Kubernetes Services that lead to nothing that would answer.
 
+import { diagnoseAuthenticator } from "../../api/views/authenticator-status.ts";
 import {
   type BackendStatus,
   diagnoseFrontend,
@@ -16,7 +17,7 @@ import {
   type ObjectName,
   recordsOf,
 } from "../../model/state/objects/stored-object.ts";
-import { activeRules, type HostRule } from "../../model/state/routes/active-rules.ts";
+import { activeRules, backendKeyOf, type HostRule } from "../../model/state/routes/active-rules.ts";
 import { attachRoute } from "../../model/state/routes/attachment.ts";
 import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { describeAction, whyAction } from "./actions.ts";
@@ -113,7 +114,10 @@ function* listComposeRoutes(context: AlertContext): Iterable<Entrance> {
     for (const rule of service.spec.ingress) {
       if (!forwardsRequests(rule.options)) continue;
       const status = diagnoseServicePort(context, service, rule);
-      yield { subject: serviceSubject(key, "no_backend"), status, rule };
+      const subject = serviceSubject(key, "no_backend");
+      yield { subject, status, rule };
+      const authenticator = diagnoseAuthenticator(context, key, rule);
+      if (authenticator && status.kind !== "idle") yield { subject, status: authenticator, rule };
     }
   }
 }
@@ -125,6 +129,11 @@ function* listObjectRoutes(context: AlertContext): Iterable<Entrance> {
       if (backend === undefined || !forwardsRequests(options)) continue;
       const { status, culprit } = diagnoseRouteBackend(context, rule.object, backend);
       yield { subject: objectSubject(culprit, "no_backend"), manifest: culprit, status, rule };
+      const key = backendKeyOf(rule, { backend });
+      const authenticator = diagnoseAuthenticator(context, key, { host: rule.host, options });
+      if (authenticator === undefined || status.kind === "idle") continue;
+      const subject = objectSubject(rule.object, "no_backend");
+      yield { subject, manifest: rule.object, status: authenticator, rule };
     }
   }
 }

@@ -6,6 +6,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
+import { diagnoseAuthenticator } from "../../api/views/authenticator-status.ts";
 import {
   type BackendStatus,
   diagnoseFrontendPort,
@@ -77,7 +78,7 @@ function filterUrl(view: RouteResponse<"whyUrl">, scope: TokenScope): RouteRespo
   return { url: view.url, isServed: false, routes: [], notes };
 }
 
-const privateRouteKeys = ["basic_auth", "request_headers"];
+const privateRouteKeys = ["basic_auth", "request_headers", "forward_auth"];
 
 /** Lists routes from the same route table that this node's proxy gets. */
 function listRoutes(facts: ClusterFacts): readonly ListedRoute[] {
@@ -171,7 +172,9 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
     .filter((route) => hostRouteName(route) === match.value)
     .map((route) => ({
       view: route.value,
-      ...(explainListener(route.value, scheme, refusal) ?? explainRoute(facts, route, target, url)),
+      ...(explainListener(route.value, scheme, refusal) ??
+        explainDenial(facts, route) ??
+        explainRoute(facts, route, target, url)),
     }));
   return {
     url: url.href,
@@ -253,6 +256,23 @@ function explainListener(
     : served("is redirected to HTTPS, unless a trusted proxy reports that it arrived over HTTPS");
 }
 
+/** Returns undefined unless the route's restrictions deny every request. */
+function explainDenial(facts: ClusterFacts, route: HostRoute): Outcome | undefined {
+  if (route.options?.allow?.length === 0) return refused("gets 403: no client address is allowed");
+  const cluster = { ...facts, nowMs: facts.nowMs ?? 0 };
+  const status = diagnoseAuthenticator(cluster, route.backend.service, route);
+  return status && "cause" in status ? refused(`is denied: ${formatFault(status)}`) : undefined;
+}
+
+function formatConditions({ options = {}, authenticator }: HostRoute): string {
+  const conditions = [
+    options.allow && `, only from ${options.allow.join(" or ")}`,
+    options.users && ", with a password",
+    authenticator && `, if ${authenticator.service} admits it`,
+  ];
+  return conditions.filter(Boolean).join("");
+}
+
 function explainRoute(facts: ClusterFacts, route: ListedRoute, target: string, url: URL): Outcome {
   const { path, options = {}, backend, value } = route;
   if (options.isInMaintenance)
@@ -262,7 +282,7 @@ function explainRoute(facts: ClusterFacts, route: ListedRoute, target: string, u
   const loop = middleware.detectLoop(target, origin);
   if (loop !== undefined) return refused(`gets 404: ${loop}`);
   const location = middleware.locationFor(target, origin);
-  const guard = options.users === undefined ? "" : ", with a password";
+  const guard = formatConditions(route);
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
   const name = `${value.namespace}/${value.service}`;
   const status = diagnoseRoute(facts, route);

@@ -6,6 +6,7 @@ import { withProtectionOf } from "../../model/spec/storage/protection.ts";
 import type { Protection } from "../../model/spec/storage/protection-spec.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
+import { withRestrictionsOf } from "./legacy-restrictions.ts";
 
 /** Leaves out what was added after release 0.3. */
 export function withoutNewerProtection(spec: ServiceSpec): ServiceSpec {
@@ -22,11 +23,12 @@ export function withoutNewerProtection(spec: ServiceSpec): ServiceSpec {
 /** A client cannot send the keys that it does not know, so their absence must not end anything. */
 export function keepUnknownProtection(
   state: ClusterState,
-  spec: ServiceSpec,
+  sent: ServiceSpec,
   release: LegacyRelease | undefined,
 ): ServiceSpec {
-  if (!release) return spec;
-  const deployed = state.services.get(serviceKeyOf(spec))?.spec;
+  if (!release) return sent;
+  const deployed = state.services.get(serviceKeyOf(sent))?.spec;
+  const spec = withRestrictionsOf(deployed, sent);
   const current = withUndeclaredProtection(state, withProtectionOf(deployed, spec));
   if (release !== "0.3") return current;
   const { volumes: submitted, ...rest } = spec;

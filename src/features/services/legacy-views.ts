@@ -4,6 +4,7 @@ import type { LegacyRelease } from "../../api/contract/http.ts";
 import { ApiError, type ServiceView } from "../../api/contract/index.ts";
 import { type ServiceSpec, toLegacySpec } from "../../model/spec/index.ts";
 import { withoutNewerProtection } from "./legacy-protection.ts";
+import { withoutNewerRestrictions } from "./legacy-restrictions.ts";
 
 /** Omits Kubernetes workloads, which such a client would take for orphans of a Compose project. */
 export function toLegacyViews(
@@ -26,7 +27,8 @@ export function toLegacyView(view: ServiceView, release: LegacyRelease): Service
   return { ...view, spec: specForRelease(view.spec, release) };
 }
 
-export function specForRelease(spec: ServiceSpec, release: LegacyRelease): ServiceSpec {
+export function specForRelease(current: ServiceSpec, release: LegacyRelease): ServiceSpec {
+  const spec = withoutNewerRestrictions(current);
   if (release === "0.1") return toLegacySpec(spec).spec;
   if (release === "0.3") return withoutNewerProtection(spec);
   const { balance, template } = spec;

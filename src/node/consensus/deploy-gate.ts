@@ -1,4 +1,4 @@
-// The step of `submit` that reviews what a user's change does to data. See decision 69.
+// The step of `submit` that reviews what a user's change does to data and routes. See decision 69.
 
 import { type Abortable, Cell, whenCell } from "../../lib/index.ts";
 import type { ClusterState, Command, Outcome } from "../../model/state/index.ts";
@@ -73,5 +73,7 @@ export class DeployGate {
 }
 
 function isDeploy(command: Command): boolean {
+  const record = command.kind === "put_object" ? command.record : undefined;
+  if (record?.type === "route" || record?.type === "frontend") return true;
   return command.kind === "scale_service" || bringsTemplateOrStorage(command);
 }

@@ -107,9 +107,13 @@ function maskHook(hook: HookSpec): HookSpec {
 
 function maskIngressRule(rule: IngressRule): IngressRule {
   if (rule.options === undefined) return rule;
-  const { users, requestHeaders } = rule.options;
+  const { users, requestHeaders, forwardAuth } = rule.options;
   const options = {
     ...rule.options,
+    // A mask in place of the query would make the URL invalid.
+    ...(forwardAuth && {
+      forwardAuth: { ...forwardAuth, url: forwardAuth.url.replace(/\?.*/, "") },
+    }),
     ...(users && { users: users.map(() => ({ name: mask, hash: mask })) }),
     ...(requestHeaders && {
       requestHeaders: requestHeaders.map(({ name }) => ({ name, value: mask })),

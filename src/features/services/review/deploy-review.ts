@@ -9,6 +9,7 @@ import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
+import { reviewRestrictions } from "./review-restrictions.ts";
 
 type Reviewer = (
   change: ProposedChange,
@@ -16,7 +17,12 @@ type Reviewer = (
   options: Abortable,
 ) => readonly Finding[] | Promise<readonly Finding[]>;
 
-const reviewers: readonly Reviewer[] = [reviewStorage, reviewProtection, reviewNames];
+const reviewers: readonly Reviewer[] = [
+  reviewStorage,
+  reviewProtection,
+  reviewNames,
+  reviewRestrictions,
+];
 
 export function createDeployReview(deps: ProtectionDeps): DeployReview {
   return async (state, commands, options) => {

@@ -1,0 +1,139 @@
+// Reviews what a change does to restricted routes: what it opens, and what would not be enforced.
+
+import { diagnoseAuthenticator } from "../../../api/views/authenticator-status.ts";
+import { servingPorts } from "../../../api/views/ingress-urls.ts";
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
+import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
+import {
+  allowedSourcesOf,
+  findFrontend,
+  listPublishedPorts,
+} from "../../../model/state/frontends/frontend.ts";
+import { type ClusterState, memberStatus, sameValue } from "../../../model/state/index.ts";
+import {
+  findServiceBackend,
+  listAllRules,
+  listRestrictedRules,
+} from "../../../model/state/routes/backends.ts";
+import { type HostRoute, HostRouter } from "../../../proxy/index.ts";
+import type { ProtectionDeps } from "../protection/review.ts";
+import { type Finding, toWarnings } from "./finding.ts";
+import { isVisible, type ProposedChange } from "./proposed-change.ts";
+
+type Route = {
+  /** The service or frontend behind it. */
+  readonly key: ServiceKey;
+  /** Only a service's own rule has the container's port. */
+  readonly rule: Pick<HostRoute, "host" | "path" | "options"> & { readonly port?: number };
+};
+
+export function reviewRestrictions(
+  change: ProposedChange,
+  deps: ProtectionDeps,
+): readonly Finding[] {
+  const before = indexRoutes(change, change.before);
+  const after = indexRoutes(change, change.after);
+  const changed = listDiffering(after, before).filter(({ rule }) => hasNewerRestriction(rule));
+  const hasNewFrontend = (key: ServiceKey) =>
+    findFrontend(change.before, key) !== findFrontend(change.after, key);
+  const submitted = [...after.values()]
+    .filter(({ key }) => change.services.has(key) || hasNewFrontend(key))
+    .filter(({ rule }) => hasNewerRestriction(rule));
+  const reviewed = [...new Set([...changed, ...submitted])];
+  return [
+    ...toWarnings(describeOpened(change.after, listDiffering(before, after))),
+    ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
+    ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
+    ...reviewed.flatMap((route) => reviewPorts(change.after, route, deps)),
+  ];
+}
+
+function indexRoutes(change: ProposedChange, state: ClusterState): ReadonlyMap<string, Route> {
+  const visible = listRestrictedRules(state).filter(({ key }) =>
+    isVisible(change, splitServiceKey(key)),
+  );
+  return new Map(visible.map((route) => [`${route.key} ${hostRouteName(route.rule)}`, route]));
+}
+
+function listDiffering(
+  routes: ReadonlyMap<string, Route>,
+  others: ReadonlyMap<string, Route>,
+): readonly Route[] {
+  return [...routes].flatMap(([id, route]) =>
+    sameValue(route.rule.options, others.get(id)?.rule.options) ? [] : route,
+  );
+}
+
+/** An older manifest can open a route unnoticed, also by leaving its path to a broader route. */
+function describeOpened(after: ClusterState, replaced: readonly Route[]): readonly string[] {
+  if (replaced.length === 0) return [];
+  // Restricted rules come first, since the others of a weighted route inherit from them.
+  const routes = [...listRestrictedRules(after), ...listAllRules(after)];
+  const router = new HostRouter(routes.map((value) => ({ ...value.rule, value })));
+  return replaced.flatMap(({ key, rule }) => {
+    const next = router.match(rule.host, rule.path)?.value;
+    if (next === undefined) return [];
+    if (splitServiceKey(next.key).namespace !== splitServiceKey(key).namespace) return [];
+    const kept = listRestrictions(next.rule.options);
+    const lost = listRestrictions(rule.options).filter((name) => !kept.includes(name));
+    if (lost.length === 0) return [];
+    const effect = kept.length === 0 ? ", and is served to everyone" : "";
+    return `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
+  });
+}
+
+/** A proxy outlives its daemon, with the routes that it had. */
+function describeStaleNodes({ after, observations }: ProposedChange): readonly string[] {
+  const names = [...after.nodes.values()]
+    .filter(({ id }) => memberStatus(observations, id) !== "alive")
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    `The new restrictions do not reach ${names.join(", ")}, where a proxy may still serve the earlier routes. Bring Skein back there, or keep clients away.`,
+  ];
+}
+
+function describeAuthenticator(
+  { after, observations }: ProposedChange,
+  { key, rule }: Route,
+): readonly string[] {
+  // Without reports, only faults of the configuration remain. Replicas may be about to change.
+  const cluster = { state: after, observations: { ...observations, reports: new Map() }, nowMs: 0 };
+  const status = diagnoseAuthenticator(cluster, key, rule);
+  if (status?.kind !== "misconfigured") return [];
+  return [
+    `${hostRouteName(rule)} denies every request: ${status.cause}. To fix it, ${status.remedy}.`,
+  ];
+}
+
+/** On the proxy's own ports, another Host header or TLS passthrough would avoid the route. */
+function reviewPorts(
+  state: ClusterState,
+  { key, rule }: Route,
+  deps: ProtectionDeps,
+): readonly Finding[] {
+  const isIngressPort = (port: PortSpec, scheme: "http" | "https") =>
+    servingPorts(deps.facts(), scheme).some((number) => coversPort(port, number));
+  return listUnrestrictedPorts(state, key).flatMap((port): Finding[] => {
+    const { target, count = 1, published } = port;
+    const { port: routed = target } = rule;
+    const isSameTarget = target <= routed && routed < target + count;
+    const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
+    if (isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http")))
+      return [{ kind: "error", code: "conflict", message }];
+    return isSameTarget ? [{ kind: "warning", message }] : [];
+  });
+}
+
+function listUnrestrictedPorts(state: ClusterState, key: ServiceKey): readonly PortSpec[] {
+  const isOpen = ({ protocol, address }: PortSpec) => protocol === "tcp" && !isLoopback(address);
+  const frontend = findFrontend(state, key);
+  if (frontend !== undefined)
+    return allowedSourcesOf(state, frontend)
+      ? []
+      : listPublishedPorts(frontend.record).filter(isOpen);
+  const spec = (state.services.get(key) ?? findServiceBackend(state, key))?.spec;
+  return spec ? [...spec.ports, ...spec.template.hostPorts].filter(isOpen) : [];
+}

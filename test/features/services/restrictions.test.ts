@@ -1,0 +1,55 @@
+import t from "tap";
+import { keepUnknownProtection } from "../../../src/features/services/legacy-protection.ts";
+import { specForRelease } from "../../../src/features/services/legacy-views.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { toServices } from "../../parity/workload.ts";
+import { KubeHarness } from "../kubernetes/harness.ts";
+
+const open = { host: "a.test", port: 8000 };
+const restricted = { ...open, path: "/admin", allow: ["10.0.0.0/8"] };
+
+function put(routes: readonly object[], ports: readonly string[] = []) {
+  const specs = toServices({ service: { "x-ingress": routes, ports } });
+  return { kind: "put_services", specs, nowMs: 0 } as const;
+}
+
+function preview(api: KubeHarness, command: ReturnType<typeof put>) {
+  api.sync();
+  return api.deps.deployGate.preview([command], { author: "local", signal: api.deps.signal });
+}
+
+t.test(
+  "a published port that bypasses a restriction is reported, or refused if it is the proxy's",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    const publish = (...ports: string[]) => preview(api, put([restricted], ports));
+    t.match((await publish("80:8000")).refusal?.message, /port 80 .* bypasses/);
+    t.match((await publish("9000:8000")).warnings.join(), /port 9000 .* bypasses/);
+    t.strictSame(await publish("127.0.0.1:9000:8000", "2222:22"), { warnings: [], protection: [] });
+  },
+);
+
+t.test("removing a restricted route warns only if an open one takes over its path", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.submit(put([open, restricted]));
+  t.strictSame((await preview(api, put([open]))).warnings, [
+    "a.test/admin is no longer restricted by allow, and is served to everyone.",
+  ]);
+  t.strictSame((await preview(api, put([]))).warnings, []);
+});
+
+t.test("earlier releases neither see nor remove a restriction", async (t) => {
+  await using api = await KubeHarness.start();
+  const command = put([{ ...restricted, forward_auth: "http://auth" }]);
+  const { state, observations } = api.deps.facts();
+  t.match(
+    checkVersionGates(command, { state: { ...state, rules: 7 }, observations }),
+    /allow-list/,
+  );
+  api.cluster.submit(command);
+  for (const spec of command.specs) {
+    const seen = specForRelease(spec, "0.3");
+    t.strictSame(seen.ingress[0]?.options, {});
+    t.strictSame(keepUnknownProtection(api.cluster.state, seen, "0.3").ingress, spec.ingress);
+  }
+});
