@@ -1,12 +1,17 @@
 // Leader election with client-go. The candidates are kube-controller-managers without controllers,
 // which only hold the election, and exit when they lose their Lease.
 
+import { execFileSync } from "node:child_process";
 import t from "tap";
 import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
 import { findKubeTool } from "./tools.ts";
 
 const skip = kubeClusterUnavailable("kube-controller-manager") ?? false;
 const timeoutMs = 120_000;
+/** The program needs no library, but the dynamic loader, which the image lacks. */
+const loader = /\/\S*ld-linux\S*/.exec(
+  execFileSync("ldd", [process.execPath], { encoding: "utf8" }),
+)?.[0];
 
 const candidates = `
 apiVersion: apps/v1
@@ -29,10 +34,14 @@ spec:
             - --leader-elect-resource-name=leader
             - --leader-elect-lease-duration=30s
             - --leader-elect-renew-deadline=20s
-          volumeMounts: [{ name: program, mountPath: /elect, readOnly: true }]
+          volumeMounts:
+            - { name: program, mountPath: /elect, readOnly: true }
+            - { name: loader, mountPath: "${loader}", readOnly: true }
       volumes:
+        - name: loader
+          hostPath: { path: "${loader}" }
         - name: program
-          hostPath: { path: "${findKubeTool("kube-controller-manager")}", type: File }`;
+          hostPath: { path: "${findKubeTool("kube-controller-manager")}" }`;
 
 type Pod = {
   readonly metadata: { readonly name: string };
@@ -44,7 +53,11 @@ t.test("client-go elects one leader among three pods", { skip, timeout: 900_000 
   const { hosts, watch } = cluster;
   const nodes = cluster.targets;
   await cluster.apply(candidates);
-  await cluster.kubectl("rollout status daemonset/candidate");
+  await cluster
+    .kubectl("rollout status daemonset/candidate --timeout 150s")
+    .catch(async (cause) => {
+      throw new Error(await cluster.kubectl("describe pods"), { cause });
+    });
   const pods: readonly Pod[] = (await cluster.get("pods")).items;
 
   const hasAlert = async () =>
