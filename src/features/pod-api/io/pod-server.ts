@@ -2,6 +2,7 @@
 // only to the Kubernetes API. The other servers do not know these tokens.
 
 import type { ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { PodCaller } from "../../../api/server/access.ts";
 import {
   type KubernetesExchange,
@@ -65,9 +66,9 @@ export function createPodServer(
 
 async function servePod(deps: PodServerDeps, exchange: Exchange) {
   const { request, response, upgrade } = exchange;
-  const { self, state, observations, signer, serve } = deps;
+  const { self, state, observations, serve } = deps;
   const proof = /^bearer (\S+)$/i.exec(request.headers.authorization ?? "")?.[1] ?? "";
-  const task = verifyPodToken(signer, self, proof);
+  const task = verifyOnce(deps, request.socket, proof);
   const holder = findLiveHolder(deps, task);
   if (holder === undefined) return refuseToken(response);
   const { account } = holder;
@@ -107,6 +108,17 @@ async function servePod(deps: PodServerDeps, exchange: Exchange) {
   if (begun === undefined) return;
   if (wasRefused(begun, response)) deps.refusals.recordRefusal(holder.task.id, begun.access);
   else deps.refusals.recordSuccess(holder.task.id, begun.access);
+}
+
+const lastTokens = new WeakMap<Socket, { readonly token: string; readonly task: TaskId }>();
+
+/** A client sends the same token with each request, so its signature is checked once per connection. */
+function verifyOnce({ signer, self }: PodServerDeps, socket: Socket, token: string) {
+  const last = lastTokens.get(socket);
+  if (last?.token === token) return last.task;
+  const task = verifyPodToken(signer, self, token);
+  if (task !== undefined) lastTokens.set(socket, { token, task });
+  return task;
 }
 
 /** The status of a proxied request is that of the application behind it. */

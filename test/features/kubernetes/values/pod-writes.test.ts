@@ -56,6 +56,13 @@ t.test("a pod writes only with the verbs and names of its role", async (t) => {
   );
 });
 
+t.test("an update that would create a Lease needs the verb create", async (t) => {
+  const { api, client } = await setUp(t, rule("update", "leases"));
+  const body = object("Lease", "lock", { apiVersion: "coordination.k8s.io/v1" });
+  const response = await client.send("PUT", api.pathOf(body), { body });
+  t.match(response.body.message, /no role lets .* create leases/);
+});
+
 t.test("a field selector does not stand in for a name in a write", async (t) => {
   const { client } = await setUp(t, rule("create deletecollection", "configmaps", "a"));
   const path = `${own}/configmaps?fieldSelector=metadata.name=a`;
@@ -74,7 +81,7 @@ t.test("a subresource and its resource need separate rules", async (t) => {
   t.has(await client.patch(`${path}/scale`, { spec: { replicas: 2 } }), { status: 200 });
   t.has(await client.patch(path, { spec: { replicas: 3 } }), { status: 403 });
   t.has(await client.send("POST", `${own}/pods/web/eviction`, { body: {} }), { status: 403 });
-  for (const session of ["exec", "attach", "portforward"])
+  for (const session of ["exec", "attach", "portforward", "proxy"])
     t.equal(
       await client.status(`${own}/pods/web/${session}`),
       403,
@@ -131,6 +138,7 @@ t.test("a pod gains nothing through a privileged pod of its namespace", async (t
     await client.patch(`${own}/pods/root`, { metadata: { annotations: { k: "1" } } }),
     await client.send("GET", `${own}/pods/root/exec?command=sh`),
     await client.send("GET", `${own}/pods/root/portforward`),
+    await client.send("GET", `${own}/pods/root:80/proxy/`),
   ];
   for (const { body } of refusals) t.match(body.message, /Only an admin/);
 });
