@@ -3,6 +3,7 @@
 
 import { type NodeId, type ServiceKey, splitServiceKey } from "../lib/index.ts";
 import { diffMaps } from "../lib/persistent-map.ts";
+import { automationsOf } from "../model/state/automation/records.ts";
 import { type Frontend, frontendKey } from "../model/state/frontends/frontend.ts";
 import { listCandidateFrontends } from "../model/state/frontends/select-pods.ts";
 import {
@@ -142,6 +143,7 @@ function selectSharedInputs({ state, self, httpsPort }: RoutingInputs) {
     httpsPort,
     zone: state.nodes.get(self)?.labels["zone"],
     range: state.addresses?.range,
+    classes: automationsOf(state, "routeClass"),
     issuer: state.https?.issuer,
     plainHosts: state.https?.plainHosts,
     isHttpsPortPublished: isHttpsPortPublished(state, httpsPort),

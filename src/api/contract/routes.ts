@@ -19,6 +19,7 @@ import type { routes as connectivity } from "./network/connectivity.ts";
 import type { routes as firewall } from "./network/firewall.ts";
 import type { routes as ingress } from "./network/ingress.ts";
 import type { routes as publicAddress } from "./network/public-address.ts";
+import type { routes as routeClasses } from "./network/route-classes.ts";
 import type { routes as accessLogs } from "./observability/access-logs.ts";
 import type { routes as alerts } from "./observability/alerts.ts";
 import type { routes as audit } from "./observability/audit.ts";
@@ -94,6 +95,7 @@ type Resources = {
   registries: typeof registries;
   replication: typeof replication;
   rollouts: typeof rollouts;
+  routeClasses: typeof routeClasses;
   secrets: typeof secrets;
   services: typeof services;
   snapshotCopy: typeof snapshotCopy;

@@ -8,6 +8,7 @@ import {
   noQueueFlag,
   syncFlag,
 } from "./arguments.ts";
+import { addRouteClassCommands } from "./route-classes.ts";
 
 const load = {
   rollback: () => import("../commands/deploy/rollback.ts"),
@@ -52,14 +53,12 @@ export function addExplainCommands(program: Command): void {
         : routes.whyUrl(session, url, {});
     },
   );
+  const route = program.command("route").description("show ingress routes, and restrict classes");
   clientAction(
-    program
-      .command("route")
-      .description("show ingress routes")
-      .command("ls")
-      .description("list routes with their certificates"),
+    route.command("ls").description("list routes with their certificates"),
     async (session) => (await load.route()).listRoutes(session),
   );
+  addRouteClassCommands(route);
   clientAction(
     addManifestFlags(
       program

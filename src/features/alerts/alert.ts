@@ -64,7 +64,8 @@ export const alertReasons = {
   update_waits: "An update was paused by a user, or is waiting after its canary.",
   update_rolled_back: "An update was rolled back, and nothing was deployed since.",
   policy_violation: "The settings of a deployed service violate an admission policy.",
-  setting_ignored: "A Kubernetes object has a setting that will not work.",
+  setting_ignored: "A Kubernetes object or a service has a setting that will not work.",
+  class_undecided: "No admin has decided who may use an ingress, gateway or load balancer class.",
   job_failed: "The last run of a job has failed.",
   job_overdue: "A run of a scheduled job does not finish, or was due and has not started.",
   source_unreachable: "The branch or tag of a Git source cannot be read.",
@@ -145,6 +146,10 @@ export function objectSubject({ kind, namespace, name }: ObjectName, reason: Ale
   const prefix = kind === "Service" ? "svc" : kind.toLowerCase();
   if (namespace === "") return subject(`${prefix}/${name}`, reason, undefined);
   return { ...subject(`${prefix}/${namespace}/${name}`, reason, undefined), namespace };
+}
+
+export function classSubject(name: string, namespace: string, reason: AlertReason): Subject {
+  return { ...subject(`class/${namespace}/${name}`, reason, undefined), namespace };
 }
 
 export function nodeSubject(name: string, reason: AlertReason, detail?: string): Subject {

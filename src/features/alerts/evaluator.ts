@@ -14,6 +14,7 @@ import {
 import { detectBackendAlerts } from "./backend-alerts.ts";
 import { detectBackupAlerts } from "./backup-alerts.ts";
 import { detectCertificateAlerts } from "./certificate-alerts.ts";
+import { detectClassAlerts } from "./class-alerts.ts";
 import {
   type AlertContext,
   type AlertInputs,
@@ -26,7 +27,7 @@ import { detectExpiredJobs, detectFailedRun, detectOverdueRun } from "./job-aler
 import { detectNodeAlerts } from "./node-alerts.ts";
 import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
-import { detectObjectAlerts } from "./object-alerts.ts";
+import { detectIgnoredAllowList, detectObjectAlerts } from "./object-alerts.ts";
 import {
   detectDependencyAlerts,
   detectPendingAlerts,
@@ -150,6 +151,8 @@ export class AlertEvaluator {
       ...losses,
       ...detectPolicyAlerts(context),
       ...detectObjectAlerts(context),
+      ...services.flatMap(detectIgnoredAllowList),
+      ...detectClassAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectNodeHookAlerts(context),

@@ -1,5 +1,5 @@
-// Detects settings of Kubernetes objects that will not work. The leader records those that follow
-// from one document. The others depend on the rest of the cluster, and are derived here.
+// Detects settings that will not work. The leader records those that follow from one Kubernetes
+// document. The others depend on the rest of the cluster, and are derived here.
 
 import { splitServiceKey } from "../../lib/index.ts";
 import { filterIndex } from "../../lib/map-index.ts";
@@ -19,8 +19,8 @@ import { activeRules, resolveRules } from "../../model/state/routes/active-rules
 import { rulesWithUsersSecret, usersSecretOf } from "../../model/state/routes/users-secrets.ts";
 import { findValueSet } from "../../model/state/secrets/value-sets.ts";
 import { describeAction } from "./actions.ts";
-import { type AlertCandidate, objectSubject } from "./alert.ts";
-import type { AlertContext } from "./context.ts";
+import { type AlertCandidate, objectSubject, serviceSubject } from "./alert.ts";
+import type { AlertContext, EvaluatedService } from "./context.ts";
 
 type Problem = { readonly object: StoredObject; readonly text: string };
 
@@ -29,13 +29,13 @@ const settleMs = 30_000;
 const maxListed = 5;
 
 const withProblems = filterIndex<string, StoredObject>(({ problems }) => problems !== undefined);
-const cache = new WeakMap<object, readonly Problem[]>();
+const cache = new WeakMap<ClusterState, readonly Problem[]>();
 
 export function detectObjectAlerts(context: AlertContext): readonly AlertCandidate[] {
   const { state } = context;
   const { objects } = state;
   if (objects === undefined) return [];
-  const ofObjects = cache.getOrInsertComputed(objects, () => [
+  const ofObjects = cache.getOrInsertComputed(state, () => [
     ...[...withProblems(objects).values()].flatMap(listRecorded),
     ...listHiddenRules(state),
     ...listMissingUsers(state),
@@ -55,6 +55,25 @@ export function detectObjectAlerts(context: AlertContext): readonly AlertCandida
       actions: [describeAction(object)],
     };
   });
+}
+
+export function detectIgnoredAllowList({
+  key,
+  service,
+}: EvaluatedService): readonly AlertCandidate[] {
+  const { network, template } = service.spec;
+  if (network?.allow === undefined || template.networkMode !== "host") return [];
+  return [
+    {
+      ...serviceSubject(key, "setting_ignored"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: undefined,
+      cause: "The service listens on its host's addresses, which x-network.allow does not protect.",
+      remedy: "Remove network_mode, or replace x-network.allow with rules of the host's firewall.",
+      actions: [],
+    },
+  ];
 }
 
 function listRecorded(object: StoredObject): readonly Problem[] {

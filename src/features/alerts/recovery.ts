@@ -89,6 +89,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   update_rolled_back: durable,
   policy_violation: durable,
   setting_ignored: durable,
+  class_undecided: durable,
   job_failed: ofService((_, { service }) => hasJobRecovered(service)),
   job_overdue: durable,
   source_unreachable: durable,

@@ -5,6 +5,7 @@ import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { awaitsErasure } from "../../model/state/claims/claims.ts";
+import { clusterVersionOf, restrictionsMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { exportObjects, toRestoreCommand } from "../../model/state/objects/object-backup.ts";
 import type { SavedObject } from "../../model/state/objects/object-commands.ts";
@@ -14,6 +15,7 @@ import {
   hasRecord,
   type ObjectName,
 } from "../../model/state/objects/stored-object.ts";
+import { isRestrictedRecord } from "../../model/state/routes/record-restrictions.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { type PreviewDeps, previewVerdicts } from "./review/verdicts.ts";
 import { exportStorage } from "./storage-backup.ts";
@@ -24,6 +26,7 @@ type Deps = PreviewDeps &
     readonly credentials: { readonly clusterPublicKey: string };
     /** Seals the data key of a Secret for another public key. */
     readonly resealSecret: (secret: ObjectName, key: string, publicKey: string) => string;
+    readonly addSavedClasses: (saved: SavedObject) => Promise<SavedObject>;
   };
 
 export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
@@ -46,6 +49,12 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
       });
       return { objects, omitted, ...exportStorage(state.get()) };
     },
+    forLegacyClient: (backup) => {
+      const restricted = backup.objects.find(({ record }) => isRestrictedRecord(record));
+      if (restricted === undefined) return backup;
+      const message = `This CLI would back up the ${describeObject(restricted.object)} without its restrictions. Upgrade the CLI.`;
+      throw new ApiError("conflict", message);
+    },
   },
   restoreObjects: {
     permission: { role: "admin" },
@@ -54,8 +63,10 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
       const { state, submit, raft, clock, credentials } = deps;
       await raft.barrier(request);
       const missing = request.body.objects.filter((saved) => isMissing(state.get(), saved));
+      const storesClasses = clusterVersionOf(state.get()) >= restrictionsMinVersion;
       for (const saved of missing) {
-        const command = toRestoreCommand(state.get(), saved, clock.now());
+        const complete = storesClasses ? await deps.addSavedClasses(saved) : saved;
+        const command = toRestoreCommand(state.get(), complete, clock.now());
         if (request.body.dryRun) await previewVerdicts(deps, [command], request);
         else await commit(submit, command, request);
       }

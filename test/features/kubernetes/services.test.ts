@@ -81,7 +81,7 @@ t.test("an invalid or unsupported Service is refused with the path of the field"
     [service({ externalIPs: ["192.0.2.1"] }), "spec.externalIPs"],
     [service({ selector: { "skein/service": "db" } }), "spec.selector"],
     [
-      service({ ...balancer, loadBalancerSourceRanges: ["10.0.0.0/8"] }),
+      service({ ...balancer, loadBalancerSourceRanges: ["10.0.0.0/33"] }),
       "spec.loadBalancerSourceRanges",
     ],
     [

@@ -99,6 +99,7 @@ const script: Script = {
     ];
   },
   put_automation: () => [
+    { record: { kind: "routeClass", name: "internal", spec: { allow: ["10.0.0.0/8"] } } },
     {
       record: {
         kind: "ageKey",
@@ -245,6 +246,7 @@ const script: Script = {
           object: { kind, namespace, name },
           basedOn: version,
           problems: ["spec.tls: names no host of a rule"],
+          classes: ["internal"],
         }),
       ),
     },

@@ -42,7 +42,9 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
       return { records, omitted: omitted.map(describeAutomation) };
     },
     forLegacyClient: (backup) => {
-      const unknown = backup.records.filter(({ kind }) => kind === "publicAddress");
+      const unknown = backup.records.filter(
+        ({ kind }) => kind === "publicAddress" || kind === "routeClass",
+      );
       return {
         records: backup.records.filter((record) => !unknown.includes(record)).map(toLegacyRecord),
         omitted: [...backup.omitted, ...unknown.map(describeAutomation)],

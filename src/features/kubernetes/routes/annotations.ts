@@ -5,6 +5,7 @@ import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Findings } from "../findings.ts";
 import type { ObjectMeta } from "../object.ts";
 import { type AccessSettings, takeAccessSettings } from "./access-annotations.ts";
+import { namesClass } from "./read-classes.ts";
 import { checkOptions } from "./route-support.ts";
 
 export type IngressSettings = ProxyOptions & {
@@ -26,7 +27,6 @@ const rate = (requests: number, perMs: number) =>
 
 /** By annotation, without `.ingress.kubernetes.io`. */
 const translations: Readonly<Record<string, Translation>> = {
-  "kubernetes.io/ingress.class": () => ({}),
   "kubernetes.io/ingress.allow-http": (value) =>
     value === "false" ? { redirectsToHttps: true } : {},
   "nginx/rewrite-target": (rewriteTarget) => ({ rewriteTarget }),
@@ -67,10 +67,9 @@ const translations: Readonly<Record<string, Translation>> = {
     const names = value.split(",").map((name) => name.trim());
     const isSecure = (name: string) => name === "websecure" || name === "https";
     if (names.every(isSecure)) return { usesTls: true, redirectsToHttps: true };
-    if (names.some(isSecure)) return { usesTls: true, redirectsToHttps: false };
-    return names.includes("web") || names.includes("http") ? {} : unenforced;
+    return names.some(isSecure) ? { usesTls: true, redirectsToHttps: false } : {};
   },
-  "alb/scheme": (value) => (value === "internal" ? unenforced : {}),
+  "alb/scheme": () => ({}),
 };
 
 const controllerKey =
@@ -106,7 +105,7 @@ export function translateAnnotations(
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
   for (const key of Object.keys(annotations).sort().reverse()) {
     const value = annotations[key]?.trim();
-    if (value && controllerKey.test(key)) unread.set(key, value);
+    if (value && controllerKey.test(key) && !namesClass(key, value)) unread.set(key, value);
   }
   let all: IngressSettings = {
     ...readOwnAnnotations(findings, annotations),

@@ -17,8 +17,6 @@ import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./ro
 
 type Spec = NonNullable<IIngress["spec"]>;
 
-export const classAnnotation = "kubernetes.io/ingress.class";
-
 export function compileIngress(ingress: IIngress, context: WriteContext<IIngress>): RouteRecord {
   const mayUseAnyHost = context.caller.grant.namespaces === undefined;
   const rules = compileRules(context.findings, ingress, { mayUseAnyHost });
@@ -32,12 +30,6 @@ export function compileRules(
   { mayUseAnyHost = true } = {},
 ): RouteRule[] {
   const settings = translateAnnotations(findings, metadata);
-  const className = spec.ingressClassName ?? metadata?.annotations?.[classAnnotation];
-  if (/internal|private|tailscale/.test(className ?? ""))
-    findings.warn(
-      "spec.ingressClassName",
-      `the class ${className} is served on the HTTP and HTTPS ports of every node, like all others`,
-    );
   const paths = (spec.rules ?? []).flatMap(({ host = anyHost, http }, i) =>
     (http?.paths ?? []).map((path, j) => ({
       host,

@@ -14,6 +14,7 @@ import { namespaceOf } from "../object.ts";
 import type { InspectContext, Resource, View } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
+import { withClasses } from "./compile-classes.ts";
 import { buildCondition } from "./conditions.ts";
 import { checkHost } from "./route-support.ts";
 
@@ -55,14 +56,12 @@ export const gateways: Resource<IGateway> = {
     },
     validate: validateGateway,
     inspect: validateGateway,
-    compile: (gateway) => ({
-      record: {
-        type: "gateway",
-        listeners: gateway.spec.listeners.flatMap(
-          (each) => compileListener(each, namespaceOf(gateway)) ?? [],
-        ),
-      },
-    }),
+    compile(gateway, context) {
+      const listeners = gateway.spec.listeners.flatMap(
+        (listener) => compileListener(listener, namespaceOf(gateway)) ?? [],
+      );
+      return { record: withClasses({ type: "gateway", listeners }, gateway, context) };
+    },
     present: presentGateway,
     inputs: (_stored, { state }) => [
       ingressAddressSource(state),

@@ -14,6 +14,7 @@ import { findServiceBackend } from "../../../model/state/routes/backends.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Resource, View } from "../resource.ts";
 import { controllerName } from "./classes.ts";
+import { withParentClasses } from "./compile-classes.ts";
 import { compileHttpRoute, compileParents } from "./compile-http-route.ts";
 import { buildCondition } from "./conditions.ts";
 import { gatewayApi } from "./gateway.ts";
@@ -34,7 +35,9 @@ export const httpRoutes: Resource<IHTTPRoute> = {
   stored: {
     hasGeneration: true,
     setDefaults,
-    compile: (route, context) => ({ record: compileHttpRoute(route, context) }),
+    compile: (route, context) => ({
+      record: withParentClasses(compileHttpRoute(route, context), context),
+    }),
     inspect: compileParents,
     present,
     inputs: (stored, view) => [

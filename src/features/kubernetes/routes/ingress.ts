@@ -1,19 +1,26 @@
-// The kinds Ingress and IngressClass. The proxy serves every class.
+// The kinds Ingress and IngressClass. An IngressClass does not decide who may use its class.
 
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import type { IIngressBackend } from "kubernetes-models/networking.k8s.io/v1/IngressBackend";
 import type { IIngressClass } from "kubernetes-models/networking.k8s.io/v1/IngressClass";
 import type { IIngressRule } from "kubernetes-models/networking.k8s.io/v1/IngressRule";
+import { compareText } from "../../../model/state/index.ts";
+import { objectsOfKind } from "../../../model/state/objects/stored-object.ts";
+import { listStoredClasses } from "../../../model/state/routes/record-restrictions.ts";
+import { allowedByClasses } from "../../../model/state/routes/route-classes.ts";
 import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
-import type { Resource } from "../resource.ts";
+import type { Resource, WriteContext } from "../resource.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
-import { classAnnotation, compileIngress, compileRules } from "./compile-ingress.ts";
+import { withClasses } from "./compile-classes.ts";
+import { compileIngress, compileRules } from "./compile-ingress.ts";
+import { classAnnotation } from "./read-classes.ts";
 import { checkHost, checkLiteralPath } from "./route-support.ts";
 
 const api = { group: "networking.k8s.io", version: "v1" };
+const defaultAnnotation = "ingressclass.kubernetes.io/is-default-class";
 
 export const ingresses: Resource<IIngress> = {
   ...api,
@@ -38,6 +45,7 @@ export const ingresses: Resource<IIngress> = {
   ],
   stored: {
     hasGeneration: true,
+    prepare: setDefaultClass,
     validate(ingress, { findings, previous }) {
       validateIngress(findings, ingress);
       const legacy = ingress.metadata?.annotations?.[classAnnotation];
@@ -52,7 +60,9 @@ export const ingresses: Resource<IIngress> = {
           "it differs from spec.ingressClassName. Remove it",
         );
     },
-    compile: (ingress, context) => ({ record: compileIngress(ingress, context) }),
+    compile: (ingress, context) => ({
+      record: withClasses(compileIngress(ingress, context), ingress, context),
+    }),
     inspect: (ingress, { findings }) => compileRules(findings, ingress),
     present: (ingress, _stored, view) => ({
       ...ingress,
@@ -61,6 +71,27 @@ export const ingresses: Resource<IIngress> = {
     inputs: (_stored, { state }) => [ingressAddressSource(state)],
   },
 };
+
+/** As in Kubernetes, a new Ingress without a class gets the newest default, which may be private. */
+function setDefaultClass(
+  { metadata, spec }: IIngress,
+  { view, previous, stored }: WriteContext<IIngress>,
+): void {
+  if (!spec || spec.ingressClassName || metadata?.annotations?.[classAnnotation] !== undefined)
+    return;
+  if (previous) {
+    // Replacing an Ingress with its own manifest must not drop a restricted class.
+    const { ingressClassName } = previous.spec ?? {};
+    const isRestricted =
+      allowedByClasses(view.state, listStoredClasses(stored?.record)) !== undefined;
+    if (ingressClassName && isRestricted) spec.ingressClassName ??= ingressClassName;
+    return;
+  }
+  const [newest] = [...objectsOfKind(view.state, "IngressClass").values()]
+    .filter((object) => view.decode(object).metadata?.annotations?.[defaultAnnotation] === "true")
+    .sort((a, b) => b.createdAtMs - a.createdAtMs || compareText(a.name, b.name));
+  if (newest) spec.ingressClassName ??= newest.name;
+}
 
 function validateIngress(findings: Findings, { spec = {} }: IIngress): void {
   const { rules = [], tls = [], defaultBackend, ingressClassName } = spec;

@@ -20,25 +20,37 @@ import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { Compiled, InspectContext, WriteContext } from "../resource.ts";
+import { withClasses } from "../routes/compile-classes.ts";
+import { readBalancerSources } from "./balancer-sources.ts";
 import { allocatesNodePorts, defaultAffinitySeconds } from "./service-defaults.ts";
 
 export function compileService(
   service: IService,
   context: WriteContext<IService>,
 ): Compiled<IService> {
-  const record = { ...toFrontend(service), ...compileAffinityTimeout(service, context) };
+  const allow = readBalancerSources(context.findings, service);
+  const record = {
+    ...toFrontend(service),
+    ...(allow && { allow }),
+    ...compileAffinityTimeout(service, context),
+  };
   checkAddressFree(record, context);
   checkPortsFree(service, record, context);
-  inspectService(service, context);
+  checkHasSelector(service, context);
   if (Object.hasOwn(record.selector, serviceLabel))
     context.findings.forbidden(
       "spec.selector",
       "a Service cannot select the tasks of a Compose service. Connect to that service's own name, or publish a port in its Compose file",
     );
-  return { record };
+  return { record: withClasses(record, service, context) };
 }
 
-export function inspectService({ spec = {} }: IService, { findings }: InspectContext): void {
+export function inspectService(service: IService, context: InspectContext): void {
+  checkHasSelector(service, context);
+  readBalancerSources(context.findings, service);
+}
+
+function checkHasSelector({ spec = {} }: IService, { findings }: InspectContext): void {
   if (spec.type === "ExternalName" || Object.keys(spec.selector ?? {}).length > 0) return;
   const detail =
     "without it the Service has no endpoints, since those cannot be written. For a server outside the cluster, use the type ExternalName";

@@ -23,7 +23,7 @@ const choices = [
 ] as const;
 
 export function validateService(
-  { spec = {}, metadata }: IService,
+  { spec = {} }: IService,
   { findings, previous }: WriteContext<IService>,
 ): void {
   for (const [field, supported] of choices) findings.oneOf(`spec.${field}`, spec[field], supported);
@@ -44,7 +44,6 @@ export function validateService(
       seconds,
       `use 1 to ${maxAffinitySeconds}`,
     );
-  if (spec.type === "LoadBalancer") checkRestrictions(findings, spec, metadata?.annotations);
 }
 
 function checkConditionalFields(findings: Findings, spec: IServiceSpec): void {
@@ -120,32 +119,5 @@ function checkFamilies(
   for (const [i, family] of ipFamilies.entries()) {
     if (family !== "IPv4")
       findings.invalid(`spec.ipFamilies[${i}]`, family, `${detail}. Remove it`);
-  }
-}
-
-/** Cloud providers' annotations for a private load balancer, as `KEY=VALUE`. */
-const privatePattern =
-  /(?:(?:load-?balancer-internal|internal-load-balancer)=(?!false$).+|load-?balancer-(?:scheme|type|address-type)=(?:internal|intranet))$/i;
-
-/** A published port is open to everyone, so a request to limit its clients would not hold. */
-function checkRestrictions(
-  findings: Findings,
-  { loadBalancerSourceRanges = [] }: IServiceSpec,
-  annotations: Readonly<Record<string, string>> = {},
-): void {
-  const detail =
-    "Skein publishes the ports to all clients that can reach a node. Use the type ClusterIP, or remove this and limit them in your firewall";
-  const isLimited = (ranges: readonly string[]) =>
-    ranges.some(Boolean) && !ranges.some((range) => range.trim() === "0.0.0.0/0");
-  if (isLimited(loadBalancerSourceRanges))
-    findings.forbidden("spec.loadBalancerSourceRanges", detail);
-  for (const [key, value] of Object.entries(annotations)) {
-    const path = `metadata.annotations[${key}]`;
-    const limits = key.endsWith("/load-balancer-source-ranges")
-      ? isLimited(value.split(","))
-      : privatePattern.test(`${key}=${value}`);
-    if (limits) findings.forbidden(path, detail);
-    else if (/load-?balancer|metallb/i.test(key))
-      findings.warn(path, "it has no effect, since the nodes' own proxies are the load balancer");
   }
 }

@@ -1,5 +1,5 @@
-// Finds the settings of stored objects that will not work. Checking each write is not enough:
-// objects also come from earlier releases, backups and rollbacks, and verdicts change.
+// Finds the settings of stored objects that will not work, and their route classes. Checking each
+// write is not enough: objects also come from earlier releases, backups and rollbacks.
 
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
@@ -11,11 +11,14 @@ import {
   noObjects,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
+import { canHaveClasses, withClassNames } from "../../../model/state/routes/route-classes.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import type { Backend } from "../backend.ts";
 import { Findings } from "../findings.ts";
+import type { KubeObject } from "../object.ts";
 import { presentStored } from "../projection/kind-cache.ts";
 import type { Resource, View } from "../resource.ts";
+import { readClasses } from "../routes/read-classes.ts";
 import { checkSupport } from "./check-support.ts";
 
 type Inspection = CommandOf<"record_inspections">["inspections"][number];
@@ -75,7 +78,19 @@ function inspect(resource: Resource, stored: StoredObject, view: View): Inspecti
   const problems = [...findings.problems]
     .slice(0, maxProblems)
     .map((problem) => problem.slice(0, maxProblemLength).toWellFormed());
-  if (sameValue(problems, stored.problems ?? [])) return undefined;
+  const classes = findChangedClasses(stored, document);
+  if (!classes && sameValue(problems, stored.problems ?? [])) return undefined;
   const { kind, namespace, name, version } = stored;
-  return { object: { kind, namespace, name }, basedOn: version, problems };
+  return {
+    object: { kind, namespace, name },
+    basedOn: version,
+    problems,
+    ...(classes && { classes }),
+  };
+}
+
+function findChangedClasses({ record }: StoredObject, document: KubeObject): string[] | undefined {
+  if (!canHaveClasses(record)) return undefined;
+  const names = readClasses(document).map(({ name }) => name);
+  return sameValue(withClassNames(record, names), record) ? undefined : names;
 }

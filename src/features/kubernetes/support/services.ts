@@ -11,7 +11,8 @@ export const serviceVerdicts: Verdicts = {
     "an address outside the cluster's range is replaced, with a warning",
   ),
   ...works("ServiceSpec", "ipFamilies ipFamilyPolicy", "IPv4 only"),
-  ...works("ServiceSpec", "loadBalancerSourceRanges", "refused unless it includes 0.0.0.0/0"),
+  ...works("ServiceSpec", "loadBalancerSourceRanges", "also limits the node ports"),
+  ...works("ServiceSpec", "loadBalancerClass", "an admin decides who may use a private class"),
   ...warns(
     "ServiceSpec",
     "internalTrafficPolicy",
@@ -31,7 +32,7 @@ export const serviceVerdicts: Verdicts = {
   ),
   ...alerts(
     "ServiceSpec",
-    "loadBalancerIP loadBalancerClass",
+    "loadBalancerIP",
     "it has no effect: the ports are published on all addresses of every node",
   ),
   ...refused(

@@ -13,6 +13,7 @@ import { planHandlers } from "../plan-handlers.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { createDeployReview } from "../review/deploy-review.ts";
 import { rolloutHandlers } from "../rollout-handlers.ts";
+import { routeClassHandlers } from "../route-class-handlers.ts";
 import { serviceHandlers } from "../service-handlers.ts";
 import { taskHandlers } from "../task-handlers.ts";
 
@@ -46,6 +47,7 @@ export function startServices(
       ...bindHandlers(namespaceHandlers, deps),
       ...bindHandlers(ownerHandlers, deps),
       ...bindHandlers(ingressHandlers, deps),
+      ...bindHandlers(routeClassHandlers, deps),
       ...bindHandlers(planHandlers, deps),
       ...bindHandlers(backupHandlers, deps),
     },

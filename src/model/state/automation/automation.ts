@@ -8,6 +8,7 @@ import { nodeHookSchemas } from "./node-hook.ts";
 import { policySchemas } from "./policy.ts";
 import { publicAddressSchemas } from "./public-address.ts";
 import { receiverSchemas } from "./receiver.ts";
+import { routeClassSchemas } from "./route-class.ts";
 import { sourceSchemas } from "./source.ts";
 
 const name = z.string().min(1).max(100);
@@ -33,6 +34,7 @@ export const automationSchema = z.discriminatedUnion("kind", [
   defineKind("policy", policySchemas),
   defineKind("publicAddress", publicAddressSchemas),
   defineKind("receiver", receiverSchemas),
+  defineKind("routeClass", routeClassSchemas),
   defineKind("source", sourceSchemas),
 ]);
 

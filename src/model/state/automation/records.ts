@@ -20,6 +20,7 @@ export const automationLabels: Readonly<Record<AutomationKind, string>> = {
   policy: "policy",
   publicAddress: "public address",
   receiver: "receiver",
+  routeClass: "route class",
   source: "source",
 };
 

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { balanceLocalities } from "../../spec/limits.ts";
 import { allowListSpec } from "../../spec/network/ingress-spec.ts";
+import { classUsesSchema } from "../automation/route-class.ts";
 
 const text = z.string();
 const port = z.int().min(1).max(65_535);
@@ -35,6 +36,7 @@ export const frontendRecordSchema = z.object({
   ports: z.array(frontendPortSchema),
   /** Restricts its published ports. */
   allow: allowListSpec.optional(),
+  classes: classUsesSchema.optional(),
   includesUnready: optionalTrue,
   /** Routes all connections from one client address to the same pod. */
   isSticky: optionalTrue,

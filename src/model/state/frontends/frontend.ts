@@ -3,8 +3,10 @@
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { filterIndex } from "../../../lib/map-index.ts";
 import type { PortSpec } from "../../spec/index.ts";
+import { intersectRanges } from "../../spec/network/allow-list.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { findObject, hasRecord, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { allowedByClasses } from "../routes/route-classes.ts";
 import type { FrontendPort, FrontendRecord } from "./frontend-record.ts";
 
 export type Frontend = ObjectWith<"frontend">;
@@ -73,10 +75,10 @@ export function listPublishedPorts({ ports }: FrontendRecord): readonly PortSpec
 
 /** The client addresses that may use a frontend's published ports. Undefined for everyone. */
 export function allowedSourcesOf(
-  _state: ClusterState,
+  state: ClusterState,
   { record }: Frontend,
 ): readonly string[] | undefined {
-  return record.allow;
+  return intersectRanges(record.allow, allowedByClasses(state, record.classes));
 }
 
 type PublishedPort = {

@@ -3,6 +3,8 @@ import type { Automation, AutomationName } from "../automation/automation.ts";
 import { automationsOf, describeAutomation, findAutomation } from "../automation/records.ts";
 import { sourcesOfNamespace } from "../automation/source-grant.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
+import { describeObject } from "../objects/stored-object.ts";
+import { listClassUsers } from "../routes/route-classes.ts";
 import { sameValue } from "../same-value.ts";
 
 const maxRecordsPerKind = 500;
@@ -38,10 +40,17 @@ export function removeAutomation(
   state: ClusterState,
   { record }: CommandOf<"remove_automation">,
 ): ApplyResult {
-  if (findAutomation(state, record.kind, record.name))
-    return accepted(withAutomation(state, record, undefined));
-  const message = `The ${describeAutomation(record)} does not exist. Check its name.`;
-  return rejected(state, "not_found", message);
+  if (findAutomation(state, record.kind, record.name) === undefined) {
+    const message = `The ${describeAutomation(record)} does not exist. Check its name.`;
+    return rejected(state, "not_found", message);
+  }
+  const user =
+    record.kind === "routeClass" && listClassUsers(state).find(({ name }) => name === record.name);
+  if (user) {
+    const message = `Cannot remove the ${describeAutomation(record)}: the ${describeObject(user.object)} uses it. Delete its objects first, or set the class again with other clients.`;
+    return rejected(state, "conflict", message);
+  }
+  return accepted(withAutomation(state, record, undefined));
 }
 
 /** A source goes with its namespace, which its next sync would otherwise recreate. */

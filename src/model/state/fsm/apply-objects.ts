@@ -15,6 +15,7 @@ import {
   hasRecord,
   type StoredObject,
 } from "../objects/stored-object.ts";
+import { canHaveClasses, withClassNames } from "../routes/route-classes.ts";
 import { sameValue } from "../same-value.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { putServices } from "./apply-services.ts";
@@ -80,11 +81,17 @@ export function recordInspections(
   { inspections }: CommandOf<"record_inspections">,
 ): ApplyResult {
   let next = state;
-  for (const { object: name, basedOn, problems } of inspections) {
+  for (const { object: name, basedOn, problems, classes } of inspections) {
     const stored = findObject(next, name);
     if (stored?.version !== basedOn) continue;
     const { problems: _outdated, ...object } = stored;
-    next = withSameVersion(next, { ...object, ...(problems.length > 0 && { problems }) });
+    const record =
+      classes && canHaveClasses(stored.record) && withClassNames(stored.record, classes);
+    next = withSameVersion(next, {
+      ...object,
+      ...(record && { record }),
+      ...(problems.length > 0 && { problems }),
+    });
   }
   return accepted(next);
 }

@@ -11,6 +11,7 @@ import { hasProtectedVolume } from "../../spec/storage/protection.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { StoredObject } from "../objects/stored-object.ts";
 import type { Observations } from "../observations.ts";
+import { isRestrictedRecord, listStoredClasses } from "../routes/record-restrictions.ts";
 import type { Command } from "./command.ts";
 
 /**
@@ -85,7 +86,7 @@ export const leaseExtensionMinVersion = 8;
 /** The cluster can have a public address. */
 const publicAddressMinVersion = 8;
 /** Routes and ports can have allow-lists, and routes forward authentication. */
-const restrictionsMinVersion = 8;
+export const restrictionsMinVersion = 8;
 /** A task keeps its pod template after its service is removed. */
 export const podSourceMinVersion = 8;
 /** Quotas count resources and storage classes by name, and ask nothing of a service without tasks. */
@@ -302,13 +303,14 @@ const versionGates: readonly {
   {
     rules: restrictionsMinVersion,
     name: "An address allow-list or forward authentication",
-    appliesTo: hasRestriction,
+    appliesTo: inSomeService(({ ingress }) => ingress.some(hasNewerRestriction)),
   },
   {
     rules: restrictionsMinVersion,
-    name: "Basic authentication on an Ingress",
-    appliesTo: (command) => command.kind === "put_object" && hasUsersSecret(command.record),
+    name: "Restricting an Ingress or a load balancer",
+    appliesTo: (command) => command.kind === "put_object" && isRestrictedRecord(command.record),
   },
+  { rules: restrictionsMinVersion, name: "A route class", appliesTo: hasRouteClass },
   { rules: retentionMinVersion, name: "Thinning out backups", appliesTo: hasThinning },
   {
     rules: retentionMinVersion,
@@ -453,19 +455,10 @@ function hasThinning(value: unknown): boolean {
   return ("keepMs" in value && "thinning" in value) || Object.values(value).some(hasThinning);
 }
 
-function hasRestriction(command: Command): boolean {
-  if (command.kind === "put_services")
-    return command.specs.some(({ ingress }) => ingress.some(hasNewerRestriction));
-  const record = command.kind === "put_object" ? command.record : undefined;
-  if (record?.type === "frontend") return record.allow !== undefined;
-  return (
-    record?.type === "route" &&
-    record.rules.some(({ targets }) => targets.some(hasNewerRestriction))
-  );
-}
-
-export function hasUsersSecret(record: StoredObject["record"]): boolean {
-  return record?.type === "route" && record.rules.some(({ usersSecret }) => usersSecret);
+function hasRouteClass(command: Command): boolean {
+  if (command.kind === "put_object") return listStoredClasses(command.record).length > 0;
+  const isAutomation = command.kind === "put_automation" || command.kind === "remove_automation";
+  return isAutomation && command.record.kind === "routeClass";
 }
 
 export function hasNamedMeter(record: StoredObject["record"]): boolean {

@@ -5,15 +5,24 @@ import type { CommandOf } from "../apply-result.ts";
 import { isProvisional, oldestFirst } from "../claims/claims.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { isAddressFree } from "../fsm/apply-addresses.ts";
+import { pinClasses } from "../routes/route-classes.ts";
 import { desiredReplicas } from "../scaling.ts";
 import type { SavedObject } from "./object-commands.ts";
 import { hasRecord, type StoredObject } from "./stored-object.ts";
 
 /**
  * A claim must find its volume, and a workload its claims, or they would get new ones. Quotas come
- * last, because what exists may exceed them.
+ * last, because what exists may exceed them. A gateway restricts the routes that follow it.
  */
-const restoreOrder = ["namespace", "storage-class", "volume", "other", "workload", "quota"];
+const restoreOrder = [
+  "namespace",
+  "gateway",
+  "storage-class",
+  "volume",
+  "other",
+  "workload",
+  "quota",
+];
 
 function rankOf({ record, service }: StoredObject): number {
   const rank = restoreOrder.indexOf(service ? "workload" : (record?.type ?? ""));
@@ -40,7 +49,7 @@ export function exportObjects(state: ClusterState): SavedObject[] {
         return {
           object,
           createdAtMs,
-          ...(record && { record }),
+          ...(record && { record: pinClasses(state, record) }),
           ...(service && { spec: currentSpec(service) }),
         };
       },

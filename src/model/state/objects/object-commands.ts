@@ -42,7 +42,13 @@ export const objectCommandSchemas = [
   z.object({
     kind: z.literal("record_inspections"),
     inspections: z.array(
-      z.object({ object: objectName, basedOn: z.number(), problems: z.array(text) }),
+      z.object({
+        object: objectName,
+        basedOn: z.number(),
+        problems: z.array(text),
+        /** Set if its record has other classes, as one that release 0.3 compiled. */
+        classes: z.array(text).optional(),
+      }),
     ),
   }),
   /** Replaces the edits of a workload's pod. */

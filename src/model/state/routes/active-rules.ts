@@ -4,7 +4,9 @@ import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import type { IngressRule } from "../../spec/index.ts";
+import { intersectRanges } from "../../spec/network/allow-list.ts";
 import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import { automationsOf } from "../automation/records.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { frontendKey } from "../frontends/frontend.ts";
 import {
@@ -15,6 +17,7 @@ import {
 } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
 import { attachRoute, intersectHosts } from "./attachment.ts";
+import { allowedByClasses, allowedByParents } from "./route-classes.ts";
 import type { RouteRule, RouteTarget } from "./route-record.ts";
 
 /** What certificates and URLs depend on, in a rule of a service or of a route record. */
@@ -42,7 +45,11 @@ export function activeRules(state: ClusterState): ActiveRules {
   const routes = recordsOf(state, "route");
   if (routes.size === 0) return noRules;
   const gateways = recordsOf(state, "gateway");
-  const inputs = [gateways, gateways.size > 0 && recordsOf(state, "namespace")];
+  const inputs = [
+    gateways,
+    gateways.size > 0 && recordsOf(state, "namespace"),
+    automationsOf(state, "routeClass"),
+  ];
   const cached = cache.get(routes);
   if (cached?.inputs.every((input, i) => input === inputs[i])) return cached.rules;
   const winners = new Map<string, ActiveRule>();
@@ -65,19 +72,22 @@ export function byAge(a: ObjectWith<"route">, b: ObjectWith<"route">): number {
   return a.createdAtMs - b.createdAtMs || compareText(objectKey(a), objectKey(b));
 }
 
-/** The rules of one route, with the host names and certificates from its gateways. */
+/** The rules of one route, with the host names, certificates and classes from its gateways. */
 export function resolveRules(
   state: ClusterState,
   route: ObjectName & Pick<ObjectWith<"route">, "record">,
 ): readonly ActiveRule[] {
   const { kind, namespace, name, record } = route;
   const object = { kind, namespace, name };
-  if (record.parents === undefined)
+  if (record.parents === undefined) {
+    const allowed = allowedByClasses(state, record.classes);
     return record.rules.map(({ tls, ...rule }) => ({
       ...rule,
       object,
+      targets: restrictTargets(rule.targets, allowed),
       ...resolveTls(tls, namespace),
     }));
+  }
   const listeners = record.parents
     .flatMap((parent) =>
       attachRoute(state, route, parent).listeners.map((each) => ({ ...each, parent })),
@@ -91,7 +101,11 @@ export function resolveRules(
       const secure = serving.find((each) => each.tls);
       const redirects = serving.every((each) => each.tls);
       const tls = secure && { ...secure.tls, redirects };
-      return { host, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
+      const allowed = allowedByParents(
+        state,
+        serving.map(({ parent }) => parent),
+      );
+      return { host, allowed, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
     });
   };
   const resolved = new Map<string, ReturnType<typeof resolveHost>>();
@@ -100,8 +114,25 @@ export function resolveRules(
     const hosts = resolved.getOrInsertComputed(rule.host, resolveHost);
     targets += hosts.length * rule.targets.length;
     // A gateway can multiply the rules after the route was accepted.
-    return targets > maxRouteTargets ? [] : hosts.map((each) => ({ ...rule, object, ...each }));
+    if (targets > maxRouteTargets) return [];
+    return hosts.map(({ allowed, ...host }) => ({
+      ...rule,
+      object,
+      ...host,
+      targets: restrictTargets(rule.targets, allowed),
+    }));
   });
+}
+
+function restrictTargets(
+  targets: RouteTarget[],
+  allowed: readonly string[] | undefined,
+): RouteTarget[] {
+  if (allowed === undefined) return targets;
+  return targets.map((target) => ({
+    ...target,
+    options: { ...target.options, allow: intersectRanges(target.options?.allow, allowed) },
+  }));
 }
 
 function resolveTls(

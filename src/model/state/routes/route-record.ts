@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { proxyOptionsSpec } from "../../spec/network/ingress-spec.ts";
 import { labelSelectorSchema } from "../../spec/pods/label-selector.ts";
+import { classUsesSchema } from "../automation/route-class.ts";
 
 const text = z.string();
 const optionalTrue = z.literal(true).optional();
@@ -39,11 +40,14 @@ const parentSchema = z.object({
   name: text,
   listener: text.optional(),
   port: z.int().optional(),
+  /** Those that the gateway last had. They apply while it is missing. */
+  classes: classUsesSchema.optional(),
 });
 
 export const routeRecordSchema = z.object({
   type: z.literal("route"),
   rules: z.array(ruleSchema),
+  classes: classUsesSchema.optional(),
   /** If set, the rules get their TLS from these gateways, which may also narrow their hosts. */
   parents: z.array(parentSchema).optional(),
 });
@@ -60,6 +64,7 @@ const listenerSchema = z.object({
 export const gatewayRecordSchema = z.object({
   type: z.literal("gateway"),
   listeners: z.array(listenerSchema),
+  classes: classUsesSchema.optional(),
 });
 
 export type RouteRecord = z.infer<typeof routeRecordSchema>;

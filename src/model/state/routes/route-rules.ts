@@ -6,8 +6,11 @@ import { resourceKey } from "../admission/resource.ts";
 import { routeUses } from "../admission/resource-uses.ts";
 import { accepted, rejected } from "../apply-result.ts";
 import { findServiceConflict } from "../network/route-conflict.ts";
+import { withSameVersion } from "../objects/edit-objects.ts";
 import type { RecordRules } from "../objects/record-rules.ts";
-import { resolveRules } from "./active-rules.ts";
+import { recordsOf } from "../objects/stored-object.ts";
+import { byAge, resolveRules } from "./active-rules.ts";
+import { pinClasses } from "./route-classes.ts";
 
 export const routeRules: RecordRules<"route"> = {
   admit(tenant, object, record) {
@@ -43,5 +46,19 @@ export const gatewayRules: RecordRules<"gateway"> = {
       .map(({ host }) => ({ kind: "host", name: host }) as const)
       .find((host) => host.name !== anyHost && !tenant.owns(host));
     return foreign && forbidden(tenant.describeForeign(foreign));
+  },
+  // Its routes are still served, so they must keep its classes.
+  onRemove(state, gateway) {
+    if (gateway.record.classes === undefined) return state;
+    const before = withSameVersion(state, gateway);
+    const attached = [...recordsOf(state, "route").values()].filter(({ record }) =>
+      record.parents?.some(
+        ({ namespace, name }) => namespace === gateway.namespace && name === gateway.name,
+      ),
+    );
+    let next = state;
+    for (const route of attached.sort(byAge))
+      next = withSameVersion(next, { ...route, record: pinClasses(before, route.record) });
+    return next;
   },
 };

@@ -13,12 +13,9 @@ import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../../../model/state/backups/cluster-backup.ts";
-import {
-  hasNamedMeter,
-  hasUsersSecret,
-  isVersion8Source,
-} from "../../../../model/state/fsm/cluster-version.ts";
+import { hasNamedMeter, isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
+import { isRestrictedRecord } from "../../../../model/state/routes/record-restrictions.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
 import { type SavedObjects, savedObjectsSchema } from "./backup-objects.ts";
@@ -88,13 +85,13 @@ function chooseFormat(backup: CompleteBackup): number {
   if (backup.storage?.some(({ protection }) => protection)) return 5;
   if (owners?.some(({ kind }) => kind === "repository")) return 5;
   if (objects?.some(({ record }) => record?.type === "pod")) return 5;
-  if (objects?.some(({ record }) => hasUsersSecret(record))) return 5;
+  if (objects?.some(({ record }) => isRestrictedRecord(record))) return 5;
   if (objects?.some(({ record }) => record?.type === "frontend" && record.affinityTimeoutMs))
     return 5;
   if (automations?.some(isVersion8Source)) return 5;
   if (objects?.some(({ record }) => hasNamedMeter(record))) return 5;
   if (objects?.some(({ spec }) => spec && hasVersion8Container(spec))) return 5;
-  if (automations?.some(({ kind }) => kind === "publicAddress")) return 5;
+  if (automations?.some(({ kind }) => kind === "publicAddress" || kind === "routeClass")) return 5;
   if (
     (objects ?? groups ?? offSite ?? automations) !== undefined ||
     services.some(hasProtectedVolume)

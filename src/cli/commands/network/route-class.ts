@@ -1,0 +1,51 @@
+// Implements `skein route class`.
+
+import { addressRangeSyntax, isAddressRange } from "../../../model/spec/network/address-ranges.ts";
+import { formatTable } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
+import { type Session, show } from "../../session/session.ts";
+
+/** `skein route class set CLASS` */
+export async function setRouteClass(
+  session: Session,
+  name: string,
+  flags: { readonly allow?: readonly string[]; readonly public?: boolean },
+): Promise<void> {
+  const allow = flags.allow?.flatMap((list) => list.split(",")).map((range) => range.trim());
+  if ((allow !== undefined) === (flags.public === true))
+    throw new CliError(
+      "usage",
+      `Say who may use the class ${name}: pass either --allow or --public.`,
+    );
+  const invalid = allow?.find((range) => !isAddressRange(range));
+  if (invalid !== undefined)
+    throw new CliError("usage", `--allow "${invalid}" is invalid. Write ${addressRangeSyntax}.`);
+  const { client, signal } = session;
+  const result = await client
+    .call("setRouteClass", { body: { name, spec: allow ? { allow } : {} }, signal })
+    .catch(rethrowAsOldDaemon);
+  show(session, result, () => `route class ${name} admits ${allow?.join(", ") ?? "everyone"}\n`);
+}
+
+/** `skein route class ls` */
+export async function listRouteClasses(session: Session): Promise<void> {
+  const { client, signal } = session;
+  const classes = await client.call("listRouteClasses", { signal }).catch(rethrowAsOldDaemon);
+  const rows = classes.map(({ name, access, allow, objects }) => [
+    name,
+    access === "default" ? "public by default" : access,
+    allow?.join(", ") ?? "-",
+    `${objects.length}`,
+  ]);
+  show(session, classes, () => formatTable(["NAME", "ACCESS", "ALLOW", "OBJECTS"], rows));
+}
+
+/** `skein route class rm CLASS` */
+export async function removeRouteClass(session: Session, name: string): Promise<void> {
+  const { client, signal } = session;
+  const result = await client
+    .call("removeRouteClass", { query: { name }, signal })
+    .catch(rethrowAsOldDaemon);
+  show(session, result, () => `removed route class ${name}\n`);
+}

@@ -1,0 +1,274 @@
+import t from "tap";
+import { addSavedClasses } from "../../../../src/features/kubernetes/io/saved-classes.ts";
+import { allowedSourcesOf } from "../../../../src/model/state/frontends/frontend.ts";
+import type { Command } from "../../../../src/model/state/index.ts";
+import {
+  exportObjects,
+  toRestoreCommand,
+} from "../../../../src/model/state/objects/object-backup.ts";
+import type { SavedObject } from "../../../../src/model/state/objects/object-commands.ts";
+import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
+import { activeRules } from "../../../../src/model/state/routes/active-rules.ts";
+import {
+  canHaveClasses,
+  withClassNames,
+} from "../../../../src/model/state/routes/route-classes.ts";
+import { KubeHarness } from "../harness.ts";
+import { causesOf, inspectObjects } from "../inspect.ts";
+import {
+  backendOf,
+  createPlanner,
+  ingress,
+  manifest,
+  refusedFields,
+  rule,
+  startRoutes,
+} from "./fixture.ts";
+
+const office = ["10.0.0.0/8"];
+const gatewayApi = "gateway.networking.k8s.io/v1";
+const cloud = "service.beta.kubernetes.io";
+
+function site(ingressClassName?: string, annotations: object = {}) {
+  return ingress("web", { ingressClassName, rules: [rule("shop.test", "/", "a")] }, annotations);
+}
+
+function balancer(spec: object, annotations: object = {}) {
+  const base = { type: "LoadBalancer", selector: { app: "a" }, ports: [{ port: 8097 }] };
+  return manifest("v1", "Service", "lb", { ...base, ...spec }, { annotations });
+}
+
+function gateway(name: string, gatewayClassName: string) {
+  const listeners = [{ name: "web", port: 80, protocol: "HTTP" }];
+  return manifest(gatewayApi, "Gateway", name, { gatewayClassName, listeners });
+}
+
+function httpRoute(name: string, ...parents: readonly string[]) {
+  return manifest(gatewayApi, "HTTPRoute", name, {
+    parentRefs: parents.map((parent) => ({ name: parent })),
+    hostnames: [`${name}.test`],
+    rules: [{ backendRefs: [{ name: "a", port: 80 }] }],
+  });
+}
+
+function submit({ deps }: KubeHarness, command: Command, author = "local") {
+  return deps.submit(command, { author, signal: deps.signal });
+}
+
+function decide(kube: KubeHarness, name: string, allow?: string[], author?: string) {
+  const record = { kind: "routeClass", name, spec: allow ? { allow } : {} } as const;
+  return submit(kube, { kind: "put_automation", record }, author);
+}
+
+function forget(kube: KubeHarness, name: string) {
+  return submit(kube, { kind: "remove_automation", record: { kind: "routeClass", name } });
+}
+
+/** The distinct allow-lists of all routes and Services. */
+function listAudiences({ cluster: { state } }: KubeHarness): readonly string[] {
+  const lists = [
+    ...activeRules(state)
+      .values()
+      .flatMap(({ targets }) => targets.map(({ options }) => options?.allow)),
+    ...recordsOf(state, "frontend")
+      .values()
+      .map((frontend) => allowedSourcesOf(state, frontend)),
+  ];
+  return [...new Set(lists.map((list) => (list ? list.join() || "nobody" : "everyone")))];
+}
+
+async function restore(kube: KubeHarness, objects: readonly SavedObject[]): Promise<void> {
+  for (const saved of objects)
+    await submit(kube, toRestoreCommand(kube.cluster.state, saved, kube.cluster.now));
+}
+
+/** Objects as release 0.3 stored them: only their documents name the class `internal`. */
+async function saveWithoutClasses(...objects: readonly object[]): Promise<SavedObject[]> {
+  await using kube = await KubeHarness.start();
+  await decide(kube, "internal");
+  await kube.apply(...objects);
+  return exportObjects(kube.cluster.state).map((saved) =>
+    canHaveClasses(saved.record) ? { ...saved, record: withClassNames(saved.record, []) } : saved,
+  );
+}
+
+t.test(
+  "a new object that is marked private is refused until an admin names its clients",
+  async (t) => {
+    await using kube = await KubeHarness.start();
+    for (const [name, object] of [
+      ["internal", site("internal")],
+      ["nginx-lan", site("nginx-lan")],
+      ["vpn", site(undefined, { "kubernetes.io/ingress.class": "vpn" })],
+      ["staff", site("traefik", { "traefik.ingress.kubernetes.io/router.entrypoints": "staff" })],
+      ["internal", site("alb", { "alb.ingress.kubernetes.io/scheme": "internal" })],
+      ["tailscale", balancer({ loadBalancerClass: "tailscale" })],
+      ["private-pool", balancer({}, { "metallb.universe.tf/address-pool": "private-pool" })],
+      ["internal", balancer({}, { [`${cloud}/azure-load-balancer-internal`]: "true" })],
+      ["internal", balancer({}, { [`${cloud}/do-loadbalancer-network`]: "INTERNAL" })],
+      ["internal", balancer({}, { "networking.gke.io/load-balancer-type": "Internal" })],
+      ["internal", balancer({}, { "load-balancer.hetzner.cloud/disable-public-network": "true" })],
+      ["envoy-internal", httpRoute("app", "envoy-internal")],
+    ] as const) {
+      t.match((await kube.tryApply(object)).body, {
+        code: 422,
+        message: `skein route class set ${name} --allow`,
+      });
+      await decide(kube, name, office);
+      await kube.apply(object);
+      t.same(listAudiences(kube), office, name);
+      t.has(await forget(kube, name), { kind: "rejected", code: "conflict" });
+      await kube.delete(object.kind, object.metadata.name);
+      t.has(await forget(kube, name), { kind: "accepted" });
+    }
+  },
+);
+
+t.test("an unknown class is served with an alert, and a common one without", async (t) => {
+  await using kube = await KubeHarness.start();
+  await kube.apply(
+    site("nginx"),
+    balancer(
+      {},
+      {
+        [`${cloud}/aws-load-balancer-internal`]: "false",
+        "load-balancer.hetzner.cloud/use-private-ip": "true",
+      },
+    ),
+  );
+  t.same(causesOf(kube, "class_undecided"), {});
+  t.same(refusedFields(await kube.tryApply(site("internal"))), ["spec.ingressClassName"]);
+  t.match((await kube.tryApply(site("atlanta"))).warnings, "admits everyone");
+  t.same(listAudiences(kube), ["everyone"]);
+  t.same(causesOf(kube, "class_undecided"), {
+    "class/default/atlanta":
+      "The class atlanta is undecided, so it admits everyone to Ingress web.",
+  });
+  await decide(kube, "atlanta");
+  t.same(causesOf(kube, "class_undecided"), {});
+});
+
+t.test(
+  "neither a deploy token nor an IngressClass decides, and a default class counts",
+  async (t) => {
+    await using kube = await KubeHarness.start();
+    const [tokenId] = kube.createToken({ role: "deploy" }).split(".");
+    t.has(await decide(kube, "internal", undefined, `token ${tokenId}`), { code: "forbidden" });
+    await kube.apply({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "IngressClass",
+      metadata: {
+        name: "internal",
+        annotations: { "ingressclass.kubernetes.io/is-default-class": "true" },
+      },
+      spec: { controller: "skein.internal/proxy" },
+    });
+    t.same(refusedFields(await kube.tryApply(site())), ["spec.ingressClassName"]);
+    await decide(kube, "internal", office);
+    await kube.apply(site());
+    await kube.request("PUT", kube.pathOf(site()), { body: site() });
+    t.same(listAudiences(kube), office, "replacing it with the same manifest keeps the class");
+  },
+);
+
+t.test("the proxy follows a class, also on a shared host and for a default backend", async (t) => {
+  const { kube, expect } = await startRoutes(t);
+  await decide(kube, "internal", office);
+  await kube.apply(
+    site("nginx"),
+    ingress("admin", {
+      ingressClassName: "internal",
+      rules: [rule("shop.test", "/admin", "b")],
+      defaultBackend: backendOf("c"),
+    }),
+  );
+  await expect({ "shop.test/": "a /", "shop.test/admin": "403", "other.test/": "403" });
+  await decide(kube, "internal", ["127.0.0.1"]);
+  await expect({ "shop.test/admin": "b /admin", "other.test/": "c /" });
+});
+
+t.test("an object's own list narrows its class, on the node port too", async (t) => {
+  await using kube = await KubeHarness.start();
+  const plan = createPlanner(kube);
+  const own = ["10.1.0.0/16", "192.0.2.0/24"];
+  await kube.apply(
+    balancer({ loadBalancerClass: "edge", loadBalancerSourceRanges: own }),
+    site("edge", { "nginx.ingress.kubernetes.io/allowlist-source-range": own.join() }),
+  );
+  t.same(
+    plan().ports.map(({ allow }) => allow),
+    [own, own],
+  );
+  await decide(kube, "edge", office);
+  t.same(listAudiences(kube), ["10.1.0.0/16"]);
+  t.same(
+    plan().ports.map(({ allow }) => allow),
+    [["10.1.0.0/16"], ["10.1.0.0/16"]],
+  );
+});
+
+t.test("the routes of a private Gateway are not published before or after it", async (t) => {
+  await using kube = await KubeHarness.start();
+  await kube.apply(httpRoute("early", "edge"));
+  t.match((await kube.tryApply(gateway("edge", "internal"))).warnings, "admits nobody");
+  t.same(listAudiences(kube), ["nobody"]);
+  t.same(refusedFields(await kube.tryApply(httpRoute("app", "edge"))), ["spec.parentRefs[0]"]);
+  await decide(kube, "internal", office);
+  t.same(listAudiences(kube), office);
+  await kube.delete("Gateway", "edge");
+  t.same(listAudiences(kube), office);
+  await kube.apply(httpRoute("early", "edge", "missing"), httpRoute("app", "edge"));
+  t.same(listAudiences(kube), office);
+  await kube.delete("HTTPRoute", "early");
+  await kube.apply(gateway("internal", "cilium"), httpRoute("app", "internal"));
+  t.same(listAudiences(kube), office, "the Gateway's name counts");
+  await kube.apply(gateway("external", "cilium"), httpRoute("app", "internal", "external"));
+  t.same(listAudiences(kube), ["everyone"]);
+});
+
+t.test("objects of release 0.3 keep serving with an alert, until an admin decides", async (t) => {
+  await using kube = await KubeHarness.start();
+  await restore(
+    kube,
+    await saveWithoutClasses(site("internal"), balancer({ loadBalancerClass: "internal" })),
+  );
+  await kube.apply(site("internal", { note: "edited" }));
+  await inspectObjects(kube);
+  t.same(listAudiences(kube), ["everyone"]);
+  t.match(
+    causesOf(kube, "class_undecided")["class/default/internal"],
+    "everyone to Ingress web and Service lb",
+  );
+  await decide(kube, "internal", office);
+  t.same(listAudiences(kube), office);
+});
+
+t.test("an object from a backup of 0.3 is restricted from its first moment", async (t) => {
+  await using kube = await KubeHarness.start();
+  await decide(kube, "internal", office);
+  await restore(
+    kube,
+    await Promise.all((await saveWithoutClasses(site("internal"))).map(addSavedClasses)),
+  );
+  t.same(listAudiences(kube), office);
+});
+
+t.test("restored objects admit nobody while their class or Gateway is missing", async (t) => {
+  await using kube = await KubeHarness.start();
+  await kube.apply(
+    site("nginx"),
+    balancer({ loadBalancerClass: "nginx" }),
+    gateway("edge", "nginx"),
+    httpRoute("app", "edge"),
+  );
+  await decide(kube, "nginx", office);
+  const saved = exportObjects(kube.cluster.state).filter(({ object }) => object.kind !== "Gateway");
+  await using restored = await KubeHarness.start();
+  await restore(restored, await Promise.all(saved.map(addSavedClasses)));
+  await inspectObjects(restored);
+  await restored.apply(site("nginx", { note: "edited" }));
+  t.same(listAudiences(restored), ["nobody"]);
+  t.match(causesOf(restored, "class_undecided")["class/default/nginx"], "admits nobody");
+  await decide(restored, "nginx", office);
+  t.same(listAudiences(restored), office);
+});
