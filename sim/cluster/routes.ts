@@ -1,8 +1,15 @@
 // Users who route host names to frontends and limit pods by network policy, and the invariants of
 // both.
 
+import { findAutomation } from "../../src/model/state/automation/records.ts";
+import type { ClassUse } from "../../src/model/state/automation/route-class.ts";
 import { frontendKey } from "../../src/model/state/frontends/frontend.ts";
-import { type ClusterState, type Command, templateOf } from "../../src/model/state/index.ts";
+import {
+  type ClusterState,
+  type Command,
+  sameValue,
+  templateOf,
+} from "../../src/model/state/index.ts";
 import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import { byAge } from "../../src/model/state/routes/active-rules.ts";
 import type { IndexedTable } from "../../src/proxy/table/indexed-table.ts";
@@ -10,9 +17,10 @@ import { deleteObject, type ObjectArea, pick, putObject, type UserView } from ".
 import { selectApp, workloads } from "./pod-specs.ts";
 
 const hosts = ["one.test", "two.test"];
+const routeClass = { kind: "routeClass", name: "internal" } as const;
 
 export const routeArea: ObjectArea = {
-  draw: (view) => [drawRoute(view), drawPolicy(view)],
+  draw: (view) => [drawRoute(view), drawPolicy(view), drawClass(view)],
   *checkEntry({ after }) {
     for (const [key, { namespace, record }] of recordsOf(after, "route")) {
       for (const { host } of record.rules)
@@ -32,9 +40,36 @@ function drawRoute(view: UserView): Command {
   const name = { kind: "Ingress", name: pick(view, ["x", "y", "z"]) };
   if (view.random.next() < 0.25) return deleteObject(view, name);
   const targets = [{ backend: { name: pick(view, ["a", "b", "c"]), port: 88 } }];
+  const classes = name.name === "x" ? [{ name: routeClass.name, isRestricted: true as const }] : [];
   return putObject(view, name, {
-    record: { type: "route", rules: [{ host: pick(view, hosts), path: "/", targets }] },
+    record: { type: "route", classes, rules: [{ host: pick(view, hosts), path: "/", targets }] },
   });
+}
+
+/** Decides on the class, removes it, or assigns it to a route as an inspection does. */
+function drawClass(view: UserView): Command {
+  const object = [...recordsOf(view.state, "route").values()].sort(byAge)[0];
+  const action = pick(view, ["set", "remove", "assign"]);
+  if (action === "remove") return { kind: "remove_automation", record: routeClass };
+  if (action === "set" || object === undefined) {
+    const range = pick(view, [undefined, "10.0.0.0/8", "192.0.2.0/24"]);
+    const spec = range ? { allow: [range] } : {};
+    return { kind: "put_automation", record: { ...routeClass, spec } };
+  }
+  const { kind, namespace, name, version: basedOn } = object;
+  const inspection = {
+    object: { kind, namespace, name },
+    basedOn,
+    problems: ["spec.tls"],
+    classes: [routeClass.name],
+  };
+  return { kind: "record_inspections", inspections: [inspection] };
+}
+
+function expectClients(state: ClusterState, use: ClassUse | undefined) {
+  const decision = use && findAutomation(state, "routeClass", use.name);
+  if (decision !== undefined) return decision.spec.allow;
+  return use?.isRestricted ? [] : undefined;
 }
 
 /** A policy is named after the application that it limits, and never admits the proxy. */
@@ -47,7 +82,7 @@ function drawPolicy(view: UserView): Command {
   });
 }
 
-/** Each host leads to the frontend of its oldest route. */
+/** Each host leads to the frontend of its oldest route, and admits the clients of that route's class. */
 function* checkRoutes(state: ClusterState, table: IndexedTable): Iterable<string> {
   const routes = [...recordsOf(state, "route").values()].sort(byAge);
   for (const host of hosts) {
@@ -59,6 +94,9 @@ function* checkRoutes(state: ClusterState, table: IndexedTable): Iterable<string
       ?.map(({ backend }) => backend.service)
       .join();
     if (actual !== expected) yield `routes ${host} to ${actual}, not ${expected}`;
+    const admitted = table.hostRoutes.get(`${host}/`)?.[0]?.options?.allow;
+    if (!sameValue(admitted, expectClients(state, route?.record.classes?.[0])))
+      yield `admits the wrong clients to ${host}: ${admitted ?? "everyone"}`;
   }
 }
 

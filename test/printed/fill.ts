@@ -106,6 +106,7 @@ const blanks: readonly Substitution[] = [
   [/^LABEL$/, "zone=b"],
   [/^KEY$/, "disk"],
   [/^ROLE$/, "deploy"],
+  [/^CIDR$/, "10.0.0.0/8"],
   [/^SIGNAL$/, "HUP"],
   [/^DIR$/, "monitoring", /^skein prometheus /],
   [/^DIR$/, "/www"],

@@ -231,6 +231,7 @@ const serviceSituations: readonly Situation[] = [
   { pattern: /^skein policy set scan /, after: ["skein policy rm scan"] },
   { pattern: /^skein policy set strict /, after: ["skein policy rm strict"] },
   { pattern: /^skein policy rm strict$/, before: ["skein policy set strict --deny-privileged"] },
+  { pattern: /^skein route class (?:ls|set)\b/ },
   { pattern: /^skein policy (?:ls|check)\b/ },
   {
     pattern: /^skein node address show$/,

@@ -14,7 +14,7 @@ export function addRouteClassCommands(route: Command): void {
       .command("set")
       .description("set the clients of a class, also for its existing objects")
       .argument("<CLASS>")
-      .option("--allow <NETWORK>", "an address, a network or `private`; repeatable", collect)
+      .option("--allow <CIDR>", "an address, a network or `private`; repeatable", collect)
       .option("--public", "admit everyone"),
     async (session, [name], options) =>
       (await load()).setRouteClass(session, String(name), options),

@@ -45,7 +45,7 @@ export function startRouteUsers(deps: Deps): Controller {
     if (users.length < listed.length)
       logger.warn(
         { secret: describeObject(secret), ignored: listed.length - users.length, maxUsers },
-        "some basic auth users are ignored; create their hashes with `htpasswd -B`",
+        "some basic auth users are ignored; use bcrypt hashes, and no more users than the limit",
       );
     parsed.getOrInsert(set, new Map()).set(secret.id, users);
     return users;

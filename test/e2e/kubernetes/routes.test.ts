@@ -1,5 +1,6 @@
 // Ingress, HTTPRoute and their certificates, from outside a cluster of two Docker nodes.
 
+import { hash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
@@ -117,4 +118,58 @@ t.test("routes", options, async (t) => {
       await expectAnswer("http://split.test/app/", /^two 1/);
     },
   );
+
+  await t.test(
+    "a private class serves only the clients that an admin names",
+    { timeout },
+    async (t) => {
+      const createIngress = () =>
+        cluster.kubectl("create ingress staff --class=vpn --rule=staff.test/=one:8080");
+      const spec = {
+        type: "LoadBalancer",
+        loadBalancerClass: "vpn",
+        selector: { run: "one" },
+        ports: [{ port: 8097, targetPort: 80, nodePort: 30_097 }],
+      };
+      const createBalancer = () =>
+        cluster.apply({ apiVersion: "v1", kind: "Service", metadata: { name: "staff" }, spec });
+      await t.rejects(createIngress(), /route class set vpn/);
+      await t.rejects(createBalancer(), /route class set vpn/);
+      await cluster.skein("route", "class", "set", "vpn", "--allow", `${hosts.address(1)}/24`);
+      await createIngress();
+      await createBalancer();
+      const urls = ["http://staff.test/", "http://lb.test:8097/", "http://lb.test:30097/"];
+      for (const url of urls) await expectAnswer(url, /^one 1/);
+      await cluster.skein("route", "class", "set", "vpn", "--allow", "192.0.2.0/24");
+      for (const url of urls) await expectAnswer(url, /(?:403|000)$/);
+      await t.rejects(cluster.skein("route", "class", "rm", "vpn"), /uses it/);
+    },
+  );
+
+  await t.test("every node follows the Secret of basic authentication", { timeout }, async (t) => {
+    const annotation = "--annotation=nginx.ingress.kubernetes.io";
+    await cluster.kubectl(
+      `create ingress locked --rule=locked.test/=one:8080 ${annotation}/auth-type=basic ${annotation}/auth-secret=users ${annotation}/enable-cors=true`,
+    );
+    await expectAnswer("http://locked.test/", /401$/, "-u", "ann:secret");
+    const stringData = { auth: `ann:{SHA}${hash("sha1", "secret", "base64")}` };
+    await cluster.apply({
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name: "users" },
+      stringData,
+    });
+    await expectAnswer("http://locked.test/", /^one 1/, "-u", "ann:secret");
+    await cluster.kubectl("delete secret users");
+    await expectAnswer("http://locked.test/", /401$/, "-u", "ann:secret");
+    await t.resolves(
+      watch.until("the ignored annotation is an alert", 60_000, async () => {
+        const { attention } = await hosts.skeinJson<{ attention: { cause: string }[] }>(
+          2,
+          "status",
+        );
+        return attention.some(({ cause }) => cause.includes("enable-cors"));
+      }),
+    );
+  });
 });

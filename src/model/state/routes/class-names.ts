@@ -51,5 +51,5 @@ export function toClassName(text: string): string {
 }
 
 export function describeClassRemedy(name: string): string {
-  return `An admin names its clients with \`skein route class set ${name} --allow NETWORK\`, or opens it to everyone with \`--public\``;
+  return `An admin names its clients with \`skein route class set ${name} --allow CIDR\`, or opens it to everyone with \`--public\``;
 }

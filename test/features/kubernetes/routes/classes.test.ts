@@ -196,13 +196,13 @@ t.test("an object's own list narrows its class, on the node port too", async (t)
     site("edge", { "nginx.ingress.kubernetes.io/allowlist-source-range": own.join() }),
   );
   t.same(
-    plan().ports.map(({ allow }) => allow),
+    plan().publishedPorts.map(({ allow }) => allow),
     [own, own],
   );
   await decide(kube, "edge", office);
   t.same(listAudiences(kube), ["10.1.0.0/16"]);
   t.same(
-    plan().ports.map(({ allow }) => allow),
+    plan().publishedPorts.map(({ allow }) => allow),
     [["10.1.0.0/16"], ["10.1.0.0/16"]],
   );
 });
