@@ -7,6 +7,7 @@ import type { Backup } from "../../../../api/contract/index.ts";
 import { CodedError } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { containersOf, findNewerSetting } from "../../../../model/spec/index.ts";
+import { hasNewerRestriction } from "../../../../model/spec/network/restrictions.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/service-spec.ts";
 import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
@@ -80,6 +81,7 @@ type CompleteBackup = Backup &
 function chooseFormat(backup: CompleteBackup): number {
   const { services, values, objects, groups, offSite, automations, owners } = backup;
   if (backup.restrictedNamespaces || owners?.some(({ isExplicit }) => isExplicit)) return 5;
+  if (services.some(({ ingress }) => ingress.some(hasNewerRestriction))) return 5;
   const volumes = services.flatMap((spec) => Object.values(spec.volumes ?? {}));
   if (offSite?.data || volumes.some(({ coverage }) => coverage)) return 5;
   if (backup.storage?.some(({ protection }) => protection)) return 5;
