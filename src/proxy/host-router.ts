@@ -131,8 +131,9 @@ export class HostRouter<T> {
       decodeUnreserved(host)
         .toLowerCase()
         .match(/[\w-]+(?:\.[\w-]+)*/g) ?? [];
-    for (const name of new Set([normalizeHostName(host), ...names])) {
-      const rule = this.#findRules(name)?.find(({ isRestricted }) => isRestricted);
+    const candidates = [normalizeHostName(host), ...names].map((name) => this.#findRules(name));
+    for (const rules of new Set(candidates)) {
+      const rule = rules?.find(({ isRestricted }) => isRestricted);
       if (rule === undefined) continue;
       const refusal = "The Host header is ambiguous. Send only the host name and port.";
       return { value: rule.value, normalized: { refusal } };

@@ -163,7 +163,7 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
 
 function mergeAllowLists(first: Json | undefined, second: Json | undefined): Json | undefined {
   if (!Array.isArray(first) || !Array.isArray(second)) return first ?? second;
-  return intersectRanges(first.flatMap(splitRanges), second.flatMap(splitRanges));
+  return intersectRanges(splitRanges(first.join()), splitRanges(second.join()));
 }
 
 /** Traefik's authenticator sees what earlier middlewares changed. Skein's sees the original request. */

@@ -102,7 +102,7 @@ t.test("a restriction that would be weaker than Traefik's leaves no route", asyn
     ["sso,x", "x.forwardauth.address=http://second"],
     ["x,sso", "x.addprefix.prefix=/admin"],
     ["x,sso", "x.headers.customrequestheaders.X-Required-Role=admin"],
-  ]) {
+  ] as const) {
     const labels = [`routers.a.middlewares=${used}`, `middlewares.${label}`, ...restrictions];
     t.strictSame(rulesOf(deploy({ labels })), [], label);
   }

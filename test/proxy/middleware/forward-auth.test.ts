@@ -107,7 +107,7 @@ t.test("any other response goes to the client, and is logged as a denial", async
   });
   t.equal(replica.seen.connections, 0);
   const [range] = engine.accessLog?.select({ services: [web] }) ?? [];
-  t.match(range && engine.accessLog?.read(range).lines[0]?.json, '"deniedBy":"forward_auth"');
+  t.match(range && engine.accessLog?.read(range)?.lines[0]?.json, '"deniedBy":"forward_auth"');
 });
 
 t.test("sign_in replaces only a 401, and variables cannot add parameters", async (t) => {

@@ -275,6 +275,7 @@ class RandomCluster {
         undefined,
         { weight: 1 },
         { weight: 2, users: [{ name: "u", hash: "h" }] },
+        { weight: 3, forwardAuth: { url: `http://${this.#pick("a", "b", "a.shop", "a.test")}/x` } },
       ),
     };
     const canary = {

@@ -8,7 +8,7 @@ import { sameValue } from "../../../../src/model/state/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
 import type { ControlResponse } from "../../../../src/proxy/control-protocol.ts";
 import { startRouteLoop } from "../../../../src/proxy/controller/route-loop.ts";
-import { planRoutes } from "../../../../src/proxy/index.ts";
+import { planRoutes, proxyRevision } from "../../../../src/proxy/index.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
@@ -17,13 +17,19 @@ import { flattenTable, indexTable } from "../../../../src/proxy/table/indexed-ta
 import { updateTasks } from "../../../builders.ts";
 import { notFull } from "../../../tier.ts";
 import { defined } from "../../discovery/discovery-fixture.ts";
-import { configuration, plan, shortDirectory, tunnelTarget } from "../../fixtures/harness.ts";
+import {
+  backend,
+  configuration,
+  plan,
+  shortDirectory,
+  tunnelTarget,
+} from "../../fixtures/harness.ts";
 import { LargeCluster, replicas } from "../../fixtures/large-cluster.ts";
 
 const { signal } = new AbortController();
 
 /** Starts a proxy behind a relay that records what daemons write to the control socket. */
-async function startRecordedProxy(t: Test, { hasPatches = true } = {}) {
+async function startRecordedProxy(t: Test, { hasPatches = true, revision = proxyRevision } = {}) {
   const directory = shortDirectory(t);
   const [socketPath, realPath] = [join(directory, "relay.sock"), join(directory, "proxy.sock")];
   const resources = new AsyncDisposableStack();
@@ -42,7 +48,7 @@ async function startRecordedProxy(t: Test, { hasPatches = true } = {}) {
         daemon.write(
           encodeControlFrame({
             ...frame,
-            body: body.kind === "hello" ? { ...body, hasPatches } : body,
+            body: body.kind === "hello" ? { ...body, hasPatches, revision } : body,
           }),
         );
       }
@@ -190,4 +196,17 @@ t.test("a new certificate is sent alone, unless the proxy has other keys", async
   await direct.request({ kind: "keys", keys: keysOf(1) }, { signal });
   await client.setKeys(keysOf(102), { signal });
   t.strictSame(sent.kinds, ["patchKeys", "patchKeys", "keys"]);
+});
+
+t.test("a restricted route reaches a current proxy whole, and an older one closed", async (t) => {
+  const route = { host: "a.test", path: "/", backend: backend() };
+  const options = { allow: ["private"], forwardAuth: { url: "http://auth" } };
+  const hostRoutes = [{ ...route, options, authenticator: backend() }];
+  const sendTo = async (revision: number) => {
+    const { attach, read } = await startRecordedProxy(t, { revision });
+    await (await attach()).setTable(indexTable(plan({ hostRoutes })), { signal });
+    return (await read()).hostRoutes;
+  };
+  t.strictSame(await sendTo(proxyRevision), hostRoutes);
+  t.strictSame(await sendTo(5), [{ ...route, options: { isInMaintenance: true } }]);
 });

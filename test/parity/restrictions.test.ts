@@ -1,0 +1,69 @@
+// A route stays restricted until a change says otherwise, and that change is reported.
+
+import { planRoutes } from "../../src/proxy/index.ts";
+import { AlertHarness } from "../features/alerts/alert-harness.ts";
+import { ingress, service } from "../features/alerts/routes.ts";
+import { testParity } from "./table.ts";
+import { toServices, type Workload } from "./workload.ts";
+
+type Route = { readonly allow?: string; readonly authUrl?: string };
+
+/** Submits the workload and its route. Returns the warnings. */
+async function submit(web: Workload, { allow, authUrl }: Route, image = "web:1"): Promise<string> {
+  const { api, cluster } = web;
+  if (web.kind === "Compose") {
+    const route = { host: "web.test", port: 80, allow: allow && [allow], forward_auth: authUrl };
+    const specs = toServices({ image, service: { "x-ingress": [route] } });
+    const command = { kind: "put_services", specs, nowMs: cluster.now } as const;
+    const outcome = await api.deps.submit(command, { author: "local", signal: api.deps.signal });
+    return "message" in outcome ? outcome.message : (outcome.warnings ?? []).join();
+  }
+  const annotations = {
+    "nginx.ingress.kubernetes.io/whitelist-source-range": allow,
+    "nginx.ingress.kubernetes.io/auth-url": authUrl,
+  };
+  await web.submit({ image });
+  await api.apply(service());
+  return (await api.tryApply({ ...ingress(), metadata: { name: "web", annotations } })).warnings;
+}
+
+const allow = "10.0.0.0/8";
+
+testParity([
+  {
+    situation:
+      "a restriction that comes with a bad image applies at once, and outlasts the rollback",
+    run: async (web) => {
+      const planned = () => planRoutes(web.api.deps.facts()).hostRoutes[0]?.options?.allow;
+      await submit(web, {});
+      web.run();
+      await submit(web, { allow }, "crashes:1");
+      const atOnce = planned();
+      web.run();
+      // A Compose service has rolled back by itself.
+      if (web.kind !== "Compose")
+        web.cluster.submit({ kind: "roll_back_service", service: web.key, nowMs: web.cluster.now });
+      web.run();
+      return { atOnce, afterRollback: planned(), images: web.servingImages() };
+    },
+    expected: { atOnce: [allow], afterRollback: [allow], images: { "web:1": 1 } },
+  },
+  {
+    situation: "an older manifest that opens a route gets a warning",
+    run: async (web) => {
+      const warnings = [await submit(web, { allow }), await submit(web, {})];
+      return warnings.map((text) => text.includes("is served to everyone"));
+    },
+    expected: [false, true],
+  },
+  {
+    situation: "a missing authenticator gets a warning and an alert",
+    run: async (web) => {
+      const warnings = await submit(web, { authUrl: "http://auth/verify" });
+      web.run();
+      const alert = new AlertHarness(web.cluster).record(40).at(-1);
+      return { isWarned: warnings.includes("denies every request"), alert };
+    },
+    expected: { isWarned: true, alert: "no_backend" },
+  },
+]);
