@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
+import { authenticatorPrefix, findMissingAuthenticatorPackages } from "./authenticator.ts";
 import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts";
 import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
@@ -66,7 +67,8 @@ try {
   const backups = isFull ? findMissingBackupPackages() : [];
   const delivery = isFull ? findMissingDeliveryPackages() : [];
   const helm3 = isFull && !existsSync(`${helm3Prefix}/bin/helm`) ? ["kubernetes-helm=3"] : [];
-  const conda = [...kubernetes, ...helm3, ...backups, ...delivery];
+  const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
+  const conda = [...kubernetes, ...helm3, ...backups, ...delivery, ...authenticator];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   const lacksVmImage = tier === "long" && canBuildVmImage && !existsSync(vmImageDirectory);
@@ -78,6 +80,7 @@ try {
     if (helm3.length > 0) await installCondaPackages(helm3, helm3Prefix);
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
+    if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
     if (lacksVmImage) await buildVmImage();
   } else if (lacksVmImage || missing.length + engines.length + conda.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
