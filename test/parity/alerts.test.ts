@@ -2,6 +2,7 @@ import t from "tap";
 import { AlertHarness } from "../features/alerts/alert-harness.ts";
 import { ingress, listenOn, service } from "../features/alerts/routes.ts";
 import { KubeHarness } from "../features/kubernetes/harness.ts";
+import { causesOf, inspectObjects } from "../features/kubernetes/inspect.ts";
 import { type Row, testParity } from "./table.ts";
 import { type Settings, Workload } from "./workload.ts";
 
@@ -31,6 +32,23 @@ function heldUpdate(situation: string, changes: Settings, reason: string): Row {
 }
 
 testParity([
+  {
+    situation: "a setting that will not work raises an alert until it is removed",
+    run: async (web) => {
+      const countAlerts = async (settings: Settings) => {
+        await web.deploy(settings);
+        await inspectObjects(web.api);
+        return Object.keys(causesOf(web.api, "setting_ignored")).length;
+      };
+      const whileSet = await countAlerts({
+        service: { network_mode: "host", "x-network": { allow: [] } },
+        container: { livenessProbe: { tcpSocket: { port: "admin" } } },
+      });
+      const afterwards = await countAlerts({ service: {}, container: {} });
+      return { whileSet, afterwards };
+    },
+    expected: { whileSet: 1, afterwards: 0 },
+  },
   heldUpdate("an update to a missing image", { image: "missing:1" }, "image_unavailable"),
   heldUpdate("an update that fits no node", { cpus: 500 }, "no_place"),
   {

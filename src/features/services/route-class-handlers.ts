@@ -1,6 +1,7 @@
 // API handlers that list, set and remove route classes.
 
 import type { RouteClassView } from "../../api/contract/network/route-classes.ts";
+import { rejectionError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { automationsOf, findAutomation } from "../../model/state/automation/records.ts";
@@ -20,9 +21,11 @@ export const routeClassHandlers: Handlers<"routeClasses", Pick<NodeContext, "sta
   setRouteClass: {
     permission: { role: "admin" },
     audit: "raft-log",
-    handle: async (request, { submit }) => {
-      const record = { kind, ...request.body } as const;
-      return { index: await commit(submit, { kind: "put_automation", record }, request) };
+    handle: async ({ body, author, from, signal }, { submit }) => {
+      const record = { kind, ...body } as const;
+      const outcome = await submit({ kind: "put_automation", record }, { author, from, signal });
+      if (outcome.kind === "rejected") throw rejectionError(outcome);
+      return { index: outcome.index, warnings: [...(outcome.warnings ?? [])] };
     },
   },
   removeRouteClass: {

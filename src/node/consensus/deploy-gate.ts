@@ -73,6 +73,7 @@ export class DeployGate {
 }
 
 function isDeploy(command: Command): boolean {
+  if (command.kind === "put_automation") return command.record.kind === "routeClass";
   const record = command.kind === "put_object" ? command.record : undefined;
   if (record?.type === "route" || record?.type === "frontend") return true;
   return command.kind === "scale_service" || bringsTemplateOrStorage(command);

@@ -34,7 +34,7 @@ export const routes = {
     path: "/v1/route-classes",
     summary: "Set the addresses that may use a route class, or declare it public",
     body: z.strictObject({ name, spec: routeClassSchemas.spec }),
-    response: z.object({ index: z.number() }),
+    response: z.object({ index: z.number(), warnings: z.array(z.string()) }),
   },
   removeRouteClass: {
     method: "DELETE",

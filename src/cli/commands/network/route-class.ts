@@ -25,6 +25,7 @@ export async function setRouteClass(
   const result = await client
     .call("setRouteClass", { body: { name, spec: allow ? { allow } : {} }, signal })
     .catch(rethrowAsOldDaemon);
+  for (const warning of result.warnings) session.note(`warning: ${warning}\n`);
   show(session, result, () => `route class ${name} admits ${allow?.join(", ") ?? "everyone"}\n`);
 }
 

@@ -51,6 +51,8 @@ export function createDeployReview(deps: ProtectionDeps): DeployReview {
 function mayBeRefused({ kind }: Command): boolean {
   // Objects arrive in any order, so the next one may solve the problem.
   if (kind === "put_object") return false;
+  // A route class must take effect for all its other routes.
+  if (kind === "put_automation") return false;
   // A rollback is the way out of an outage.
   return kind !== "roll_back_service";
 }

@@ -272,3 +272,33 @@ t.test("restored objects admit nobody while their class or Gateway is missing", 
   await decide(restored, "nginx", office);
   t.same(listAudiences(restored), office);
 });
+
+t.test("restricting a class warns of a published port that bypasses it", async (t) => {
+  await using kube = await KubeHarness.start();
+  const rules = [rule("shop.test", "/", "lb")];
+  await kube.apply(
+    balancer({ ports: [{ port: 80 }] }),
+    ingress("web", { ingressClassName: "edge", rules }),
+  );
+  const outcome = await decide(kube, "edge", office);
+  t.match(
+    outcome.kind === "accepted" && outcome.warnings?.join(),
+    "bypasses the restrictions of shop.test/",
+  );
+});
+
+t.test("while a node runs 0.3, no class is stored, and private ones are refused", async (t) => {
+  await using kube = await KubeHarness.start();
+  kube.cluster.state = { ...kube.cluster.state, rules: 7 };
+  // A dry run checks the version gates.
+  const statusOf = async (object: object) =>
+    (await kube.tryApply(object, { query: "dryRun=All" })).status;
+  for (const object of [site("nginx"), gateway("edge", "nginx"), httpRoute("app", "edge")])
+    t.equal(await statusOf(object), 201, object.kind);
+  for (const object of [
+    site("internal"),
+    gateway("edge", "internal"),
+    httpRoute("app", "internal"),
+  ])
+    t.equal(await statusOf(object), 422, object.kind);
+});

@@ -1,5 +1,5 @@
 import t from "tap";
-import { serviceKey, silentLogger } from "../../../../src/lib/index.ts";
+import { nodeId, serviceKey, silentLogger } from "../../../../src/lib/index.ts";
 import {
   exportObjects,
   toRestoreCommand,
@@ -165,4 +165,14 @@ t.test("a hidden rule and a taken port are alerts until their rival is gone", as
   await kube.delete("Ingress", "first");
   await kube.delete("Service", "first");
   t.equal(await listCauses(kube), "");
+});
+
+t.test("a policy is an alert while its pod runs on a node that cannot enforce it", async (t) => {
+  await using kube = await KubeHarness.start({ nodes: ["n1"] });
+  await kube.apply(deployment({}), manifest("networking.k8s.io/v1", "NetworkPolicy", "deny", {}));
+  kube.run();
+  t.equal(await listCauses(kube), "");
+  kube.cluster.withoutPodFilter.add(nodeId("n1"));
+  kube.run(1_000);
+  t.match(await listCauses(kube), "n1 cannot enforce it");
 });
