@@ -53,15 +53,33 @@ export function createPodServer(
   const start = (exchange: Exchange) =>
     void servePod(deps, exchange).catch(() => exchange.response.destroy());
   const server = createServer({ ...tls, ...timeouts }, (request, response) => {
-    // A pipelined request has no socket yet. It would evade the limit on connections.
-    if (response.socket === null) request.socket.destroy();
-    else start({ request, response });
+    serveInTurn({ request, response }, start);
   });
   server.on("upgrade", (request, socket, head) => {
     const exchange = toUpgradeExchange(request, socket, head);
     if (exchange !== undefined) start(exchange);
   });
   return server.setTimeout(idleTimeoutMs);
+}
+
+const socketsWithWaitingRequest = new WeakSet<Socket>();
+
+/**
+ * Serves one request of a connection at a time, or pipelining would evade the limit on connections.
+ * One may wait: a busy server can read it before it sees that the previous response was sent.
+ */
+function serveInTurn(exchange: Exchange, start: (exchange: Exchange) => void): void {
+  const { socket } = exchange.request;
+  if (exchange.response.socket !== null) start(exchange);
+  else if (socketsWithWaitingRequest.has(socket)) socket.destroy();
+  else {
+    socketsWithWaitingRequest.add(socket);
+    exchange.response.once("socket", () => {
+      socketsWithWaitingRequest.delete(socket);
+      // Node is still in the middle of assigning the socket.
+      queueMicrotask(() => start(exchange));
+    });
+  }
 }
 
 async function servePod(deps: PodServerDeps, exchange: Exchange) {

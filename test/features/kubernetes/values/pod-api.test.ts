@@ -1,4 +1,5 @@
 import { text } from "node:stream/consumers";
+import { connect } from "node:tls";
 import t, { type Test } from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
 import { mask } from "../../../../src/model/reasons/mask.ts";
@@ -108,5 +109,21 @@ t.test(
     const token = api.createToken({ role: "viewer" });
     const { body } = await api.request("GET", `${own}/pods/web`, { token });
     t.equal(body.status.containerStatuses[0].state.terminated.message, mask);
+  },
+);
+
+t.test(
+  "one request may wait for the previous response, but a longer pipeline is cut",
+  async (t) => {
+    const { server, sign } = await setUp(t);
+    const get = (connection: string) =>
+      `GET /version HTTP/1.1\r\nHost: k\r\nAuthorization: Bearer ${sign()}\r\nConnection: ${connection}\r\n\r\n`;
+    const countResponses = async (requests: number) => {
+      const socket = connect(server);
+      socket.write(get("keep-alive").repeat(requests - 1) + get("close"));
+      return (await text(socket)).split("200 OK").length - 1;
+    };
+    t.equal(await countResponses(2), 2);
+    t.ok((await countResponses(10)) < 10);
   },
 );
