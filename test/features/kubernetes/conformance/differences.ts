@@ -174,7 +174,7 @@ export const differences: readonly Difference[] = [
       ),
   },
   {
-    text: "PUT never creates an object. Kubernetes allows that for Services, roles and bindings.",
+    text: "PUT creates only Leases. Kubernetes also allows that for Services, roles and bindings.",
     excuses: ({ kind, step, skein }) =>
       /Service$|Role/.test(kind) && step.method === "PUT" && skein.code === 404,
   },

@@ -13,6 +13,7 @@ import {
   randomSequence,
   type Send,
   type Sequence,
+  seedCount,
 } from "./sequences.ts";
 import { samples } from "./variants.ts";
 
@@ -55,11 +56,11 @@ t.test("the API answers as a real server does", { skip, timeout }, async (t) => 
     );
   }
 
-  const sequences = Array.from({ length: 500 }, (_, i) => randomSequence(i + 1));
+  const sequences = Array.from({ length: seedCount }, (_, i) => randomSequence(i + 1));
   await t.test("for edge values of every field", { timeout }, (t) =>
     check(t, edgeCases(), (i) => i % 11 === 0),
   );
-  await t.test("in 500 sequences of writes by several managers", { timeout }, (t) =>
+  await t.test("in random sequences of writes by several managers", { timeout }, (t) =>
     check(t, sequences, (i) => i < 44),
   );
 

@@ -34,9 +34,22 @@ const writesPerSequence = 10;
 const read: Step = { method: "GET", suffix: "" };
 const remove: Step = { method: "DELETE", suffix: "", body: { propagationPolicy: "Background" } };
 
-export function randomSequence(seed: number): Sequence {
+/** The samples that share the first seeds. Later ones get further seeds, so that no sequence changes. */
+const shared = { samples: 31, seeds: 500 };
+const seedsPerLaterSample = 15;
+
+export const seedCount: number =
+  shared.seeds + (samples.length - shared.samples) * seedsPerLaterSample;
+
+function sampleIndexOf(seed: number): number {
+  if (seed > shared.seeds)
+    return shared.samples + Math.floor((seed - shared.seeds - 1) / seedsPerLaterSample);
   // Every fourth is about the Deployment, which has most kinds of list.
-  const sample = samples[seed % 4 === 0 ? 0 : (seed - Math.floor(seed / 4)) % samples.length];
+  return seed % 4 === 0 ? 0 : (seed - Math.floor(seed / 4)) % shared.samples;
+}
+
+export function randomSequence(seed: number): Sequence {
+  const sample = samples[sampleIndexOf(seed)];
   const labels = { ...sample.metadata?.labels, owner: "ada" };
   const object = { ...sample, metadata: { ...sample.metadata, name: `seed-${seed}`, labels } };
   const variants = new Variants(seed, object);
