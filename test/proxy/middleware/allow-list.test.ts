@@ -45,6 +45,14 @@ t.test("address families stay apart, and a mapped address counts as IPv4", async
   t.strictSame(intersectRanges(undefined, allow), allow);
 });
 
+t.test("networks end at their prefix, wherever an address is abbreviated", async (t) => {
+  const list = new AllowList(["2001:db8::/33", "::1", "1::2:0/127", "192.0.2.128/25"]);
+  for (const address of ["2001:DB8:7fff:1:2:3:4:5", "::1", "1:0:0:0:0:0:2:1", "192.0.2.255"])
+    t.ok(list.has(address), address);
+  for (const address of ["2001:db8:8000::", "1::", "::", "1::2:2", "0.0.0.1", "192.0.2.127"])
+    t.notOk(list.has(address), address);
+});
+
 t.test("a restriction that is empty or invalid is an error in a manifest", async (t) => {
   const values = {
     allow: ["[]", "['']", "''", "null", "[10.0.0.0/33]"],

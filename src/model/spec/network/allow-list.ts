@@ -1,9 +1,10 @@
-// Matches and combines lists of the client addresses that may use a route or port.
+// Matches and combines lists of the client addresses that may use a route or port. The CLI loads
+// this for each Compose file, so it does without ipaddr.js.
 
-import ipaddr from "ipaddr.js";
 import { parseAddressRanges } from "./address-ranges.ts";
+import { anyAddress, parseBindAddress } from "./port-address.ts";
 
-type Address = ipaddr.IPv4 | ipaddr.IPv6;
+type Address = { readonly text: string; readonly width: 32 | 128; readonly value: bigint };
 type Network = { readonly address: Address; readonly prefixLength: number };
 
 /** Invalid entries match nothing. IPv4 clients never match an IPv6 network, not even `::/0`. */
@@ -30,27 +31,42 @@ export function intersectRanges(
   const common = parseNetworks(first).flatMap((one) =>
     others.flatMap((other) => {
       const [wide, narrow] = one.prefixLength < other.prefixLength ? [one, other] : [other, one];
-      return contains(wide, narrow.address) ? `${narrow.address}/${narrow.prefixLength}` : [];
+      return contains(wide, narrow.address) ? `${narrow.address.text}/${narrow.prefixLength}` : [];
     }),
   );
   return [...new Set(common)];
 }
 
-function contains(network: Network, address: Address): boolean {
-  if (network.address.kind() !== address.kind()) return false;
-  return address.match(network.address, network.prefixLength);
+function contains({ address: base, prefixLength }: Network, address: Address): boolean {
+  const hostBits = BigInt(base.width - prefixLength);
+  return base.width === address.width && base.value >> hostBits === address.value >> hostBits;
 }
 
 function parseNetworks(ranges: readonly string[]): readonly Network[] {
-  return ranges.flatMap(parseAddressRanges).flatMap((range) => {
-    const address = parseAddress(range.address.replace(/^\[(.*)\]$/, "$1"));
-    const prefixLength = (address?.kind() === "ipv4" ? 32 : 128) - range.hostBits;
-    return address === undefined || prefixLength < 0 ? [] : { address, prefixLength };
+  return ranges.flatMap(parseAddressRanges).flatMap(({ address: text, hostBits }) => {
+    const address = parseAddress(text);
+    if (address === undefined || hostBits > address.width) return [];
+    return { address, prefixLength: address.width - hostBits };
   });
 }
 
-/** An IPv4-mapped address is returned as IPv4. */
-function parseAddress(text: string): Address | undefined {
-  if (text.includes(":")) return ipaddr.IPv6.isValid(text) ? ipaddr.process(text) : undefined;
-  return ipaddr.IPv4.isValid(text) ? ipaddr.IPv4.parse(text) : undefined;
+/** An IPv4-mapped address is returned as IPv4, and a zone is ignored. */
+function parseAddress(written: string): Address | undefined {
+  const canonical = written === "" ? undefined : parseBindAddress(written.replace(/%.*/, ""));
+  if (canonical === undefined) return undefined;
+  const wildcard = /\.|ffff/i.test(written) ? "0.0.0.0" : "::";
+  const text = canonical === anyAddress ? wildcard : canonical;
+  if (text.includes(".")) {
+    const value = text.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0);
+    return { text, width: 32, value: BigInt(value) };
+  }
+  const [head = "", tail = ""] = text.split("::").map(toHexDigits);
+  return { text, width: 128, value: BigInt(`0x${head.padEnd(32 - tail.length, "0")}${tail}`) };
+}
+
+function toHexDigits(groups: string): string {
+  return groups
+    .split(":")
+    .map((group) => group.padStart(4, "0"))
+    .join("");
 }
