@@ -50,7 +50,7 @@ const project = {
     auth: {
       ...common,
       command: ["/oauth2-proxy", ...authFlags],
-      volumes: [`${authenticatorPath}:/oauth2-proxy:ro`],
+      volumes: [...app.volumes, `${authenticatorPath}:/oauth2-proxy:ro`],
       configs: ["users"],
       "x-ingress": ["nginx.test/oauth2:4180"],
     },
