@@ -14,6 +14,7 @@ import {
   recordsOf,
   type StoredObject,
 } from "../../model/state/objects/stored-object.ts";
+import { directions } from "../../model/state/policies/policy-record.ts";
 import { limitsTraffic } from "../../model/state/policies/task-policy.ts";
 import { activeRules, resolveRules } from "../../model/state/routes/active-rules.ts";
 import { rulesWithUsersSecret, usersSecretOf } from "../../model/state/routes/users-secrets.ts";
@@ -137,7 +138,8 @@ function listLimitingPolicies(state: ClusterState, task: Task): readonly StoredO
   if (labels === undefined || task.desired !== "running" || task.result) return [];
   const policies = recordsOf(state, "policy", splitServiceKey(task.service).namespace);
   return [...policies.values()].filter(
-    ({ record: { selector, ingress, egress } }) =>
-      matchesSelector(selector, labels) && (limitsTraffic(ingress) || limitsTraffic(egress)),
+    ({ record }) =>
+      matchesSelector(record.selector, labels) &&
+      directions.some((direction) => limitsTraffic(record[direction])),
   );
 }

@@ -5,9 +5,9 @@ import { isSharedVolume } from "../../../model/spec/index.ts";
 import { explainUnbound } from "../../../model/state/claims/bind-claims.ts";
 import {
   boundVolumeOf,
-  classOfClaim,
   builtInClass,
   claimKind,
+  classOfClaim,
   defaultClassOf,
   findClass,
   staticVolumesOfClass,

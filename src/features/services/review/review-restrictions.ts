@@ -12,6 +12,7 @@ import {
   listPublishedPorts,
 } from "../../../model/state/frontends/frontend.ts";
 import { type ClusterState, memberStatus, sameValue } from "../../../model/state/index.ts";
+import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
 import {
   findServiceBackend,
   listAllRules,
@@ -134,6 +135,9 @@ function listUnrestrictedPorts(state: ClusterState, key: ServiceKey): readonly P
     return allowedSourcesOf(state, frontend)
       ? []
       : listPublishedPorts(frontend.record).filter(isOpen);
-  const spec = (state.services.get(key) ?? findServiceBackend(state, key))?.spec;
-  return spec ? [...spec.ports, ...spec.template.hostPorts].filter(isOpen) : [];
+  const service = state.services.get(key) ?? findServiceBackend(state, key);
+  if (service === undefined) return [];
+  return [...listPublishedPortsOf(state, service), ...service.spec.template.hostPorts].filter(
+    isOpen,
+  );
 }

@@ -1,7 +1,5 @@
 // Parses and formats the bind addresses of published ports.
 
-import type { PortSpec } from "../service-spec.ts";
-
 /** The normalized wildcard address (`0.0.0.0` or `::`). */
 export const anyAddress = "";
 
@@ -34,8 +32,16 @@ export function formatPortRange(first: number, count = 1): string {
   return count === 1 ? `${first}` : `${first}-${first + count - 1}`;
 }
 
+type PortMapping = {
+  readonly address?: string | undefined;
+  readonly published?: number | undefined;
+  readonly target: number;
+  readonly count?: number | undefined;
+  readonly protocol: string;
+};
+
 /** Formats `:8080->80/tcp` or `127.0.0.1:8000-8009->80-89/udp`. */
-export function formatPortMapping(port: PortSpec): string {
+export function formatPortMapping(port: PortMapping): string {
   const { address = anyAddress, published, target, count, protocol } = port;
   const outside = published === undefined ? "?" : formatPortRange(published, count);
   return `${formatBindAddress(address, outside)}->${formatPortRange(target, count)}/${protocol}`;
