@@ -64,7 +64,13 @@ await t.test("the CLI of 0.3 is sent no spec field that it rejects", { skip }, a
   const added = fieldsOf(serviceSpecSchema).difference(fieldsOf(third.serviceSpecSchema));
   t.ok(added.has("volumes.*.coverage"));
   for (const path of added) {
-    const spec = path.split(".").reduceRight<unknown>((value, key) => ({ [key]: value }), "newer");
-    t.notMatch(JSON.stringify(specForRelease(spec as ServiceSpec, "0.3")), "newer", path);
+    const keys = path.replace(/(ingress|others)\.\*/, "$1.[]").split(".");
+    const nest = (value: unknown, key: string) => (key === "[]" ? [value] : { [key]: value });
+    const spec = { ingress: [], template: {}, ...(keys.reduceRight(nest, "newer") as object) };
+    t.notMatch(
+      JSON.stringify(specForRelease(spec as unknown as ServiceSpec, "0.3")),
+      "newer",
+      path,
+    );
   }
 });

@@ -171,7 +171,8 @@ class Prober {
     const backoff = { initialMs: firstProbeIntervalMs, maxMs: intervalMs };
     let [passes, failures, hasPassed] = [0, 0, false];
     for (let attempt = 0; ; attempt += 1) {
-      const result = await runAction(this.#options, this.#target, action, { timeoutMs, signal });
+      const target = { ...this.#target, followsRedirects: this.#target.lifecycle.followsRedirects };
+      const result = await runAction(this.#options, target, action, { timeoutMs, signal });
       if (result?.kind === "passed") {
         [passes, failures, hasPassed] = [passes + 1, 0, true];
         yield { failure: undefined, isDecisive: passes >= successThreshold };

@@ -20,6 +20,7 @@ export type ActionTarget = {
   readonly address: string | undefined;
   /** The address by which the pod knows itself, for the Host header. */
   readonly podAddress?: string | undefined;
+  readonly followsRedirects?: boolean | undefined;
 };
 
 type Limits = { readonly timeoutMs: number; readonly signal: AbortSignal };
@@ -59,7 +60,8 @@ async function perform(
       return await probes.tcp({ address, port }, { signal });
     case "http": {
       const host = `${action.address ?? target.podAddress ?? address}:${port}`;
-      return await probes.http({ ...action, address, host, followsRedirects: true }, { signal });
+      const { followsRedirects = false } = target;
+      return await probes.http({ ...action, address, host, followsRedirects }, { signal });
     }
     case "grpc":
       return (

@@ -3,6 +3,7 @@
 import type { LegacyRelease } from "../../api/contract/http.ts";
 import { ApiError, type ServiceView } from "../../api/contract/index.ts";
 import { type ServiceSpec, toLegacySpec } from "../../model/spec/index.ts";
+import { withoutNewerContainerSettings } from "./legacy-containers.ts";
 import { withoutNewerProtection } from "./legacy-protection.ts";
 import { withoutNewerRestrictions } from "./legacy-restrictions.ts";
 
@@ -30,7 +31,7 @@ export function toLegacyView(view: ServiceView, release: LegacyRelease): Service
 export function specForRelease(current: ServiceSpec, release: LegacyRelease): ServiceSpec {
   const spec = withoutNewerRestrictions(current);
   if (release === "0.1") return toLegacySpec(spec).spec;
-  if (release === "0.3") return withoutNewerProtection(spec);
+  if (release === "0.3") return withoutNewerContainerSettings(withoutNewerProtection(spec));
   const { balance, template } = spec;
   const pod = template.pod && {
     ...template.pod,

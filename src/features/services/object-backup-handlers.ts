@@ -17,6 +17,7 @@ import {
 } from "../../model/state/objects/stored-object.ts";
 import { isRestrictedRecord } from "../../model/state/routes/record-restrictions.ts";
 import type { NodeContext } from "../../node/context.ts";
+import { withoutNewerContainerSettings } from "./legacy-containers.ts";
 import { type PreviewDeps, previewVerdicts } from "./review/verdicts.ts";
 import { exportStorage } from "./storage-backup.ts";
 
@@ -51,7 +52,8 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
     },
     forLegacyClient: (backup) => {
       const restricted = backup.objects.find(({ record }) => isRestrictedRecord(record));
-      if (restricted === undefined) return backup;
+      if (restricted === undefined)
+        return { ...backup, objects: backup.objects.map(toLegacyObject) };
       const message = `This CLI would back up the ${describeObject(restricted.object)} without its restrictions. Upgrade the CLI.`;
       throw new ApiError("conflict", message);
     },
@@ -77,6 +79,10 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
     },
   },
 };
+
+function toLegacyObject(saved: SavedObject): SavedObject {
+  return saved.spec ? { ...saved, spec: withoutNewerContainerSettings(saved.spec) } : saved;
+}
 
 /** @throws ApiError if something else has the name. A claim, for one, would have other data. */
 function isMissing(state: ClusterState, { object, record, spec }: SavedObject): boolean {

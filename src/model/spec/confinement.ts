@@ -163,7 +163,7 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
     liveness: probeRules,
     postStart: actionRules,
     preStop: actionRules,
-    ...allow("isSidecar", "requiresNonRoot", "group", "closesStdin"),
+    ...allow("isSidecar", "requiresNonRoot", "group", "closesStdin", "followsRedirects"),
     terminationLog: allow("path", "fallsBackToLogs"),
   },
   variables: inputRules,

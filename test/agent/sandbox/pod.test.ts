@@ -43,6 +43,7 @@ type PodOptions = {
   /** The commands and starts that fail at first. */
   readonly failing?: readonly string[];
   readonly ignoresSignals?: string;
+  readonly probes?: AgentOptions["probes"];
 };
 
 /** Runs a pod whose main container is `web`. `log` has the commands and signals in order. */
@@ -76,6 +77,7 @@ async function startPod(options: PodOptions = {}) {
   node.setTasks(task({ createdAtMs: node.clock.now() }));
   const runtime = new MemoryRuntime({ host: node.host, nodeId: nodeId("n1"), clusterId: "c1" });
   const overrides: Partial<AgentOptions> = {
+    ...(options.probes && { probes: options.probes }),
     runCounters: { hooks: new Map(), kills: new Map() },
     onIncident: (incident) => incidents.push(incident),
     run: async (request, runOptions) => {
@@ -237,6 +239,20 @@ t.test("a pod past its deadline fails, though its container exits with 0", async
   t.equal(pod.running(), "");
   await pod.restartDaemon();
   t.has(pod.status(), { phase: "failed", reason: "deadline_exceeded" });
+});
+
+t.test("a probe follows redirects only if its template says so", async (t) => {
+  const readiness = probe("", { action: { kind: "http", port: 80, path: "/", headers: [] } });
+  const probes: AgentOptions["probes"] = {
+    http: async ({ followsRedirects }) =>
+      followsRedirects ? { kind: "failed", message: "404" } : { kind: "passed" },
+    tcp: async () => ({ kind: "passed" }),
+  };
+  for (const followsRedirects of [undefined, true] as const) {
+    await using pod = await startPod({ lifecycle: { readiness, followsRedirects }, probes });
+    await pod.wait(5_000);
+    t.equal(pod.status().health === "healthy", !followsRedirects);
+  }
 });
 
 t.test("readiness follows its delay and thresholds, and never stops the container", async (t) => {

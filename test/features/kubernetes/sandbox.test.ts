@@ -55,6 +55,32 @@ t.test(
   },
 );
 
+t.test("after an upgrade, probes follow redirects only from the next rollout", async (t) => {
+  await using kube = await KubeHarness.start();
+  const { cluster } = kube;
+  const deploy = async (image: string, replicas: number) => {
+    const labels = { app: "web" };
+    const { spec } = pod({}, { image, livenessProbe: { httpGet: { port: 80 } } });
+    await kube.apply({
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      metadata: { name: "web" },
+      spec: {
+        replicas,
+        selector: { matchLabels: labels },
+        template: { metadata: { labels }, spec },
+      },
+    });
+    const service = cluster.state.services.get(serviceKey("default", "web"));
+    return service?.spec.template.lifecycle?.followsRedirects;
+  };
+  cluster.state = { ...cluster.state, rules: 7 };
+  t.equal(await deploy("web:1", 1), undefined);
+  cluster.submit({ kind: "raise_rules", rules: 8 });
+  t.equal(await deploy("web:1", 2), undefined);
+  t.equal(await deploy("web:2", 2), true);
+});
+
 t.test("a deploy token gets nothing that reaches the host", async (t) => {
   await using kube = await KubeHarness.start();
   const token = kube.createToken({ role: "deploy" });

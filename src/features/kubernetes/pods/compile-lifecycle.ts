@@ -7,6 +7,7 @@ import type { ActionSpec, ProbeSpec } from "../../../model/spec/pods/lifecycle-s
 import type { PodContainer } from "../../../model/spec/service-spec.ts";
 import {
   clusterVersionOf,
+  probeRedirectsMinVersion,
   terminationLogMinVersion,
 } from "../../../model/state/fsm/cluster-version.ts";
 import { defaultTerminationLogPath } from "../../../model/state/termination-messages.ts";
@@ -52,9 +53,16 @@ export function compileLifecycle(
       preStop: action("lifecycle.preStop", lifecycle.preStop),
       isSidecar: isSidecar || undefined,
       closesStdin: stdinOnce || undefined,
+      followsRedirects: followsRedirects(container, pod) || undefined,
       terminationLog: compileTerminationLog(container, path, pod),
     },
   };
+}
+
+function followsRedirects(container: IContainer, { view }: PodContext): boolean {
+  const { startupProbe, readinessProbe, livenessProbe } = container;
+  const usesHttp = [startupProbe, readinessProbe, livenessProbe].some((probe) => probe?.httpGet);
+  return usesHttp && clusterVersionOf(view.state) >= probeRedirectsMinVersion;
 }
 
 function compileTerminationLog(container: IContainer, at: string, { view, findings }: PodContext) {

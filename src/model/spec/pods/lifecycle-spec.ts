@@ -58,6 +58,8 @@ export const lifecycleSpec = z.strictObject({
   group: natural.optional(),
   /** Standard input is closed when the first attached client leaves. */
   closesStdin: optionalTrue,
+  /** Absent in templates of release 0.3, so that an upgrade makes no HTTP probe begin to fail. */
+  followsRedirects: optionalTrue,
   /** The file for the container's last message. Absent for the default path without a fallback. */
   terminationLog: z.strictObject({ path: text, fallsBackToLogs: z.boolean() }).optional(),
 });

@@ -93,6 +93,8 @@ export const podSourceMinVersion = 8;
 export const namedQuotasMinVersion = 8;
 /** A container can set the path and policy of its termination message. */
 export const terminationLogMinVersion = 8;
+/** The HTTP probes of new templates follow redirects. */
+export const probeRedirectsMinVersion = 8;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -367,6 +369,11 @@ const versionGates: readonly {
     rules: namedQuotasMinVersion,
     name: "Counting ephemeral storage and huge pages",
     appliesTo: inSomeContainer(({ countedResources }) => countedResources !== undefined),
+  },
+  {
+    rules: probeRedirectsMinVersion,
+    name: "A probe that follows redirects",
+    appliesTo: inSomeContainer(({ lifecycle }) => lifecycle?.followsRedirects === true),
   },
   {
     rules: terminationLogMinVersion,

@@ -104,7 +104,8 @@ function chooseFormat(backup: CompleteBackup): number {
 
 function hasVersion8Container(spec: ServiceSpec): boolean {
   return containersOf(spec.template).some(
-    ({ template }) => template.countedResources ?? template.lifecycle?.terminationLog,
+    ({ template: { countedResources, lifecycle } }) =>
+      countedResources ?? lifecycle?.terminationLog ?? lifecycle?.followsRedirects,
   );
 }
 
