@@ -137,6 +137,7 @@ function describeRecordRule(facts: ClusterFacts, route: HostRoute) {
       object: describeObject(rule.object),
       ...(rule.isExact && { exact: true }),
       ...renderRouteOptions({ ...options, requestHeaders }),
+      ...(rule.usersSecret && { basic_auth: [`Secret ${rule.usersSecret.name}`] }),
     },
   };
 }
