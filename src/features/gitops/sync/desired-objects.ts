@@ -108,7 +108,9 @@ export function encodeStringData(secret: KubeObject): KubeObject {
 /** Classes precede claims, and pods start after everything that they may refer to. */
 function stageOf(target: DesiredObject, namespace: string): number {
   if (toObjectName(target, namespace).namespace === "") return 0;
-  return workloadKinds.includes(target.kind) ? 2 : 1;
+  // A route is public until its Gateway exists.
+  if (target.kind === "Gateway") return 1;
+  return workloadKinds.includes(target.kind) ? 3 : 2;
 }
 
 function define(object: KubeObject, digest: string, directives: Directives): Definition {
