@@ -61,6 +61,9 @@ type File = {
 const routerSetting =
   /^(?:rule|rulesyntax|service|priority|(?:entrypoints|middlewares)(?:\[\d+\])?|tls|tls\.(?:certresolver|options|domains.+)|observability\..+)$/;
 
+const httpLabel = /^http\.(?:routers|middlewares|services|serverstransports)\./;
+const serviceMiddlewares = /^http\.services\.[^.]+\.middlewares/;
+
 /** The routers of a manifest, and for each service the labels that belong to none. */
 export function readTraefikLabels(specs: readonly ServiceSpec[], project: ProjectFiles) {
   const config = readTraefikConfig(specs, project);
@@ -173,6 +176,7 @@ function readRouter(
       config.blocker ??
       checkEntryPoints(own, entryPoints, config) ??
       checkLabels(own, file) ??
+      checkOtherLabels(labels) ??
       checkConstraints(allLabels, config) ??
       (onlyRedirects ? undefined : checkBackend(backend)),
     losses: [
@@ -254,6 +258,13 @@ function checkLabels(router: TraefikLabels, { labels, conflicts }: File): string
     for (const inner of listAt(labels, `${prefix}chain.middlewares`)) used.add(localName(inner));
   }
   return undefined;
+}
+
+/** A misspelled or misplaced label may be the one that attaches a router's middlewares. */
+function checkOtherLabels(labels: TraefikLabels): string | undefined {
+  const isUnknown = (key: string) => key.startsWith("http.") && !httpLabel.test(key);
+  const unread = labels.keys().find((key) => isUnknown(key) || serviceMiddlewares.test(key));
+  return unread && `the label \`traefik.${unread}\` is unknown, and may restrict access`;
 }
 
 /** Only a single `Label(KEY, VALUE)` is evaluated. */

@@ -134,6 +134,8 @@ t.test("protection that cannot be honoured leaves no route, also in `convert`", 
       /ipallowlist/,
     ],
     [{ labels: ["routers.a.middleware=login", login] }, /`middleware` is unknown/],
+    [{ labels: ["router.a.middlewares=login", login] }, /router.a.middlewares` is unknown/],
+    [{ labels: ["services.a.middlewares=login", login] }, /services.a.middlewares` is unknown/],
     [
       { labels: ["routers.a.middlewares=login", login], proxy: { labels: http(`${login}x`) } },
       /differently/,
