@@ -91,7 +91,7 @@ export class AuthRequestWriter {
 }
 
 /** Uses one spelling of host and path, since authenticators match their rules against the text. */
-function describeUrl({ host, target, isTls }: OriginalRequest) {
+function describeUrl({ method, host, target, isTls }: OriginalRequest) {
   const name = normalizeHostName(host);
   const [port = ""] = /:\d+$/.exec(host) ?? [];
   const uri = decodeUnreserved(target);
@@ -99,6 +99,7 @@ function describeUrl({ host, target, isTls }: OriginalRequest) {
     scheme: isTls ? "https" : "http",
     host: name,
     http_host: port === (isTls ? ":443" : ":80") ? name : name + port,
+    request_method: encodeURIComponent(method),
     request_uri: uri,
     escaped_request_uri: encodeURIComponent(uri),
   };

@@ -112,11 +112,12 @@ t.test("any other response goes to the client, and is logged as a denial", async
 
 t.test("sign_in replaces only a 401, and variables cannot add parameters", async (t) => {
   const url = "http://$host/auth?rd=$request_uri";
-  const signIn = "https://$host/start?rd=$scheme://$http_host$escaped_request_uri";
+  const signIn =
+    "https://$host/start?rm=$request_method&rd=$scheme://$http_host$escaped_request_uri";
   const { get, asked } = await start(t, { forward_auth: { url, sign_in: signIn } });
   t.has(await get("/a?b&c", { host: "a.test:81" }), {
     status: 302,
-    headers: { location: "https://a.test/start?rd=http://a.test:81%2Fa%3Fb%26c" },
+    headers: { location: "https://a.test/start?rm=GET&rd=http://a.test:81%2Fa%3Fb%26c" },
   });
   t.equal(`${asked[0]?.headers.host}${asked[0]?.url}`, "a.test:81/auth?rd=%2Fa%3Fb%26c");
   t.has(await get("/", { headers: { cookie: "403" } }), { status: 403 });

@@ -1,11 +1,11 @@
 // The URLs of forward authentication: the authenticator's, and that of its sign-in page.
 
-const variables = /\$(scheme|host|http_host|request_uri|escaped_request_uri)\b/g;
+const variables = /\$(scheme|host|http_host|request_method|request_uri|escaped_request_uri)\b/g;
 const authUrl =
   /^(https?):\/\/(\$host|\$http_host|[\w.-]{1,253})(?::([1-9]\d{0,4}))?(\/[^?#$]*)?(\?[^#]*)?$/;
 
 export const authUrlVariables =
-  "`$scheme`, `$host`, `$http_host`, `$request_uri` and `$escaped_request_uri`";
+  "`$scheme`, `$host`, `$http_host`, `$request_method`, `$request_uri` and `$escaped_request_uri`";
 
 export type AuthUrl = {
   readonly isTls: boolean;
@@ -38,7 +38,13 @@ function isTemplate(text: string): boolean {
   return /^[!-~]{1,2048}$/.test(text) && !text.replace(variables, "").includes("$");
 }
 
-type Variable = "scheme" | "host" | "http_host" | "request_uri" | "escaped_request_uri";
+type Variable =
+  | "scheme"
+  | "host"
+  | "http_host"
+  | "request_method"
+  | "request_uri"
+  | "escaped_request_uri";
 
 export function expandAuthUrl(text: string, values: Readonly<Record<Variable, string>>): string {
   return text.replace(variables, (_, name: Variable) => values[name]);
