@@ -2,6 +2,7 @@
 
 import { type Abortable, Cell, whenCell } from "../../lib/index.ts";
 import type { ClusterState, Command, Outcome } from "../../model/state/index.ts";
+import { canHaveClasses } from "../../model/state/routes/route-classes.ts";
 import { bringsTemplateOrStorage } from "./policy-gate.ts";
 
 export type DeployVerdict = {
@@ -74,7 +75,10 @@ export class DeployGate {
 
 function isDeploy(command: Command): boolean {
   if (command.kind === "put_automation") return command.record.kind === "routeClass";
+  // The paths of a deleted route go to a broader one, which may be open.
+  if (command.kind === "delete_object")
+    return ["HTTPRoute", "Ingress"].includes(command.object.kind);
   const record = command.kind === "put_object" ? command.record : undefined;
-  if (record?.type === "route" || record?.type === "frontend") return true;
+  if (canHaveClasses(record)) return true;
   return command.kind === "scale_service" || bringsTemplateOrStorage(command);
 }

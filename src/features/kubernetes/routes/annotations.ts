@@ -76,7 +76,7 @@ const controllerKey =
   /^kubernetes\.io\/(?:ingress|tls-acme)|^[^/]*(?:ingress|nginx|traefik|haproxy|konghq|contour|apisix|cert-?manager|external-dns|gke\.io)[^/]*\//;
 /** Names of annotations that restrict access, or can hold configuration that does. */
 const protection =
-  /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/;
+  /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/i;
 /** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
 const behavior =
   /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
@@ -105,7 +105,10 @@ export function translateAnnotations(
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
   for (const key of Object.keys(annotations).sort().reverse()) {
     const value = annotations[key]?.trim();
-    if (value && controllerKey.test(key) && !namesClass(key, value)) unread.set(key, value);
+    if (!controllerKey.test(key)) continue;
+    if (value && !namesClass(key, value)) unread.set(key, value);
+    if (!value && protection.test(key))
+      findings.warn(`metadata.annotations[${key}]`, "is empty, so it restricts nobody");
   }
   let all: IngressSettings = {
     ...readOwnAnnotations(findings, annotations),

@@ -15,6 +15,8 @@ import {
 } from "../../../model/state/routes/class-names.ts";
 import { listStoredClasses } from "../../../model/state/routes/record-restrictions.ts";
 import {
+  allowedByClasses,
+  allowedByParents,
   type ClassifiedRecord,
   classesOfParent,
   isClassDecided,
@@ -39,13 +41,22 @@ export function withClasses(
   const storedUses = listStoredClasses(stored?.record);
   // A refusal would publish the routes that come with it, since those need no gateway.
   const startsClosed = record.type === "gateway" && previous === undefined && canStore;
-  const classes = readClasses(object).map(({ name, at, isPrivate }): ClassUse => {
+  const references = readClasses(object);
+  const losesRestriction =
+    allowedByClasses(state, storedUses) !== undefined &&
+    allowedByClasses(state, references) === undefined;
+  const classes = references.map(({ name, at, isPrivate }): ClassUse => {
     if (isClassDecided(state, name)) return { name };
     const isNewlyPrivate = isPrivate && !existing.has(name);
     const isRestricted =
       isNewlyPrivate || storedUses.some((use) => use.name === name && use.isRestricted);
     const use: ClassUse = { name, ...(isRestricted && { isRestricted }) };
     if (isNewlyPrivate && !startsClosed) refuse(findings, at, name);
+    else if (losesRestriction && !existing.has(name) && needsDecision(use))
+      findings.forbidden(
+        at,
+        `the class ${name} is undecided, and would open this restricted ${object.kind} to everyone. Check its spelling. ${describeClassRemedy(name)}`,
+      );
     else warnOfUndecided(findings, at, use);
     return use;
   });
@@ -73,7 +84,25 @@ export function withParentClasses(
     }
     return parent;
   });
+  const hasNoGateway = parents.every((parent) => classesOfParent(state, parent).length === 0);
+  const wasRestricted = allowedByParents(state, existing) !== undefined;
+  for (const [i, parent] of parents.entries()) {
+    const isNew = !existing.some((before) => isSameGateway(before, parent));
+    if (hasNoGateway && isNew && (wasRestricted || mayMeanRestrictedGateway(state, parent)))
+      findings.forbidden(
+        `spec.parentRefs[${i}]`,
+        `the Gateway ${parent.namespace}/${parent.name} does not exist, so the route would be public, but a restricted Gateway may be meant. Correct the name and namespace, or create the Gateway first`,
+      );
+  }
   return pinClasses(state, { ...record, parents });
+}
+
+/** Whether a restricted gateway differs from the reference only in its name or its namespace. */
+function mayMeanRestrictedGateway(state: ClusterState, parent: RouteParent): boolean {
+  return recordsOf(state, "gateway")
+    .values()
+    .filter(({ namespace, name }) => namespace === parent.namespace || name === parent.name)
+    .some(({ record }) => allowedByClasses(state, record.classes) !== undefined);
 }
 
 /** The other routes of a deleted gateway remember its classes. */

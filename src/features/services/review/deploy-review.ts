@@ -50,7 +50,7 @@ export function createDeployReview(deps: ProtectionDeps): DeployReview {
 
 function mayBeRefused({ kind }: Command): boolean {
   // Objects arrive in any order, so the next one may solve the problem.
-  if (kind === "put_object") return false;
+  if (kind === "put_object" || kind === "delete_object") return false;
   // A route class must take effect for all its other routes.
   if (kind === "put_automation") return false;
   // A rollback is the way out of an outage.

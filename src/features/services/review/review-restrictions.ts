@@ -3,6 +3,7 @@
 import { diagnoseAuthenticator } from "../../../api/views/authenticator-status.ts";
 import { servingPorts } from "../../../api/views/ingress-urls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
@@ -13,6 +14,7 @@ import {
 } from "../../../model/state/frontends/frontend.ts";
 import { type ClusterState, memberStatus, sameValue } from "../../../model/state/index.ts";
 import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
+import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import {
   findServiceBackend,
   listAllRules,
@@ -45,6 +47,7 @@ export function reviewRestrictions(
   const reviewed = [...new Set([...changed, ...submitted])];
   return [
     ...toWarnings(describeOpened(change.after, listDiffering(before, after))),
+    ...toWarnings(describeOpenedFrontends(change)),
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
     ...reviewed.flatMap((route) => reviewPorts(change.after, route, deps)),
@@ -82,6 +85,20 @@ function describeOpened(after: ClusterState, replaced: readonly Route[]): readon
     if (lost.length === 0) return [];
     const effect = kept.length === 0 ? ", and is served to everyone" : "";
     return `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
+  });
+}
+
+function describeOpenedFrontends(change: ProposedChange): readonly string[] {
+  const differences = diffMaps(
+    recordsOf(change.before, "frontend"),
+    recordsOf(change.after, "frontend"),
+  );
+  return differences.flatMap(({ before, after }) => {
+    if (before === undefined || after === undefined || !isVisible(change, after)) return [];
+    const wasRestricted = allowedSourcesOf(change.before, before) !== undefined;
+    const isRestricted = allowedSourcesOf(change.after, after) !== undefined;
+    if (!wasRestricted || isRestricted || listPublishedPorts(after.record).length === 0) return [];
+    return `${describeObject(after)} is no longer restricted, and its published ports are open to everyone.`;
   });
 }
 

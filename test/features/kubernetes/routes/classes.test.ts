@@ -20,6 +20,7 @@ import {
   createPlanner,
   ingress,
   manifest,
+  namespace,
   refusedFields,
   rule,
   startRoutes,
@@ -301,4 +302,40 @@ t.test("while a node runs 0.3, no class is stored, and private ones are refused"
     httpRoute("app", "internal"),
   ])
     t.equal(await statusOf(object), 422, object.kind);
+});
+
+t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {
+  await using kube = await KubeHarness.start();
+  await decide(kube, "internal", office);
+  const inPool = (name: string) => balancer({}, { "metallb.io/address-pool": name });
+  await kube.apply(site("internal"), inPool("internal"), gateway("edge", "internal"));
+  await kube.apply(httpRoute("app", "edge"), namespace("shop"));
+  for (const object of [site("interal"), inPool("interal"), gateway("edge", "interal")])
+    t.match((await kube.tryApply(object)).body.message, "would open this restricted", object.kind);
+  const elsewhere = { ...httpRoute("new", "edge"), metadata: { name: "new", namespace: "shop" } };
+  for (const route of [httpRoute("app", "egde"), httpRoute("new", "egde"), elsewhere])
+    t.same(refusedFields(await kube.tryApply(route)), ["spec.parentRefs[0]"]);
+  t.same(listAudiences(kube), office);
+
+  for (const object of [site("nginx"), balancer({}), gateway("edge", "nginx")])
+    t.match((await kube.tryApply(object)).warnings, "is no longer restricted", object.kind);
+  t.same(listAudiences(kube), ["everyone"]);
+});
+
+t.test("deleting a restricted Ingress warns if an open one gets its path", async (t) => {
+  await using kube = await KubeHarness.start();
+  await decide(kube, "internal", office);
+  const rules = [rule("shop.test", "/admin", "a")];
+  const admin = ingress("admin", { ingressClassName: "internal", rules });
+  await kube.apply(site(), admin);
+  const { warnings } = await kube.request("DELETE", kube.pathOf(admin));
+  t.match(warnings, "shop.test/admin is no longer restricted");
+});
+
+t.test("an empty or miscapitalized restriction does not pass unnoticed", async (t) => {
+  await using kube = await KubeHarness.start();
+  const annotate = (name: string, value: string) =>
+    kube.tryApply(site("nginx", { [`nginx.ingress.kubernetes.io/${name}`]: value }));
+  t.has(await annotate("Auth-URL", "http://auth/"), { status: 422 });
+  t.match((await annotate("allowlist-source-range", "")).warnings, "restricts nobody");
 });
