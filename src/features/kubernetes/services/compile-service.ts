@@ -53,7 +53,7 @@ export function inspectService(service: IService, context: InspectContext): void
 function checkHasSelector({ spec = {} }: IService, { findings }: InspectContext): void {
   if (spec.type === "ExternalName" || Object.keys(spec.selector ?? {}).length > 0) return;
   const detail =
-    "without it the Service has no endpoints, since those cannot be written. For a server outside the cluster, use the type ExternalName";
+    "without it the Service has no endpoints, since those cannot be written. For a server outside the cluster, use the type ExternalName. For Patroni, set kubernetes.use_endpoints to false, and select its role label";
   // A Service without ports is a placeholder, to which nobody connects.
   if (spec.ports?.length) findings.alert("spec.selector", detail);
   else findings.warn("spec.selector", detail);

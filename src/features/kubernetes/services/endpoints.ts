@@ -13,7 +13,7 @@ import type { DerivedKind, Resource, View } from "../resource.ts";
 import { listServiceSources, type ServiceEndpoint } from "./service-sources.ts";
 
 const readOnlyReason =
-  "Skein derives endpoints from a Service's selector. For a server outside the cluster, use a Service of the type ExternalName, which also takes an IPv4 address";
+  "Skein derives endpoints from a Service's selector. For a server outside the cluster, use a Service of the type ExternalName, which also takes an IPv4 address. Elect a leader with a Lease or ConfigMap: for Patroni, set kubernetes.use_endpoints to false";
 
 export const endpointSliceResource: Resource<IEndpointSlice> = {
   group: "discovery.k8s.io",
