@@ -83,13 +83,15 @@ function findByRoute(
 ): Target | undefined {
   const { host = guarded.host } = url;
   const { namespace } = splitServiceKey(guarded.key);
-  const [route] = listRoutesOfHost(state, host)
+  const [route, ...fallbacks] = listRoutesOfHost(state, host)
     .filter(({ path, isExact }) => (isExact ? path === url.path : isPathPrefix(path, url.path)))
+    // That is the application itself, which may answer 200 for any path.
+    .filter(({ key, path }) => path !== "/" || (host !== guarded.host && key !== guarded.key))
     .sort((a, b) => b.path.length - a.path.length);
   if (route === undefined || splitServiceKey(route.key).namespace !== namespace) return undefined;
-  const { key, port, path, options = {} } = route;
-  // That is the application itself, which may answer 200 for any path.
-  if (path === "/" && (host === guarded.host || key === guarded.key)) return undefined;
+  const { key, port, options = {} } = route;
+  // If the route were deleted, another service would decide who is admitted.
+  if (fallbacks.some((other) => other.key !== key && !other.options?.forwardAuth)) return undefined;
   // The request goes straight to the backend, which is not what such a route would do with it.
   if (options.forwardAuth || options.users || changesPath(options)) return undefined;
   return { key: toServingKey(state, key), port };

@@ -12,7 +12,8 @@ name: shop
 networks: {default: {}, shared: {name: shared}, kubernetes: {external: true}}
 services:
   web: {image: a, networks: [shared, kubernetes], x-ingress: ["a.test:80", "www.a.test:80"]}
-  auth: {image: a, container_name: Login, x-ingress: ["a.test/oauth2:4180", "login.test:4180"]}
+  auth: {image: a, container_name: Login, x-ingress: ["a.test/oauth2:4180", "login.test:4180", "tools.test/oauth2:4180"]}
+  wiki: {image: a, x-ingress: ["tools.test:80"]}
 `;
 const sso = `
 name: sso
@@ -54,6 +55,7 @@ t.test("a URL resolves only to what the route may use", async (t) => {
     "https://sso.test": "another namespace's route",
     "https://$host/deleted/auth": "the application itself",
     "https://www.a.test/deleted/auth": "the application under another name",
+    "https://tools.test/oauth2/auth": "a path that would fall to another application",
     "https://auth:4180": "TLS to a replica",
     "http://192.0.2.1": "an address",
   };
