@@ -35,6 +35,8 @@ import { isQuorumLost } from "./quorum-alerts.ts";
 const fullPoolPercent = 90;
 /** A primary normally confirms a new lease within seconds. */
 const leaseDelayMs = 30_000;
+/** A standby that returns, as from a reboot, lags by its absence until its next transfer ends. */
+const catchUpMs = 60_000;
 
 type Subject = {
   readonly view: ProtectedVolumeView;
@@ -210,16 +212,27 @@ function explainMissingCopy(context: AlertContext, { view, group }: Subject) {
     }
     const { error, newest } = poolStatusOf(context.observations, group, id) ?? {};
     if (isInSync || error) continue;
-    const remedy = `Check the network and the disks of ${view.primary} and ${node}.`;
+    const advice = {
+      remedy: `Check the network and the disks of ${view.primary} and ${node}.`,
+      delayMs: hasJustReturned(context, id) ? catchUpMs : 0,
+    };
     if (message)
-      return { cause: `replication to ${node} fails${quoteError(context, message)}`, remedy };
+      return { cause: `replication to ${node} fails${quoteError(context, message)}`, ...advice };
     // A new or restarted primary knows the lag only after its first transfer.
     const ageMs = transfer && newest ? context.nowMs - newest.atMs : 0;
     if ((lagMs ?? ageMs) >= maxLossMs)
-      return { cause: `${node} lags by more than max_loss (${formatDuration(maxLossMs)})`, remedy };
+      return {
+        cause: `${node} lags by more than max_loss (${formatDuration(maxLossMs)})`,
+        ...advice,
+      };
   }
   if (group.standbys.length >= count - 1 || view.message !== undefined) return undefined;
   return { cause: view.cause, remedy: "Provide a node that can hold a copy, or ask for fewer." };
+}
+
+function hasJustReturned({ observations, nowMs }: AlertContext, id: NodeId): boolean {
+  const member = observations.members.get(id);
+  return member !== undefined && nowMs - member.sinceMs < catchUpMs;
 }
 
 function detectManualFailover(

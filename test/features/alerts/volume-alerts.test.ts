@@ -223,3 +223,12 @@ t.test("a sharp drop in a backup's size is an alert that names the backup before
   t.match(textOf(cluster), /shrunk from 1 MiB to 1 B.*restore backup full/);
   t.strictSame(reasonsOf(cluster, { nowMs: 4 * 86_400_000 }), ["backup_overdue"]);
 });
+
+t.test("a standby that returns from a long reboot gets a minute to catch up", async (t) => {
+  const cluster = new OperatedCluster().protect();
+  const returnedMs = 200_000;
+  fallBehind(cluster, { lagMs: 180_000 });
+  cluster.observations.members.set(n2, { status: "alive", sinceMs: returnedMs });
+  t.strictSame(reasonsOf(cluster, { nowMs: returnedMs + 59_000 }), []);
+  t.strictSame(reasonsOf(cluster, { nowMs: returnedMs + 60_000 }), ["volume_degraded"]);
+});
