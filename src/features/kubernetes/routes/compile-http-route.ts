@@ -60,9 +60,9 @@ export function compileParents(
   if (parentRefs.length > maxParents)
     findings.invalid("spec.parentRefs", parentRefs.length, `list at most ${maxParents} parents`);
   return parentRefs.map(
-    ({ kind = "", name, namespace = namespaceOf(route), sectionName, port }, i) => {
+    ({ kind = "", name = "", namespace = namespaceOf(route), sectionName, port }, i) => {
       const at = `spec.parentRefs[${i}]`;
-      checkName(findings, `${at}.name`, name, "dnsSubdomain");
+      checkName(findings, `${at}.name`, name || undefined, "dnsSubdomain");
       findings.oneOf(`${at}.kind`, kind, ["Gateway"]);
       if (findObject(view.state, { kind, namespace, name }) === undefined)
         findings.warn(
