@@ -38,6 +38,25 @@ t.test("removing a restricted route warns only if an open one takes over its pat
   t.strictSame((await preview(api, put([]))).warnings, []);
 });
 
+t.test("a route is not opened to the version that an update is to replace", async (t) => {
+  await using api = await KubeHarness.start();
+  const update = (route: object, service: object) => ({
+    ...put([]),
+    specs: toServices({ service: { "x-ingress": [route], ...service } }),
+  });
+  const withLogin = { environment: { LOGIN: "on" } };
+  api.cluster.submit(put([restricted]));
+  api.run();
+  const refusalOf = async (service: object) =>
+    (await preview(api, update(open, service))).refusal?.message;
+  t.match(await refusalOf(withLogin), /would serve the old version/);
+  t.equal(await refusalOf({ labels: { "traefik.enable": "false" } }), undefined);
+  api.cluster.submit(update(restricted, withLogin));
+  t.match(await refusalOf(withLogin), /would serve the old version/, "during the rollout");
+  api.run();
+  t.equal(await refusalOf(withLogin), undefined);
+});
+
 t.test("earlier releases neither see nor remove a restriction", async (t) => {
   await using api = await KubeHarness.start();
   const command = put([{ ...restricted, forward_auth: "http://auth" }]);

@@ -12,7 +12,13 @@ import {
   findFrontend,
   listPublishedPorts,
 } from "../../../model/state/frontends/frontend.ts";
-import { type ClusterState, memberStatus, sameValue } from "../../../model/state/index.ts";
+import {
+  type ClusterState,
+  memberStatus,
+  sameValue,
+  tasksOf,
+  templateOf,
+} from "../../../model/state/index.ts";
 import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
 import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import {
@@ -46,7 +52,7 @@ export function reviewRestrictions(
     .filter(({ rule }) => hasNewerRestriction(rule));
   const reviewed = [...new Set([...changed, ...submitted])];
   return [
-    ...toWarnings(describeOpened(change.after, listDiffering(before, after))),
+    ...reviewOpened(change, listDiffering(before, after)),
     ...toWarnings(describeOpenedFrontends(change)),
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
@@ -71,21 +77,37 @@ function listDiffering(
 }
 
 /** An older manifest can open a route unnoticed, also by leaving its path to a broader route. */
-function describeOpened(after: ClusterState, replaced: readonly Route[]): readonly string[] {
+function reviewOpened(change: ProposedChange, replaced: readonly Route[]): readonly Finding[] {
+  const { after } = change;
   if (replaced.length === 0) return [];
   // Restricted rules come first, since the others of a weighted route inherit from them.
   const routes = [...listRestrictedRules(after), ...listAllRules(after)];
   const router = new HostRouter(routes.map((value) => ({ ...value.rule, value })));
-  return replaced.flatMap(({ key, rule }) => {
+  return replaced.flatMap(({ key, rule }): Finding | [] => {
     const next = router.match(rule.host, rule.path)?.value;
     if (next === undefined) return [];
     if (splitServiceKey(next.key).namespace !== splitServiceKey(key).namespace) return [];
     const kept = listRestrictions(next.rule.options);
     const lost = listRestrictions(rule.options).filter((name) => !kept.includes(name));
     if (lost.length === 0) return [];
+    // Earlier releases accepted this for basic authentication.
+    if (kept.length === 0 && hasNewerRestriction(rule) && runsOtherVersion(change, next.key)) {
+      const message = `Without ${lost.join(" and ")}, ${hostRouteName(rule)} would serve the old version of ${next.key} to everyone, and keep doing so if the update fails. Deploy the new version with the restriction, and remove that once the rollout is complete.`;
+      return { kind: "error", code: "conflict", message };
+    }
     const effect = kept.length === 0 ? ", and is served to everyone" : "";
-    return `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
+    const message = `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
+    return { kind: "warning", message };
   });
+}
+
+/** Routes change at once, and containers later. Labels do not count, as they may be the route. */
+function runsOtherVersion({ after, services }: ProposedChange, key: ServiceKey): boolean {
+  const wanted = after.services.get(key)?.spec.template;
+  if (wanted === undefined || !services.has(key)) return false;
+  return tasksOf(after, key)
+    .filter(({ desired }) => desired === "running")
+    .some((task) => !sameValue({ ...templateOf(after, task), labels: wanted.labels }, wanted));
 }
 
 function describeOpenedFrontends(change: ProposedChange): readonly string[] {
