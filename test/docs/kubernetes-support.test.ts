@@ -57,6 +57,33 @@ Skein serves the API of Kubernetes 1.34 for applications. Custom resources, webh
 
 ${renderKinds(resources)}
 
+## Kubernetes' own tests
+
+Skein passes **247 of the 252** tests that apply to it among the \`[Conformance]\` and \`[NodeConformance]\` tests of Kubernetes 1.20.2. This is no certification: the tests are a selection, their framework was adapted, and newer features such as sidecars are not covered.
+
+| Failing test | Reason |
+|---|---|
+| Deployment: proportional scaling | It expects a rollout to a missing image to stop old pods, and added replicas to get that image too. Skein [keeps the old pods](../../how-to/update-a-service.md#checks-before-a-stop), and adds working ones |
+| ReplicationController: failure condition on exceeded quota | Skein refuses a workload above its quota when it is written, so no \`ReplicaFailure\` follows |
+| StatefulSet: recreate evicted | A pod with \`nodeName\` whose host port is taken stays Pending. The test expects it to fail and be recreated |
+| Garbage collector: dependents with two owners | A workload's pod cannot get a second owner |
+| DaemonSet: RollingUpdate | It compares a ControllerRevision byte by byte with the JSON of 1.20, which has \`creationTimestamp: null\`. Skein writes the bytes that kubectl 1.34 compares |
+
+Another 75 do not apply, or were not run:
+
+| Tests | Need |
+|--:|---|
+| 36 | CRDs, webhooks, aggregation or RuntimeClass |
+| 28 | adoption, orphaning, taints, quota scopes, writes to a status, or kinds that cannot be created |
+| 7 | a registry, the kubelet's exact back-off, or the Lease API, which is served but was not in the selection |
+| 4 | token Secrets, the output of kubectl 1.20, or a host that allows privileged containers |
+
+Each test ran once, up to nine at a time, on two nodes with Docker 20.10 and no outside route, using kubectl 1.34. Skein's test suite does not repeat this. The tests were built from Debian 12's source package \`kubernetes\`, with their assertions and timeouts, and with these changes:
+
+- Cloud providers, the suite-wide setup and the wait for a token Secret were removed, and public names and addresses were replaced.
+- The images were rebuilt from Debian packages, with BusyBox in place of httpd and nginx.
+- Two HostPath tests ran without privileged mode.
+
 ## Differences in API answers
 
 A test sends the same writes to Skein and to a real API server. It compares status codes, reasons, field paths, and objects with their \`managedFields\`, but not \`status\` or values that a server allocates. These differences are deliberate:
