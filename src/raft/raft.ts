@@ -329,7 +329,7 @@ export class Raft {
         if (state.role.kind === "leader") handleHeartbeatResponse(state, state.role, from, message);
         break;
       case "timeout_now":
-        this.#handleTimeoutNow();
+        this.campaignNow();
         break;
       default:
         assertNever(message);
@@ -439,6 +439,12 @@ export class Raft {
     log.append(entries);
     state.configurations.append(entries);
     preCampaign(state);
+  }
+
+  /** Starts an election that the voters answer even while they hear from a leader. */
+  campaignNow(): void {
+    const state = this.#state;
+    if (mayCampaign(state) && state.role.kind !== "leader") campaign(state, { isTransfer: true });
   }
 
   /** Starts a leadership transfer to a voter. Returns whether it started. */
@@ -655,11 +661,6 @@ export class Raft {
       becomeFollower(state, { term, leader: from });
     }
     state.electionElapsedTicks = 0;
-  }
-
-  #handleTimeoutNow(): void {
-    const state = this.#state;
-    if (mayCampaign(state) && state.role.kind !== "leader") campaign(state, { isTransfer: true });
   }
 }
 

@@ -84,11 +84,19 @@ function lastRound(nodes: readonly UpgradeCandidate[]): number {
   return Math.max(0, ...nodes.map(({ status }) => status?.round ?? 0));
 }
 
+/** `deferred` nodes should wait until a voter is upgraded, so they go last, their voters first. */
 export function sortForUpgrade<N extends UpgradeCandidate>(
   changes: readonly VersionChange<N>[],
   members: readonly Member[],
+  deferred: ReadonlySet<string> = new Set(),
 ): VersionChange<N>[] {
-  return sortForRestart(changes, ({ node }) => node.name, members);
+  const voters = new Set(members.filter(({ role }) => role === "voter").map(({ name }) => name));
+  const rankOf = ({ node: { name } }: VersionChange<N>) => {
+    if (!deferred.has(name)) return 0;
+    return voters.has(name) ? 1 : 2;
+  };
+  const byRole = sortForRestart(changes, ({ node }) => node.name, members);
+  return byRole.sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** Sorts by role, leader last. Within a role, the node that the CLI is connected to goes last. */

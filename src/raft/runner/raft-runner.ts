@@ -324,6 +324,11 @@ class Runner implements RaftRunner {
     return this.#raft.progress();
   }
 
+  campaign(): void {
+    this.#raft.campaignNow();
+    this.#pump();
+  }
+
   async transferLeadership({ signal }: Abortable): Promise<NodeId | undefined> {
     const { self, clock, timing } = this.#options;
     if (this.#raft.role !== "leader") throw changeRejectedError("not_leader");

@@ -130,6 +130,8 @@ export interface RaftRunner extends AsyncDisposable {
    * none took over in time. @throws RaftError `not_leader`.
    */
   transferLeadership(options: Abortable): Promise<NodeId | undefined>;
+  /** Starts an election as if the leader had transferred to this voter. It may be lost. */
+  campaign(): void;
 }
 
 export function isSameRaftStatus(left: RaftStatus, right: RaftStatus): boolean {

@@ -68,6 +68,11 @@ t.test(
       version("3"),
     );
     t.strictSame(describe(sortForUpgrade(changes, members)), ["follower 3", "voter 3", "leader 3"]);
+    t.strictSame(describe(sortForUpgrade(changes, members, new Set(["follower", "voter"]))), [
+      "leader 3",
+      "voter 3",
+      "follower 3",
+    ]);
     t.equal(findUpgradeBlocker(members), undefined);
     t.match(findUpgradeBlocker(members.slice(1)), /no leader/);
     t.match(

@@ -262,6 +262,18 @@ t.test("leadership moves to another voter on request", async (t) => {
   await dispose(nodes);
 });
 
+t.test("a voter with the whole log takes leadership by a campaign", async (t) => {
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+  const old = findLeader(nodes);
+  const [next] = others(nodes, old);
+  if (next === undefined) throw new Error("the test needs three nodes");
+  await next.runner.barrier(soon());
+  next.runner.campaign();
+  await whenStatus(old, ({ leader }) => leader !== undefined && leader !== old.id);
+  t.equal(findLeader(nodes).id, next.id);
+  await dispose(nodes);
+});
+
 t.test("a joint configuration can demote the leader itself", async (t) => {
   const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);

@@ -17,6 +17,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
+import { findExposedPrimaries, warnOfExposedVoters } from "../../upgrade/exposed-primaries.ts";
 import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
 import { awaitHealthyCluster, awaitVerification, switchNode } from "../../upgrade/switch-node.ts";
 import {
@@ -75,16 +76,18 @@ export async function upgrade(
   let plan = planFor(probed);
   let targets = probed;
   session.note(`In ${cluster}:\n`);
+  const exposed = await findExposedPrimaries(session, nodes);
   if (newPackage) {
+    warnOfExposedVoters(session, nodes, exposed);
     warnOfClusterVersion(session, plan.changes);
-    warnOfDowngrades(session, toRows(plan, nodes));
+    warnOfDowngrades(session, toRows(plan, nodes, exposed));
   }
 
   if (!dryRun) {
     if (plan.changes.length > 0 || probed.some(({ status }) => status?.onTrial))
       await confirm(session, {
         yes: options.yes,
-        preview: formatPlan(toRows(plan, nodes)),
+        preview: formatPlan(toRows(plan, nodes, exposed)),
         question: "Continue?",
       });
     const found =
@@ -96,7 +99,7 @@ export async function upgrade(
     targets = await awaitVerifications(session, found);
     plan = planFor(targets);
     if (lock !== undefined) {
-      await executePlan(session, { ...plan, newPackage, lock, watchMs });
+      await executePlan(session, { ...plan, newPackage, lock, watchMs, exposed });
       await upgradeLocalCli(session, newPackage).catch((error: unknown) =>
         session.note(
           `warning: the local CLI was not upgraded: ${messageOf(error)}\nThe nodes are not affected. Install the same version on this host.\n`,
@@ -104,7 +107,7 @@ export async function upgrade(
       );
     }
   }
-  const rows = toRows(plan, nodes);
+  const rows = toRows(plan, nodes, exposed);
   show(session, { isDryRun: dryRun, machines: rows }, () => {
     if (dryRun && rows.length > 0) return formatPlan(rows);
     if (newPackage) return `all nodes run ${newPackage.version.name}\n`;
@@ -119,8 +122,8 @@ function hasStatus({ status }: UpgradeTarget): boolean {
   return status !== undefined;
 }
 
-function toRows({ changes }: Plan, nodes: readonly NodeView[]) {
-  return sortForUpgrade(changes, nodes).map(({ node: { name, via, status }, to }) => {
+function toRows({ changes }: Plan, nodes: readonly NodeView[], exposed: ReadonlySet<string>) {
+  return sortForUpgrade(changes, nodes, exposed).map(({ node: { name, via, status }, to }) => {
     const from = status?.current.name ?? nodes.find((node) => node.name === name)?.version ?? "";
     return { name, from, to: to.name, via };
   });
@@ -197,7 +200,9 @@ async function executePlan(
     newPackage,
     lock,
     watchMs,
+    exposed,
   }: Plan & {
+    readonly exposed: ReadonlySet<string>;
     readonly newPackage: LoadedPackage | undefined;
     readonly lock: UpgradeLock;
     readonly watchMs: number;
@@ -209,10 +214,8 @@ async function executePlan(
       for (const { node: target } of changes) await stagePackage(session, target, newPackage);
     for (;;) {
       // Reorder each time, because the leader may have changed.
-      const [move, ...rest] = sortForUpgrade(
-        remaining,
-        await awaitHealthyCluster(session, upgradeStartTimeoutMs),
-      );
+      const nodes = await awaitHealthyCluster(session, upgradeStartTimeoutMs);
+      const [move, ...rest] = sortForUpgrade(remaining, nodes, exposed);
       if (move === undefined) return;
       await lock.renew();
       const { name } = move.to;

@@ -30,6 +30,7 @@ import {
 import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
+import { takeLeadershipFromOldRelease } from "../take-leadership.ts";
 import { upgradeHandlers } from "../upgrade-handlers.ts";
 import { packageRootOf, takeVerificationFailure } from "./launch-daemon.ts";
 import { NodeUpgrader } from "./node-upgrader.ts";
@@ -132,6 +133,7 @@ export function startUpgrades(
       return await runUpgradeSelfCheck(context, { ...deps, verification, report });
     }
     versions.finalize();
+    takeLeadershipFromOldRelease(context, { signal }).catch(onError);
     if (proxy.hasStarted) return;
     await whenCell(deps.routesIndex, (index) => index > 0, { signal });
     await upgradeProxy(context);
