@@ -76,7 +76,7 @@ export async function upgrade(
   let plan = planFor(probed);
   let targets = probed;
   session.note(`In ${cluster}:\n`);
-  const exposed = await findExposedPrimaries(session, nodes);
+  const exposed = rollback ? new Set<string>() : await findExposedPrimaries(session, nodes);
   if (newPackage) {
     warnOfExposedVoters(session, nodes, exposed);
     warnOfClusterVersion(session, plan.changes);
