@@ -13,7 +13,6 @@ import { startFileSync } from "../features/file-sync/io/start-file-sync.ts";
 import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
-import { addSavedClasses } from "../features/kubernetes/io/saved-classes.ts";
 import { startSavingLogs } from "../features/logs/saved/io/start-saving-logs.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
 import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
@@ -224,7 +223,8 @@ function startWorkloadFeatures(
       handlers: bindHandlers(objectBackupHandlers, {
         ...context,
         resealSecret: secrets.resealSecret,
-        addSavedClasses,
+        addSavedClasses: async (saved) =>
+          (await import("../features/kubernetes/io/saved-classes.ts")).addSavedClasses(saved),
       }),
     },
     { handlers: bindHandlers(blobHandlers, context.content) },

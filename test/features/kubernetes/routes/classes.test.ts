@@ -247,10 +247,7 @@ t.test("objects of release 0.3 keep serving with an alert, until an admin decide
 t.test("an object from a backup of 0.3 is restricted from its first moment", async (t) => {
   await using kube = await KubeHarness.start();
   await decide(kube, "internal", office);
-  await restore(
-    kube,
-    await Promise.all((await saveWithoutClasses(site("internal"))).map(addSavedClasses)),
-  );
+  await restore(kube, (await saveWithoutClasses(site("internal"))).map(addSavedClasses));
   t.same(listAudiences(kube), office);
 });
 
@@ -265,7 +262,7 @@ t.test("restored objects admit nobody while their class or Gateway is missing", 
   await decide(kube, "nginx", office);
   const saved = exportObjects(kube.cluster.state).filter(({ object }) => object.kind !== "Gateway");
   await using restored = await KubeHarness.start();
-  await restore(restored, await Promise.all(saved.map(addSavedClasses)));
+  await restore(restored, saved.map(addSavedClasses));
   await inspectObjects(restored);
   await restored.apply(site("nginx", { note: "edited" }));
   t.same(listAudiences(restored), ["nobody"]);
