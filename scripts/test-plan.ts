@@ -31,7 +31,7 @@ function hasTag(file: string, tag: Tier | (typeof modes)[number]): boolean {
   return tags.includes(tag);
 }
 
-export function tierOf(file: string): Tier {
+function tierOf(file: string): Tier {
   const tagged = tiers.find((tier) => hasTag(file, tier));
   if (tagged !== undefined) return tagged;
   if (file.startsWith("test/e2e/")) return "full";

@@ -222,7 +222,7 @@ export const plantedRaftBugs: readonly PlantedRaftBug[] = [
   },
   {
     name: "confirms a read with the previous round",
-    section: "etcd #20418",
+    section: "dissertation §6.4",
     seeds: 1_500,
     rules: { mayServeRead: ({ context, confirmed }) => context <= confirmed + 1 },
   },

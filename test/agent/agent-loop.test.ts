@@ -279,21 +279,18 @@ t.test("container and engine failures", async (t) => {
     t.strictSame(agent.statuses.get(), []);
   });
 
-  t.test(
-    "[B2] a container that is removed or killed externally restarts within a second",
-    async (t) => {
-      await using harness = new AgentHarness();
-      const agent = await harness.start();
-      for (let i = 0; i < 8; i += 1) {
-        await harness.clock.advance(1_500);
-        if (i % 2 === 0) harness.host.remove(harness.running[0]?.id ?? "");
-        else harness.crash(137);
-        await harness.clock.advance(500);
-        t.equal(harness.running.length, 1);
-      }
-      t.match(only(agent.statuses.get()), { phase: "running", restarts: 8 });
-    },
-  );
+  t.test("a container that is removed or killed externally restarts within a second", async (t) => {
+    await using harness = new AgentHarness();
+    const agent = await harness.start();
+    for (let i = 0; i < 8; i += 1) {
+      await harness.clock.advance(1_500);
+      if (i % 2 === 0) harness.host.remove(harness.running[0]?.id ?? "");
+      else harness.crash(137);
+      await harness.clock.advance(500);
+      t.equal(harness.running.length, 1);
+    }
+    t.match(only(agent.statuses.get()), { phase: "running", restarts: 8 });
+  });
 
   t.test("exit code 0 completes the task unless the policy always restarts", async (t) => {
     for (const condition of ["on-failure", "none"] as const) {
@@ -564,7 +561,7 @@ t.test("health", async (t) => {
     message: "GET /healthz answered with status 500.",
   };
 
-  t.test("[G4] is starting until the first pass, then healthy", async (t) => {
+  t.test("is starting until the first pass, then healthy", async (t) => {
     await using harness = new AgentHarness({ template: { healthCheck } });
     harness.probeResult = failing;
     const agent = await harness.start();
@@ -589,7 +586,7 @@ t.test("health", async (t) => {
     t.ok(sinceMs < harness.clock.now() - 3_000, "and does not move while it is healthy");
   });
 
-  t.test("[G2] an unhealthy container is reported, restarted and healthy again", async (t) => {
+  t.test("an unhealthy container is reported, restarted and healthy again", async (t) => {
     const program: MemoryHostOptions["program"] = (process) => process.onSignal(() => undefined);
     const slow = { healthCheck, stopGracePeriodMs: 1_000 };
     await using harness = new AgentHarness({ template: slow, host: { program } });
@@ -651,7 +648,7 @@ t.test("health", async (t) => {
     t.equal(again.containerId, paused.containerId);
   });
 
-  t.test("[B6] a task that never passes its check eventually fails", async (t) => {
+  t.test("a task that never passes its check eventually fails", async (t) => {
     await using harness = new AgentHarness({ template: { healthCheck } });
     harness.probeResult = failing;
     const agent = await harness.start();
@@ -695,7 +692,7 @@ t.test("health", async (t) => {
     t.equal(harness.running[0]?.id, before?.id);
   });
 
-  t.test("[G1] a command check runs inside the container", async (t) => {
+  t.test("a command check runs inside the container", async (t) => {
     const commands: (readonly string[])[] = [];
     const exec: MemoryHostOptions["exec"] = (_request, argv) => {
       commands.push(argv);

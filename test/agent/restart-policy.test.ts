@@ -79,7 +79,7 @@ const cases: readonly {
     expected: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1_000],
   },
   {
-    name: "[B3] a working container restarts immediately after any number of kills",
+    name: "a working container restarts immediately after any number of kills",
     policy: any,
     ends: times(30, { cause: "killed", failure, uptimeMs: 12_000 }),
     expected: Array.from({ length: 30 }, () => 0),

@@ -26,7 +26,7 @@ const cases: readonly (readonly [name: string, lines: string, expected: RegExp])
   ["the tag latest", "image: r:5000/web:latest", /not pinned to a version/],
   ["no health check", "ports: ['80:80']", /^c\.yaml:2:3: .* unless its image has a health check/],
   [
-    "[G5] a very short health check interval",
+    "a very short health check interval",
     "healthcheck: {test: a, interval: 100ms, timeout: 50ms}",
     /^c\.yaml:7:18: the health check runs every 100 ms/,
   ],

@@ -10,21 +10,14 @@ const blocksOf = (language: string): readonly string[] =>
     ([, text = ""]) => text,
   );
 
-t.test(
-  "[M10] the README goes from an image to a page with a manifest and one command",
-  async (t) => {
-    const [text = ""] = blocksOf("yaml");
-    const parsed = parseManifest({ files: [{ name: "compose.yaml", text }], environment: {} });
-    t.equal(parsed.kind, "valid");
-    t.match(text, /^ +image: /m);
-    const steps = blocksOf("sh").find((block) => block.includes("skein up"));
-    t.match(
-      steps,
-      /skein up -f compose\.yaml\n[^\n]*curl http/,
-      "one deployment, then one request",
-    );
-  },
-);
+t.test("the README goes from an image to a page with a manifest and one command", async (t) => {
+  const [text = ""] = blocksOf("yaml");
+  const parsed = parseManifest({ files: [{ name: "compose.yaml", text }], environment: {} });
+  t.equal(parsed.kind, "valid");
+  t.match(text, /^ +image: /m);
+  const steps = blocksOf("sh").find((block) => block.includes("skein up"));
+  t.match(steps, /skein up -f compose\.yaml\n[^\n]*curl http/, "one deployment, then one request");
+});
 
 t.test("the README names commands that there are", async (t) => {
   const program = makeProgram("0.0.0");

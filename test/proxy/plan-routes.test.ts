@@ -139,7 +139,7 @@ const cases: readonly {
     expected: ["a", "b", "c"],
   },
   {
-    name: "[E6] includes only the revision that has the traffic",
+    name: "includes only the revision that has the traffic",
     args: [
       [
         { id: "a", node: "n1" },
@@ -151,7 +151,7 @@ const cases: readonly {
     expected: ["a", "c"],
   },
   {
-    name: "[E6] switches traffic when the desired state does",
+    name: "switches traffic when the desired state does",
     args: [
       [
         { id: "a", node: "n1" },

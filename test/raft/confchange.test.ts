@@ -117,7 +117,7 @@ const cases: readonly {
     step: "{1}",
   },
   {
-    name: "a learner is kept while voters change (etcd #18347)",
+    name: "a learner is kept while voters change",
     current: "12+45",
     target: "123+45",
     step: "{1,2,3|1,2 +4,5}",

@@ -232,16 +232,13 @@ t.test("a follower commits only entries known to match (HandleMsgApp)", async (t
   }
 });
 
-t.test(
-  "a disk that lost acknowledged entries is noticed, with the remedy (etcd #10166)",
-  async (t) => {
-    const cluster = new CoreCluster(three);
-    cluster.elect("a");
-    const { term, lastIndex } = cluster.raft("b");
-    const late = { kind: "heartbeat" as const, term, commitIndex: lastIndex + 1, readContext: 0 };
-    t.throws(() => cluster.step("b", "a", late), /data directory lost entries.*join again/);
-  },
-);
+t.test("a disk that lost acknowledged entries is noticed, with the remedy", async (t) => {
+  const cluster = new CoreCluster(three);
+  cluster.elect("a");
+  const { term, lastIndex } = cluster.raft("b");
+  const late = { kind: "heartbeat" as const, term, commitIndex: lastIndex + 1, readContext: 0 };
+  t.throws(() => cluster.step("b", "a", late), /data directory lost entries.*join again/);
+});
 
 t.test("a node with an empty log never campaigns", async (t) => {
   const raft = new Raft({

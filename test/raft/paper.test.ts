@@ -101,7 +101,7 @@ t.test(
   },
 );
 
-t.test("a single voter applies nothing before its own write (etcd #14370)", async (t) => {
+t.test("a single voter applies nothing before its own write", async (t) => {
   const cluster = new CoreCluster({ voters: ["a"] });
   cluster.elect("a");
   cluster.node("a").holdsWrites = true;
@@ -435,7 +435,7 @@ t.test("a removed node still campaigns while its removal is not committed", asyn
   t.equal(cluster.raft("b").role, "leader", "after the transfer");
 });
 
-t.test("a promoted learner that does not know it yet votes (etcd #10998)", async (t) => {
+t.test("a promoted learner that does not know it yet votes", async (t) => {
   const cluster = new CoreCluster({ ...three, others: ["d"] });
   const lastEntry = { index: 5, term: 2 };
   cluster.step("d", "a", { kind: "vote_request", term: 3, lastEntry, isTransfer: false });
@@ -466,19 +466,16 @@ t.test("a slow write does not mark superseded entries as stored (etcd's ABA race
   t.equal(node.storage.term(2), 3);
 });
 
-t.test(
-  "in-flight appends are limited, and the commit index still arrives (etcd #14633)",
-  async (t) => {
-    const limits = { messageBytes: 1, inFlight: { messages: 3, bytes: 1_000_000 } };
-    const cluster = new CoreCluster({ ...three, limits });
-    cluster.elect("a");
-    for (let number = 0; number < 20; number += 1) cluster.propose("a", `${number}`);
-    const toB = cluster.waiting.filter(({ to }) => to === "b");
-    t.equal(toB.length, 3);
-    cluster.deliver();
-    t.equal(cluster.texts("b").length, 20);
-  },
-);
+t.test("in-flight appends are limited, and the commit index still arrives", async (t) => {
+  const limits = { messageBytes: 1, inFlight: { messages: 3, bytes: 1_000_000 } };
+  const cluster = new CoreCluster({ ...three, limits });
+  cluster.elect("a");
+  for (let number = 0; number < 20; number += 1) cluster.propose("a", `${number}`);
+  const toB = cluster.waiting.filter(({ to }) => to === "b");
+  t.equal(toB.length, 3);
+  cluster.deliver();
+  t.equal(cluster.texts("b").length, 20);
+});
 
 t.test("proposals that cannot be committed are bounded", async (t) => {
   const cluster = new CoreCluster({ ...three, limits: { uncommittedBytes: 100 } });

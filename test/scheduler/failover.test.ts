@@ -344,7 +344,7 @@ t.test("a fenced service", async (t) => {
   });
 });
 
-t.test("[B6] a terminally failed task is replaced on another node", async (t) => {
+t.test("a terminally failed task is replaced on another node", async (t) => {
   const cluster = singleReplica({});
   const [first] = cluster.running();
   if (first !== undefined) cluster.fail(first.id, "exited with code 1, six times in a row");

@@ -5,7 +5,7 @@ import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { all, FakeCluster, web } from "./fake-cluster.ts";
 
-t.test("[D5] a global service runs once on every node", async (t) => {
+t.test("a global service runs once on every node", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
   cluster.put({ mode: { kind: "global" } });
   cluster.run(4_000);
@@ -49,7 +49,7 @@ t.test("[D5] a global service runs once on every node", async (t) => {
   });
 });
 
-t.test("[D5] an update continues if the node with its first new task is lost", async (t) => {
+t.test("an update continues if the node with its first new task is lost", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
   cluster.put({ mode: { kind: "global" } });
   cluster.run(4_000);
@@ -67,7 +67,7 @@ t.test("[D5] an update continues if the node with its first new task is lost", a
 });
 
 t.test(
-  "[D5] a node without capacity for its global task is reported, and the others run theirs",
+  "a node without capacity for its global task is reported, and the others run theirs",
   async (t) => {
     const cluster = new FakeCluster(["n1", "n2"]);
     cluster.setCapacity("n1", { cpuMillis: 100, memoryBytes: 2 ** 30 });
@@ -93,20 +93,17 @@ t.test(
   },
 );
 
-t.test(
-  "[D5] a node without capacity for the next revision does not block the others",
-  async (t) => {
-    const cluster = new FakeCluster(["n1", "n2", "n3"]);
-    cluster.setCapacity("n1", { cpuMillis: 1_000, memoryBytes: 2 ** 30 });
-    const reservations = { cpuMillis: 600 };
-    cluster.put({ mode: { kind: "global" }, template: template({ reservations }) });
-    cluster.run(5_000);
-    cluster.put({ mode: { kind: "global" }, template: template({ image: "web:2", reservations }) });
-    cluster.run(60_000);
-    const revisions = cluster.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
-    t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
-  },
-);
+t.test("a node without capacity for the next revision does not block the others", async (t) => {
+  const cluster = new FakeCluster(["n1", "n2", "n3"]);
+  cluster.setCapacity("n1", { cpuMillis: 1_000, memoryBytes: 2 ** 30 });
+  const reservations = { cpuMillis: 600 };
+  cluster.put({ mode: { kind: "global" }, template: template({ reservations }) });
+  cluster.run(5_000);
+  cluster.put({ mode: { kind: "global" }, template: template({ image: "web:2", reservations }) });
+  cluster.run(60_000);
+  const revisions = cluster.running().map(({ nodeId, revision }) => `${nodeId} ${revision}`);
+  t.strictSame(revisions.sort(), ["n1 1", "n2 2", "n3 2"]);
+});
 
 t.test("a global service's percentages are relative to its eligible nodes", async (t) => {
   const updated = (image: string, update: Partial<ServiceSpec["update"]>) => {

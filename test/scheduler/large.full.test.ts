@@ -1,7 +1,7 @@
 import t from "tap";
 import { FakeCluster } from "./fake-cluster.ts";
 
-t.test("[A9] 2,000 tasks are placed on 100 nodes within 30 s", async (t) => {
+t.test("2,000 tasks are placed on 100 nodes within 30 s", async (t) => {
   const names = Array.from({ length: 100 }, (_, number) => `n${number + 1}`);
   const cluster = new FakeCluster(names, { seed: 1 });
   cluster.put({ mode: { kind: "replicated", replicas: 2_000 } });

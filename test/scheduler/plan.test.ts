@@ -161,7 +161,7 @@ function constraint(
 }
 
 t.test("scaling", async (t) => {
-  t.test("[B4] 3 to 5 keeps the three and adds two in the free slots", async (t) => {
+  t.test("3 to 5 keeps the three and adds two in the free slots", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"]);
     cluster.put();
     cluster.run(3_000);
@@ -175,7 +175,7 @@ t.test("scaling", async (t) => {
     );
   });
 
-  t.test("[B5] 5 to 2 stops the unhealthy one first, then the newest", async (t) => {
+  t.test("5 to 2 stops the unhealthy one first, then the newest", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"]);
     cluster.put();
     cluster.run(3_000);
@@ -195,7 +195,7 @@ t.test("scaling", async (t) => {
     );
   });
 
-  t.test("[B5] among equal tasks, one on the fullest node is stopped", async (t) => {
+  t.test("among equal tasks, one on the fullest node is stopped", async (t) => {
     const cluster = new FakeCluster(["n1", "n2"]);
     cluster.put({ mode: replicas(3) });
     cluster.run(3_000);

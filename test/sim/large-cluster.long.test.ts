@@ -8,7 +8,7 @@ import { notLong } from "../tier.ts";
 
 const skip = notLong ?? false;
 
-t.test("[A9] 100 daemons converge on 2,000 running tasks within 30 s", { skip }, async (t) => {
+t.test("100 daemons converge on 2,000 running tasks within 30 s", { skip }, async (t) => {
   const random = seededRandom(1);
   const swarm = { ...drawClusterSwarm(random), nodes: 100 };
   const ignore = () => undefined;

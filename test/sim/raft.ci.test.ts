@@ -17,7 +17,7 @@ const variantSeeds = perTier({ gate: 5, full: 50 });
 /** Bugs that need more seeds are covered only by `npm run sim -- --planted`. */
 const maxSeedsHere = isLong ? 1_500 : 500;
 
-t.test("[A7] Raft's safety properties hold in simulated runs, and all runs recover", async (t) => {
+t.test("Raft's safety properties hold in simulated runs, and all runs recover", async (t) => {
   const fresh = freshSeed();
   t.comment(`fresh seeds from ${fresh}: SIM_FROM=${fresh} repeats them`);
   for (const [first, count] of [

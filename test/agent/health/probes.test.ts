@@ -18,7 +18,7 @@ async function listen(t: Test, server: Server): Promise<number> {
 
 const address = "127.0.0.1";
 
-t.test("[G1] http passes with a status from 200 to 399 and fails with others", async (t) => {
+t.test("http passes with a status from 200 to 399 and fails with others", async (t) => {
   const server = createServer((request, response) => {
     response.writeHead(Number(request.url?.slice(1))).end("body");
   });
@@ -38,7 +38,7 @@ t.test("[G1] http passes with a status from 200 to 399 and fails with others", a
   }
 });
 
-t.test("[G1] tcp passes on an open port and fails on a closed one", async (t) => {
+t.test("tcp passes on an open port and fails on a closed one", async (t) => {
   const server = createTcpServer((socket) => socket.end());
   const port = await listen(t, server);
   const { signal } = new AbortController();

@@ -272,49 +272,46 @@ t.test("a dry run and an unchanged deploy leave the state unchanged", async (t) 
   t.equal(state.get().index, index);
 });
 
-t.test(
-  "[B9] removing services by name, by list and by namespace removes nothing else",
-  async (t) => {
-    const { client, state } = await startApi(t);
-    const data = { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const;
-    const services = [
-      serviceSpec({ name: "web" }),
-      serviceSpec({ name: "db", template: template({ mounts: [data] }) }),
-      serviceSpec({ name: "api" }),
-      serviceSpec({ namespace: "shop2", name: "web" }),
-    ];
-    const query = { queue: "true" } as const;
-    const put = () =>
-      client.call("applyServices", { query, body: { services, dryRun: false }, signal });
-    const left = () => [...state.get().services.keys()].toSorted();
-    await put();
-    const one = { namespace: "shop", name: "web" };
-    const several = [one, { namespace: "shop", name: "db" }, { namespace: "shop", name: "gone" }];
-    const removed = await client.call("removeServices", {
-      query,
-      body: { services: several },
-      signal,
-    });
-    t.strictSame(removed.removed, ["shop/web", "shop/db"]);
-    t.strictSame(removed.volumes, [{ volume: "shop_data", nodes: [] }]);
-    t.strictSame(left(), ["shop/api", "shop2/web"]);
-    await t.rejects(client.call("removeServices", { query, body: { services: several }, signal }), {
-      code: "not_found",
-      message: /None of these services exists/,
-    });
-    await put();
-    await client.call("removeService", { params: one, query, signal });
-    t.strictSame(left(), ["shop/api", "shop/db", "shop2/web"]);
-    await client.call("removeNamespace", { params: { namespace: "shop" }, query, signal });
-    t.strictSame(left(), ["shop2/web"]);
-    await t.rejects(
-      client.call("removeNamespace", { params: { namespace: "shop" }, query, signal }),
-      { code: "not_found" },
-    );
-  },
-);
+t.test("removing services by name, by list and by namespace removes nothing else", async (t) => {
+  const { client, state } = await startApi(t);
+  const data = { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const;
+  const services = [
+    serviceSpec({ name: "web" }),
+    serviceSpec({ name: "db", template: template({ mounts: [data] }) }),
+    serviceSpec({ name: "api" }),
+    serviceSpec({ namespace: "shop2", name: "web" }),
+  ];
+  const query = { queue: "true" } as const;
+  const put = () =>
+    client.call("applyServices", { query, body: { services, dryRun: false }, signal });
+  const left = () => [...state.get().services.keys()].toSorted();
+  await put();
+  const one = { namespace: "shop", name: "web" };
+  const several = [one, { namespace: "shop", name: "db" }, { namespace: "shop", name: "gone" }];
+  const removed = await client.call("removeServices", {
+    query,
+    body: { services: several },
+    signal,
+  });
+  t.strictSame(removed.removed, ["shop/web", "shop/db"]);
+  t.strictSame(removed.volumes, [{ volume: "shop_data", nodes: [] }]);
+  t.strictSame(left(), ["shop/api", "shop2/web"]);
+  await t.rejects(client.call("removeServices", { query, body: { services: several }, signal }), {
+    code: "not_found",
+    message: /None of these services exists/,
+  });
+  await put();
+  await client.call("removeService", { params: one, query, signal });
+  t.strictSame(left(), ["shop/api", "shop/db", "shop2/web"]);
+  await client.call("removeNamespace", { params: { namespace: "shop" }, query, signal });
+  t.strictSame(left(), ["shop2/web"]);
+  await t.rejects(
+    client.call("removeNamespace", { params: { namespace: "shop" }, query, signal }),
+    { code: "not_found" },
+  );
+});
 
-t.test("[L3] a quota can be set, listed, enforced and removed", async (t) => {
+t.test("a quota can be set, listed, enforced and removed", async (t) => {
   const { client } = await startApi(t);
   const params = { namespace: "shop" };
   const quota = { tasks: 4, services: 1 };
@@ -886,7 +883,7 @@ t.test("why and plan reflect the scheduler; history and rollback reflect revisio
   });
 });
 
-t.test("[J7] an image is pinned to its digest when it is accepted", async (t) => {
+t.test("an image is pinned to its digest when it is accepted", async (t) => {
   const { client } = await startApi(t);
   const put = async (image: string, dryRun = false) => {
     const services = [serviceSpec({ template: template({ image }) })];
@@ -928,7 +925,7 @@ t.test("[J7] an image is pinned to its digest when it is accepted", async (t) =>
   );
 });
 
-t.test("[J7] promotion keeps the source's digest instead of resolving the tag again", async (t) => {
+t.test("promotion keeps the source's digest instead of resolving the tag again", async (t) => {
   const { client, state } = await startApi(t);
   const mounts = [
     { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const,

@@ -142,7 +142,7 @@ const cases: readonly {
 
 for (const { phase, status, member = "alive", forMs = 0, ready = "" } of cases) {
   const description = `${status?.phase ?? "unreported"} on a node that is ${member} for ${forMs} ms`;
-  t.test(`[D2] a pod that is ${description} is shown as ${phase}`, async (t) => {
+  t.test(`a pod that is ${description} is shown as ${phase}`, async (t) => {
     const snapshot = { ...facts(status, member), nowMs: forMs };
     t.equal(taskViews(snapshot, {})[0]?.phase, phase);
     t.match(await printTasks(snapshot), new RegExp(`web\\.1 +\\w+ ${ready}.*${phase}`));
@@ -152,7 +152,7 @@ for (const { phase, status, member = "alive", forMs = 0, ready = "" } of cases) 
   });
 }
 
-t.test("[D2] a task on a node with an unresponsive engine is Unknown", async (t) => {
+t.test("a task on a node with an unresponsive engine is Unknown", async (t) => {
   const snapshot = facts({}, "alive");
   const reports = new Map(
     [...snapshot.observations.reports].map(([id, report]) => [
@@ -166,7 +166,7 @@ t.test("[D2] a task on a node with an unresponsive engine is Unknown", async (t)
   );
 });
 
-t.test("[C4] [D2] unschedulable replicas are shown as Pending, with the reason", async (t) => {
+t.test("unschedulable replicas are shown as Pending, with the reason", async (t) => {
   const snapshot = facts({}, "alive");
   const mode = { kind: "replicated", replicas: 3 } as const;
   const scaled = serviceSpec({ ...spec, mode });
@@ -182,7 +182,7 @@ t.test("[C4] [D2] unschedulable replicas are shown as Pending, with the reason",
   );
 });
 
-t.test("[D2] a stopped task without a container is not shown as pending", async (t) => {
+t.test("a stopped task without a container is not shown as pending", async (t) => {
   const snapshot = facts(undefined, "alive");
   const stopped = task({ desired: "stopped" });
   const state = { ...snapshot.state, tasks: new Map([[stopped.id, stopped]]) };

@@ -28,7 +28,7 @@ function buildSpec(options: RunFlags, directory = "/", note: Session["note"] = (
   return buildRunSpec(session, target, options);
 }
 
-t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) => {
+t.test("a one-off is a single-attempt job that starts attached", async (t) => {
   matchWhole(
     t,
     await buildSpec({ rm: true, interactive: true, tty: true, env: ["A=$1", "HERE", "NONE"] }),

@@ -38,7 +38,7 @@ function createUser(t: Test) {
   return { session, environment, printed, file: join(HOME, ".config/skein/contexts.json") };
 }
 
-t.test("[M6] flags override variables, which override the current context", async (t) => {
+t.test("flags override variables, which override the current context", async (t) => {
   const { environment } = createUser(t);
   const cases: readonly (readonly [
     flags: object,
@@ -128,7 +128,7 @@ t.test(
 );
 
 t.test(
-  "[M6] x-context matches the cluster's name, or the context's if the cluster has none",
+  "x-context matches the cluster's name, or the context's if the cluster has none",
   async (t) => {
     const isRefused = (expected: string, clusterName: string | undefined, context?: string) => {
       const status = { clusterId: "c1", clusterName, node: { name: "n1" }, nodes: { total: 1 } };

@@ -55,7 +55,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     }
   });
 
-  await t.test("[M2] [N2] any node lists all tasks, filtered by namespace", async (t) => {
+  await t.test("any node lists all tasks, filtered by namespace", async (t) => {
     const tasks = await n3.json<TaskView[]>("ps", "-n", "many");
     t.strictSame(tasks.map(({ node, status }) => `${node} ${status}`).sort(), [
       "n1 running",
@@ -66,7 +66,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     t.match(table, /^\S*db\.1 +running .* calm .*^\S*web\.\d +running .* many /ms);
   });
 
-  await t.test("[N3] any node lists a task's events, filtered by reason and time", async (t) => {
+  await t.test("any node lists a task's events, filtered by reason and time", async (t) => {
     const listEvents = (...more: readonly string[]) =>
       n3.json<EventView[]>("events", "dies/web.1", "--reason", "Restarted", ...more);
     const events = await listEvents("--since", "1h");

@@ -71,7 +71,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   await run("skein up");
 
   await t.test(
-    "[M11] a node runs one daemon and its proxy, and needs only the cluster port",
+    "a node runs one daemon and its proxy, and needs only the cluster port",
     async (t) => {
       for (const { pid = 0, address } of [n1, n2]) {
         t.match(await request({ host: address, port }), /^version 1/);
@@ -106,7 +106,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   );
   const documented = new OpenApiValidator(document);
 
-  await t.test("[A8] commands use only the documented API", async (t) => {
+  await t.test("commands use only the documented API", async (t) => {
     const lines = [
       ...[
         "status",

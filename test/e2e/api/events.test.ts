@@ -66,7 +66,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     list.some((event) => event.reason === reason);
 
   await t.test(
-    "[G3] a failed probe produces Unhealthy with its output, then Restarted and Healthy",
+    "a failed probe produces Unhealthy with its output, then Restarted and Healthy",
     async (t) => {
       const result = await up({ sick: { ...shell("exec sleep 1000"), healthcheck: check } });
       t.equal(result.status, 0, result.stderr);
@@ -96,7 +96,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
 
   let failedOn = "";
   await t.test(
-    "[B6] a crashing task is restarted with backoff, marked failed and rescheduled",
+    "a crashing task is restarted with backoff, marked failed and rescheduled",
     async (t) => {
       await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
       const list = await until(n2, "crash.1", (all) => has(all, "Moved"));

@@ -62,7 +62,7 @@ async function start(t: Test) {
 }
 
 t.test(
-  "[I1] [I2] replicas follow a load of 2, 200 and 2 clients on three nodes",
+  "replicas follow a load of 2, 200 and 2 clients on three nodes",
   { skip, timeout },
   async (t) => {
     const { cluster, until, steps, clients } = await start(t);
@@ -120,7 +120,7 @@ t.test(
   },
 );
 
-t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout }, async (t) => {
+t.test("a service scales to zero and wakes on three nodes", { skip, timeout }, async (t) => {
   const { cluster, until, steps, clients } = await start(t);
   const sleeps = { min: 0, max: 1, idle: "2s" };
   const untilAsleep = (name: string) =>

@@ -48,7 +48,7 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
   await up("1");
 
   await t.test(
-    "[F6] 300 requests to one node give each of three replicas about 100",
+    "300 requests to one node give each of three replicas about 100",
     { timeout },
     async (t) => {
       const groups = byReplica(await hosts.request(at(8080).slice(2), 300));
@@ -74,7 +74,7 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
   });
 
   await t.test(
-    "[E2] no request fails during a rolling update at 500 requests/s",
+    "no request fails during a rolling update at 500 requests/s",
     { timeout },
     async (t) => {
       const samples = await during(500, () => up("3"));

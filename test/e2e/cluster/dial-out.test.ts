@@ -68,7 +68,7 @@ services:
     await watch.until("it votes", 60_000, async () => (await watch.voters(1)) === 3);
   });
 
-  await t.test("[A10] serves its tasks through every other node", async (t) => {
+  await t.test("serves its tasks through every other node", async (t) => {
     const up = await watch.skein(2, "up", "-f", file);
     t.equal(up.status, 0, up.stderr);
     const samples = await hosts.request(targets, 40);
@@ -94,7 +94,7 @@ services:
     t.match(stdout, /\(m3\) \| from behind the wall/);
   });
 
-  await t.test("[D8] accepts exec from other nodes", async (t) => {
+  await t.test("accepts exec from other nodes", async (t) => {
     const ran = await watch.skein(2, "exec", "talker", "sh", "-c", "echo inside; exit 7");
     t.match(ran, { status: 7, stdout: "inside\n" }, ran.stderr);
   });

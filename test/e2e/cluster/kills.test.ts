@@ -115,7 +115,7 @@ async function startCluster(t: Test, hosts: TestHosts, watch: ClusterObserver): 
 }
 
 t.test(
-  `[B3] after each of ${kills} random kills, the replica counts recover and are never exceeded`,
+  `after each of ${kills} random kills, the replica counts recover and are never exceeded`,
   { skip, timeout: kills * 4_000 + 240_000 },
   async (t) => {
     t.comment(`seed ${seed} (repeats the choices, but not the host's timing)`);

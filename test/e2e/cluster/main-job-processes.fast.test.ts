@@ -59,7 +59,7 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
   }
   await formCluster(n1, [n2, n3]);
 
-  await t.test("[A1] [C2] replicas are spread, and every node routes to all of them", async (t) => {
+  await t.test("replicas are spread, and every node routes to all of them", async (t) => {
     t.match(await up(n2, 1), { status: 0 });
     await untilServed(nodes, 1, 3);
     t.strictSame((await runningTasks(n2)).map(({ node }) => node).sort(), ["n1", "n2", "n3"]);
@@ -67,11 +67,11 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
     t.equal((await n1.skein("logs", "shop/web")).stdout.match(/version 1 listens/g)?.length, 3);
   });
 
-  await t.test("[B1] deploying the same file again changes nothing", async (t) => {
+  await t.test("deploying the same file again changes nothing", async (t) => {
     t.match(await up(n3, 1), { status: 0, stdout: /no changes/ });
   });
 
-  await t.test("[E1] a rolling update under load fails no request", async (t) => {
+  await t.test("a rolling update under load fails no request", async (t) => {
     const update = up(n1, 2);
     const bodies: string[] = [];
     do bodies.push(...(await Promise.all(nodes.map(get))));
@@ -82,7 +82,7 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
     await untilServed(nodes, 2, 3);
   });
 
-  await t.test("[A5] a killed leader and its replica are replaced, and it rejoins", async (t) => {
+  await t.test("a killed leader and its replica are replaced, and it rejoins", async (t) => {
     const views = await n1.json<readonly NodeView[]>("node", "ls");
     const leader = nodes.find(({ name }) =>
       views.some((view) => view.name === name && view.role === "leader"),

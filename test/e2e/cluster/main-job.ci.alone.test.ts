@@ -98,7 +98,7 @@ services:
   });
 
   await t.test(
-    "[A1] [A2] [C2] [F1] [F6] 2. replicas are spread over the nodes, and every node serves requests",
+    "2. replicas are spread over the nodes, and every node serves requests",
     async (t) => {
       const up = await hosts.skein(2, "up", "-f", compose("1"));
       t.equal(up.status, 0, up.stderr);
@@ -124,38 +124,35 @@ services:
     },
   );
 
-  await t.test(
-    "[C2] 2. six equal tasks are spread evenly, and a busier node gets fewer",
-    async (t) => {
-      const spread = (name: string, replicas: number, overrides: object = {}) => {
-        const file = join(directory, `${name}.yaml`);
-        const deploy = { replicas, update_config: { monitor: "1s" }, ...overrides };
-        const service = { image: "skein-test/web:1", deploy };
-        writeFileSync(file, JSON.stringify({ name: "spread", services: { [name]: service } }));
-        return hosts.skein(1, "up", "-f", file);
-      };
-      const countPerNode = async (name: string) => {
-        const tasks = (await watch.tasks(2)).filter(({ service }) => service === name);
-        return numbers.map((number) => tasks.filter(({ node }) => node === `m${number}`).length);
-      };
-      t.match(await spread("equal", 6), { status: 0 });
-      t.strictSame(await countPerNode("equal"), [2, 2, 2]);
-      const first = { placement: { constraints: ["node.hostname == m1"] } };
-      t.match(await spread("busy", 2, first), { status: 0 });
-      t.match(await spread("next", 2), { status: 0 });
-      t.strictSame(await countPerNode("next"), [0, 1, 1]);
-      t.match(await hosts.skein(1, "ns", "rm", "spread"), { status: 0 });
-    },
-  );
+  await t.test("2. six equal tasks are spread evenly, and a busier node gets fewer", async (t) => {
+    const spread = (name: string, replicas: number, overrides: object = {}) => {
+      const file = join(directory, `${name}.yaml`);
+      const deploy = { replicas, update_config: { monitor: "1s" }, ...overrides };
+      const service = { image: "skein-test/web:1", deploy };
+      writeFileSync(file, JSON.stringify({ name: "spread", services: { [name]: service } }));
+      return hosts.skein(1, "up", "-f", file);
+    };
+    const countPerNode = async (name: string) => {
+      const tasks = (await watch.tasks(2)).filter(({ service }) => service === name);
+      return numbers.map((number) => tasks.filter(({ node }) => node === `m${number}`).length);
+    };
+    t.match(await spread("equal", 6), { status: 0 });
+    t.strictSame(await countPerNode("equal"), [2, 2, 2]);
+    const first = { placement: { constraints: ["node.hostname == m1"] } };
+    t.match(await spread("busy", 2, first), { status: 0 });
+    t.match(await spread("next", 2), { status: 0 });
+    t.strictSame(await countPerNode("next"), [0, 1, 1]);
+    t.match(await hosts.skein(1, "ns", "rm", "spread"), { status: 0 });
+  });
 
-  await t.test("[B1] deploying the same file again changes nothing", async (t) => {
+  await t.test("deploying the same file again changes nothing", async (t) => {
     const before = watch.allContainers();
     const up = await hosts.skein(3, "up", "-f", composeFile);
     t.match(up, { status: 0, stdout: /no changes/ });
     t.strictSame(watch.allContainers(), before);
   });
 
-  await t.test("[B4] [B5] 3. scaling keeps the existing containers", async (t) => {
+  await t.test("3. scaling keeps the existing containers", async (t) => {
     const before = watch.allContainers();
     t.match(await hosts.skein(1, "scale", "web=5"), { status: 0 });
     const five = watch.allContainers();
@@ -172,46 +169,40 @@ services:
   });
 
   for (const args of [["rm", "-f"], ["kill"]]) {
-    await t.test(
-      `[B2] 4. docker ${args.join(" ")} of a container: replaced within 5 s`,
-      async (t) => {
-        const [victim = ""] = watch.containers().get(2) ?? [];
-        const startOf = () => hosts.docker(2, "inspect", "-f", "{{.State.StartedAt}}", victim);
-        const startedAt = startOf().stdout;
-        t.equal(hosts.docker(2, ...args, victim).status, 0);
-        const took = await watch.until("replaced", 15_000, () => {
-          // A container that still exists is restarted.
-          return startOf().stdout !== startedAt && watch.allContainers().length === 3;
-        });
-        t.ok(took < allowedMs(5_000));
-        await watch.until("and served", 10_000, async () => {
-          const list = await watch.tasks(1);
-          return list.filter((task) => task.status === "running").length === 3;
-        });
-      },
-    );
-  }
-
-  await t.test(
-    "[A6] 5. kill -9 of a daemon: its containers keep serving and are adopted",
-    async (t) => {
-      const before = watch.allContainers();
-      await hosts.signalDaemon(2, "SIGKILL");
-      t.strictSame(failures(await hosts.request(targets(numbers), 60)), []);
-      hosts.startDaemon(2);
-      const took = await watch.until("adopted", 20_000, async () => {
-        const list = await watch.tasks(2);
-        const ids = list.map((task) => task.containerId);
-        return list.length === 3 && before.every((id) => ids.includes(id));
+    await t.test(`4. docker ${args.join(" ")} of a container: replaced within 5 s`, async (t) => {
+      const [victim = ""] = watch.containers().get(2) ?? [];
+      const startOf = () => hosts.docker(2, "inspect", "-f", "{{.State.StartedAt}}", victim);
+      const startedAt = startOf().stdout;
+      t.equal(hosts.docker(2, ...args, victim).status, 0);
+      const took = await watch.until("replaced", 15_000, () => {
+        // A container that still exists is restarted.
+        return startOf().stdout !== startedAt && watch.allContainers().length === 3;
       });
       t.ok(took < allowedMs(5_000));
-      t.strictSame(watch.allContainers().toSorted(), before.toSorted());
-      await watch.until("all ready again", 20_000, () => watch.seesAllReady(1));
-    },
-  );
+      await watch.until("and served", 10_000, async () => {
+        const list = await watch.tasks(1);
+        return list.filter((task) => task.status === "running").length === 3;
+      });
+    });
+  }
+
+  await t.test("5. kill -9 of a daemon: its containers keep serving and are adopted", async (t) => {
+    const before = watch.allContainers();
+    await hosts.signalDaemon(2, "SIGKILL");
+    t.strictSame(failures(await hosts.request(targets(numbers), 60)), []);
+    hosts.startDaemon(2);
+    const took = await watch.until("adopted", 20_000, async () => {
+      const list = await watch.tasks(2);
+      const ids = list.map((task) => task.containerId);
+      return list.length === 3 && before.every((id) => ids.includes(id));
+    });
+    t.ok(took < allowedMs(5_000));
+    t.strictSame(watch.allContainers().toSorted(), before.toSorted());
+    await watch.until("all ready again", 20_000, () => watch.seesAllReady(1));
+  });
 
   await t.test(
-    "[A5] [B6] 6. power loss of a node: traffic is rerouted and its replica is replaced exactly once",
+    "6. power loss of a node: traffic is rerouted and its replica is replaced exactly once",
     async (t) => {
       const victim = (await watch.leader(1)) === 3 ? 2 : 3;
       const others = numbers.filter((number) => number !== victim);
@@ -264,7 +255,7 @@ services:
     await watch.until("three", 30_000, () => watch.hasSettled(3));
   });
 
-  await t.test("[A7] 8. all daemons killed at once: no acknowledged change is lost", async (t) => {
+  await t.test("8. all daemons killed at once: no acknowledged change is lost", async (t) => {
     const before = watch.allContainers();
     await Promise.all(numbers.map((number) => hosts.signalDaemon(number, "SIGKILL")));
     for (const number of numbers) hosts.startDaemon(number);
@@ -282,7 +273,7 @@ services:
 
   for (const keepAlive of [false, true]) {
     const [fromVersion, toVersion] = keepAlive ? ["2", "1"] : ["1", "2"];
-    await t.test(`[E1] [E2] 9. rolling update under load (keep-alive: ${keepAlive})`, async (t) => {
+    await t.test(`9. rolling update under load (keep-alive: ${keepAlive})`, async (t) => {
       const load = hosts.startLoad({ targets: targets(numbers), intervalMs: 20, keepAlive });
       await load.started;
       const up = await hosts.skein(1, "up", "-f", compose(toVersion));

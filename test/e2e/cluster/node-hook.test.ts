@@ -39,7 +39,7 @@ hcloud() {
 }
 
 t.test(
-  "[I3] a hook grows three nodes to four and shrinks them, and neither that nor a rebalance fails a request",
+  "a hook grows three nodes to four and shrinks them, and neither that nor a rebalance fails a request",
   { skip, timeout: 600_000 },
   async (t) => {
     await using hosts = await TestHosts.start(3);

@@ -224,7 +224,7 @@ services:
     for (const number of [1, 2, 3, 4]) denyAllBut(hosts, number, [7946]);
   });
 
-  await t.test("[A3] [D5] a fourth node joins and gets tasks within 10 s", async (t) => {
+  await t.test("a fourth node joins and gets tasks within 10 s", async (t) => {
     const text = await token();
     const from = performance.now();
     start(4, "--join", "10.98.0.3:7946", "--token", text);
@@ -315,7 +315,7 @@ services:
     });
   });
 
-  await t.test("[A4] a node is drained and removed without a failed request", async (t) => {
+  await t.test("a node is drained and removed without a failed request", async (t) => {
     // Clients connect from outside the firewalls.
     if (unavailable === false) for (const number of numbers) denyAllBut(hosts, number, [port]);
     const load = startLoad();

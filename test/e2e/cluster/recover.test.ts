@@ -59,7 +59,7 @@ services:
 
   const own = watch.containers([2]).get(2) ?? [];
   await t.test(
-    "[D2] without a quorum, the survivor's tasks keep running and the others are Unknown",
+    "without a quorum, the survivor's tasks keep running and the others are Unknown",
     async (t) => {
       await Promise.all([hosts.kill(1), hosts.kill(3)]);
       await watch.until("m2 reports the lost quorum", 30_000, async () => {

@@ -11,7 +11,7 @@ const timeout = idleMs + 600_000;
 t.setTimeout(timeout);
 
 t.test(
-  "[F14] local and cross-node pooled connections survive 20 idle minutes",
+  "local and cross-node pooled connections survive 20 idle minutes",
   { skip, timeout },
   async (t) => {
     const cluster = await ProbeCluster.start(t);

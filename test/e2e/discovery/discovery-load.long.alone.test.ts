@@ -32,7 +32,7 @@ function describe(connections: readonly Exchange[], since: number): string {
 }
 
 t.test(
-  "[F9] [F14] 500 connections/s succeed for five minutes through updates and node faults",
+  "500 connections/s succeed for five minutes through updates and node faults",
   { skip, timeout },
   async (t) => {
     const cluster = await ProbeCluster.start(t);

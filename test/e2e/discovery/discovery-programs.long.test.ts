@@ -41,7 +41,7 @@ t.test(
         (await request()).includes(expected),
       );
 
-    await t.test("[F8] Go's resolver agrees with the C libraries", async (t) => {
+    await t.test("Go's resolver agrees with the C libraries", async (t) => {
       const expected = {
         ...(await expectedWebNames(client)),
         "many.outside.test": manyAddresses.join(),
@@ -49,22 +49,19 @@ t.test(
       t.strictSame(await client.resolve(Object.keys(expected), "go"), expected);
     });
 
-    await t.test(
-      "[F7] a web application on every node shares one Postgres and one Redis",
-      async (t) => {
-        await untilOutput("PostgreSQL", () => query(client, "db.1", "select version()"));
-        t.equal(await query(client, "db.1", "create table visits (id serial)"), "");
-        const targets = numbers.map((number) => ({ host: hosts.address(number), port: 8080 }));
-        const bodies = (await hosts.request(targets, 30)).map(({ body }) => body);
-        t.strictSame(
-          bodies,
-          Array.from({ length: 30 }, (_, i) => `${i + 1} ${i + 1}`),
-        );
-      },
-    );
+    await t.test("a web application on every node shares one Postgres and one Redis", async (t) => {
+      await untilOutput("PostgreSQL", () => query(client, "db.1", "select version()"));
+      t.equal(await query(client, "db.1", "create table visits (id serial)"), "");
+      const targets = numbers.map((number) => ({ host: hosts.address(number), port: 8080 }));
+      const bodies = (await hosts.request(targets, 30)).map(({ body }) => body);
+      t.strictSame(
+        bodies,
+        Array.from({ length: 30 }, (_, i) => `${i + 1} ${i + 1}`),
+      );
+    });
 
     await t.test(
-      "[F14] a Postgres standby on another node streams from db.1, which sees its virtual IP",
+      "a Postgres standby on another node streams from db.1, which sees its virtual IP",
       async (t) => {
         t.equal(new Set((await cluster.tasks("shop/db")).map(({ node }) => node)).size, 2);
         const standbys = "select client_addr, application_name, state from pg_stat_replication";
@@ -79,7 +76,7 @@ t.test(
     );
 
     await t.test(
-      "[F10] dnsmasq is reachable by name, and on its published port on every node",
+      "dnsmasq is reachable by name, and on its published port on every node",
       async (t) => {
         const request = ["busybox", "nslookup", "-type=a", "printer.lan"];
         t.match(await client.run(...request, "dns"), printer);
@@ -93,7 +90,7 @@ t.test(
     );
 
     await t.test(
-      "[F14] Redis with two replicas and three Sentinels survives the loss of the master's node",
+      "Redis with two replicas and three Sentinels survives the loss of the master's node",
       async (t) => {
         const request = (host: string, command: string) =>
           client.run("redis-cli", "-u", `redis://${host}`, ...command.split(" "));

@@ -31,7 +31,7 @@ export async function examples(t: Test, cluster: ProbeCluster): Promise<void> {
   await all("up");
   t.teardown(() => all("down"));
 
-  await t.test("[F7] in the connect-services example, web serves data from db", async (t) => {
+  await t.test("in the connect-services example, web serves data from db", async (t) => {
     await watch.until("web serves the data", 10_000, async () => {
       const [sample] = await hosts.request([{ host: hosts.address(1), port: 8080 }], 1);
       return sample?.body === "hello from db";
@@ -39,19 +39,16 @@ export async function examples(t: Test, cluster: ProbeCluster): Promise<void> {
     t.equal(await get("example/web", "store:5432"), "hello from db");
   });
 
-  await t.test(
-    "[F14] [L3] the network policy examples allow and deny what the guide states",
-    async (t) => {
-      for (const [from, to, outcome] of [
-        ["bank/web", "api", /^hello$/],
-        ["bank/api", "db", /^hello$/],
-        ["bank/web", "db", /bad address/],
-        ["bank/report", "db", /Connection refused/],
-        ["audit/check", "api.bank", /^hello$/],
-        ["audit/check", "db.bank", /bad address/],
-      ] as const) {
-        t.match(await get(from, to), outcome, `${from} to ${to}`);
-      }
-    },
-  );
+  await t.test("the network policy examples allow and deny what the guide states", async (t) => {
+    for (const [from, to, outcome] of [
+      ["bank/web", "api", /^hello$/],
+      ["bank/api", "db", /^hello$/],
+      ["bank/web", "db", /bad address/],
+      ["bank/report", "db", /Connection refused/],
+      ["audit/check", "api.bank", /^hello$/],
+      ["audit/check", "db.bank", /bad address/],
+    ] as const) {
+      t.match(await get(from, to), outcome, `${from} to ${to}`);
+    }
+  });
 }

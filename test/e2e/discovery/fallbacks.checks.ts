@@ -39,7 +39,7 @@ export async function fallbacks(t: Test, cluster: ProbeCluster): Promise<void> {
 
   for (const { number, what, backend, remote } of lacking) {
     await t.test(
-      `[F7] without ${what}, names resolve and an undeclared port on another node is reachable`,
+      `without ${what}, names resolve and an undeclared port on another node is reachable`,
       async (t) => {
         t.match(
           doctor.stdout,
@@ -53,11 +53,11 @@ export async function fallbacks(t: Test, cluster: ProbeCluster): Promise<void> {
   }
 
   await t.test(
-    "[F9] with both fallback backends, a virtual IP follows its replicas to another node",
+    "with both fallback backends, a virtual IP follows its replicas to another node",
     (t) => checkMove(t, cluster, 2, Object.values(clients)),
   );
 
-  await t.test("[F7] a plain process and a container reach each other by name", async (t) => {
+  await t.test("a plain process and a container reach each other by name", async (t) => {
     await cluster.skein("rm", "-n", "shop", "web");
     await hosts.signalDaemon(3, "SIGTERM");
     hosts.startDaemon(3, "--runtime=process");

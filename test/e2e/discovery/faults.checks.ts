@@ -107,7 +107,7 @@ export async function faults(t: Test, cluster: ProbeCluster): Promise<void> {
     { how: "frozen", begin: () => freeze("STOP"), end: () => freeze("CONT") },
   ]) {
     await t.test(
-      `[F8] a ${how} node costs a client one connect timeout, and leaves tasks.web within 3 s`,
+      `a ${how} node costs a client one connect timeout, and leaves tasks.web within 3 s`,
       async (t) => {
         t.teardown(() => end().then(untilRecovered));
         let since = 0;

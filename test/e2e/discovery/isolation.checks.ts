@@ -43,7 +43,7 @@ export async function isolation(t: Test, cluster: ProbeCluster): Promise<void> {
   t.jobs = 4;
 
   void t.test(
-    "[F14] without a shared network, the name, virtual IP and bridge address are all unreachable",
+    "without a shared network, the name, virtual IP and bridge address are all unreachable",
     async (t) => {
       const names = ["vault", "vault.1", "tasks.vault", "vault.shop.svc.cluster.local"];
       t.strictSame(
@@ -60,7 +60,7 @@ export async function isolation(t: Test, cluster: ProbeCluster): Promise<void> {
     },
   );
 
-  void t.test("[F14] x-network.allow admits only the listed services", async (t) => {
+  void t.test("x-network.allow admits only the listed services", async (t) => {
     await checkOnly(t, [web, client], await resolveTargets("ledger", 7100));
     await checkOnly(
       t,
@@ -70,7 +70,7 @@ export async function isolation(t: Test, cluster: ProbeCluster): Promise<void> {
     );
   });
 
-  void t.test("[L3] services with the same name in two namespaces are isolated", async (t) => {
+  void t.test("services with the same name in two namespaces are isolated", async (t) => {
     t.has(await client.connect("web:80"), { by: "web" });
     t.has(await blog.connect("web:80"), { by: "blog" });
     t.has(await client.connect("web.blog:80"), { error: "no such name" });
@@ -128,7 +128,7 @@ export async function isolation(t: Test, cluster: ProbeCluster): Promise<void> {
     t.has(await vault.connectMany("web:80", 6), Array(6).fill({ by: "web" }));
   });
 
-  void t.test("[L3] an external network connects the services of two projects", async (t) => {
+  void t.test("an external network connects the services of two projects", async (t) => {
     for (const name of ["db", "db.shop"]) t.has(await blog.connect(`${name}:5432`), { by: "db" });
     t.has(
       await blog.connect("git:22"),
@@ -156,7 +156,7 @@ export async function isolation(t: Test, cluster: ProbeCluster): Promise<void> {
 export async function startupIsolation(t: Test, cluster: ProbeCluster): Promise<void> {
   const client = await cluster.inside("shop/client");
   const web = await cluster.inside("shop/web", 1);
-  await t.test("[F14] a starting container is not reachable at its bridge address", async (t) => {
+  await t.test("a starting container is not reachable at its bridge address", async (t) => {
     const { container, slot } = await cluster.task("shop/ledger", 1);
     const own = async () => `${await cluster.bridgeAddress("shop/ledger", 1)}:7100`;
     const restart = async () => {

@@ -20,7 +20,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
     (await client.run(process.execPath, "-e", nodeResolves, ...questions)).split("\n");
 
   await t.test(
-    "[F7] [F8] short, full, slot and alias names resolve equally on every node, with musl and glibc",
+    "short, full, slot and alias names resolve equally on every node, with musl and glibc",
     async (t) => {
       const remote = await cluster.inside("shop/web", 3);
       await checkNames(t, remote);
@@ -30,7 +30,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
   );
 
   await t.test(
-    "[F8] the Node.js resolver gets the same results, and no data for an AAAA query",
+    "the Node.js resolver gets the same results, and no data for an AAAA query",
     async (t) => {
       const expected = await expectedWebNames(client);
       const found = await byNode([...Object.keys(expected).map((name) => `A ${name}`), "AAAA web"]);
@@ -72,7 +72,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
     },
   );
 
-  await t.test("[F7] links, container_name and hostname resolve to the service", async (t) => {
+  await t.test("links, container_name and hostname resolve to the service", async (t) => {
     for (const name of ["database", "main-db", "db-host"]) {
       t.has(await client.connect(`${name}:5432`), { by: "db" }, name);
     }
@@ -84,7 +84,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
     );
   });
 
-  await t.test("[F8] a replica's address has a PTR name that resolves back to it", async (t) => {
+  await t.test("a replica's address has a PTR name that resolves back to it", async (t) => {
     const [name, address] = ["web.2.shop.svc.cluster.local", await client.address("web.2")];
     for (const library of libraries) {
       t.equal(await client.run(`/${library}`, "reverse", address), name, library);
@@ -92,7 +92,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
     t.equal(await client.address(name), address);
   });
 
-  await t.test("[F11] x-external aliases an external name or address", async (t) => {
+  await t.test("x-external aliases an external name or address", async (t) => {
     const expected = { payments: neighbour.address, legacy: neighbour.address };
     for (const library of libraries) {
       t.strictSame(await client.resolve(Object.keys(expected), library), expected, library);
@@ -105,7 +105,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
   const connectAtStart = "call tcp db 5432 first";
 
   await t.test(
-    "[F7] short jobs that reuse bridge addresses reach db at startup, each with its own virtual IP",
+    "short jobs that reuse bridge addresses reach db at startup, each with its own virtual IP",
     async (t) => {
       const count = 6;
       const job = (on: number) =>
@@ -125,7 +125,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
     },
   );
 
-  await t.test("[F7] an init container reaches db at startup", async (t) => {
+  await t.test("an init container reaches db at startup", async (t) => {
     const services = {
       migrate: {
         image: probeImage,

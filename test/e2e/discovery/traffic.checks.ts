@@ -9,11 +9,11 @@ export async function traffic(t: Test, cluster: ProbeCluster): Promise<void> {
   const { hosts } = cluster;
   const client = await cluster.inside("shop/client");
 
-  await t.test("[F7] [F14] TCP reaches an undeclared port on another node", async (t) => {
+  await t.test("TCP reaches an undeclared port on another node", async (t) => {
     t.has(await client.connect("db:5432"), { by: "db", text: "hello" });
   });
 
-  await t.test("[F14] UDP works within a node and across nodes", async (t) => {
+  await t.test("UDP works within a node and across nodes", async (t) => {
     for (const on of [2, 3]) {
       const web = await cluster.inside("shop/web", on);
       t.has(await web.connect("db:5432", "udp"), { by: "db", text: "hello" }, `from m${on}`);
@@ -64,7 +64,7 @@ export async function traffic(t: Test, cluster: ProbeCluster): Promise<void> {
   });
 
   await t.test(
-    "[F10] a published UDP port is served on every node, even without a local replica",
+    "a published UDP port is served on every node, even without a local replica",
     async (t) => {
       for (const number of numbers) {
         const target = `${hosts.address(number)}:5140`;
@@ -94,26 +94,23 @@ export async function traffic(t: Test, cluster: ProbeCluster): Promise<void> {
     };
   }
 
-  await t.test(
-    "[F15] traffic between nodes is encrypted and uses only the cluster port",
-    async (t) => {
-      const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
-      for (const protocol of ["tcp", "udp"] as const) {
-        t.has(await client.connect("db:5432", protocol, "needle4711"), { text: "needle4711" });
-      }
-      await client.connect(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
-      const captured = await stop("sent-in-plain");
-      t.notOk(captured.includes("needle4711"));
-      const packets = (captured.match(/^IP \S+ > .*/gm) ?? []).filter(
-        (line) => !line.includes(neighbour.address),
-      );
-      t.ok(packets.length >= 4, `${packets.length} packets`);
-      t.strictSame(
-        packets.filter((line) => !/\.7946\b.* tcp /.test(line)),
-        [],
-      );
-    },
-  );
+  await t.test("traffic between nodes is encrypted and uses only the cluster port", async (t) => {
+    const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
+    for (const protocol of ["tcp", "udp"] as const) {
+      t.has(await client.connect("db:5432", protocol, "needle4711"), { text: "needle4711" });
+    }
+    await client.connect(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
+    const captured = await stop("sent-in-plain");
+    t.notOk(captured.includes("needle4711"));
+    const packets = (captured.match(/^IP \S+ > .*/gm) ?? []).filter(
+      (line) => !line.includes(neighbour.address),
+    );
+    t.ok(packets.length >= 4, `${packets.length} packets`);
+    t.strictSame(
+      packets.filter((line) => !/\.7946\b.* tcp /.test(line)),
+      [],
+    );
+  });
 
   await t.test(
     "web:80 and git:22 reach the services although the host uses ports 80 and 22",
@@ -147,12 +144,12 @@ export async function traffic(t: Test, cluster: ProbeCluster): Promise<void> {
   });
 
   await t.test(
-    "[F9] a service that moves to another node keeps its address and responds within 3 s",
+    "a service that moves to another node keeps its address and responds within 3 s",
     (t) => checkMove(t, cluster, 1, [client]),
   );
 
   await t.test(
-    "[F9] a port without a listener is refused within 50 ms, even with no replica",
+    "a port without a listener is refused within 50 ms, even with no replica",
     async (t) => {
       const address = await client.address("cache");
       async function checkRefused(target: string): Promise<void> {

@@ -85,18 +85,14 @@ t.test(
       "a direct client's forwarding headers are ignored",
     );
 
-    await t.test(
-      "[F13] [F16] additional routes are served on every node",
-      { timeout },
-      async (t) => {
-        t.match((await up("route-requests.yaml")).stdout, /^web: https:\/\/site\.localhost$/m);
-        for (const via of numbers.map((number) => hosts.address(number))) {
-          t.equal(await curl(1, via, "http://site.localhost/"), "hello\n 200");
-          t.equal(await curl(1, via, "https://site.localhost/api/orders"), "[]\n 200");
-          t.match(await curl(1, via, "https://ann:wrong@site.localhost/admin/"), /401$/);
-          t.equal(await curl(1, via, "https://ann:secret@site.localhost/admin/"), "admin\n 200");
-        }
-      },
-    );
+    await t.test("additional routes are served on every node", { timeout }, async (t) => {
+      t.match((await up("route-requests.yaml")).stdout, /^web: https:\/\/site\.localhost$/m);
+      for (const via of numbers.map((number) => hosts.address(number))) {
+        t.equal(await curl(1, via, "http://site.localhost/"), "hello\n 200");
+        t.equal(await curl(1, via, "https://site.localhost/api/orders"), "[]\n 200");
+        t.match(await curl(1, via, "https://ann:wrong@site.localhost/admin/"), /401$/);
+        t.equal(await curl(1, via, "https://ann:secret@site.localhost/admin/"), "admin\n 200");
+      }
+    });
   },
 );

@@ -100,7 +100,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   };
 }
 
-t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (t) => {
+t.test("two fresh hosts serve HTTPS after four commands", options, async (t) => {
   const {
     hosts,
     outside,

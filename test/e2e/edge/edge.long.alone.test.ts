@@ -99,17 +99,13 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test(
-    `[E2] no request fails during ${updates} rolling updates`,
-    { timeout },
-    async (t) => {
-      const { failures, versions } = await during(numbers, async () => {
-        for (let version = 1; version <= updates; version += 1) await up(version);
-      });
-      t.strictSame(failures.slice(0, 10), []);
-      t.equal(versions, updates + 1);
-    },
-  );
+  await t.test(`no request fails during ${updates} rolling updates`, { timeout }, async (t) => {
+    const { failures, versions } = await during(numbers, async () => {
+      for (let version = 1; version <= updates; version += 1) await up(version);
+    });
+    t.strictSame(failures.slice(0, 10), []);
+    t.equal(versions, updates + 1);
+  });
 
   await t.test(
     "no request fails during a renewal, scaling, a drain and daemon restarts",

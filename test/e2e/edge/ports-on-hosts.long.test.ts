@@ -49,7 +49,7 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
     watch.until(`${target} responds`, 30_000, async () => (await get(target)) === body);
 
   await t.test(
-    "[F1] [F10] a published port is served on every node, with or without a local replica",
+    "a published port is served on every node, with or without a local replica",
     { timeout },
     async (t) => {
       await cluster.up("plain", {
@@ -60,7 +60,7 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "[F2] replicas with a fixed host port get a node each, and an extra one reports the conflict",
+    "replicas with a fixed host port get a node each, and an extra one reports the conflict",
     { timeout },
     async (t) => {
       const ports = [{ target: 8080, published: 8889, mode: "host" }];
@@ -82,7 +82,7 @@ t.test("published ports on three nodes", { skip, timeout }, async (t) => {
   );
 
   await t.test(
-    "[F3] [F4] each replica gets an ephemeral host port, which is tracked across a restart",
+    "each replica gets an ephemeral host port, which is tracked across a restart",
     { timeout },
     async (t) => {
       const more = { ports: ["8080", "8890:8080"], deploy: { replicas: 3 } };

@@ -24,7 +24,7 @@ async function request(path: string, { host = "site.localhost", auth = "" } = {}
 }
 
 t.test(
-  "[F13] [F16] the manual's example routes are served, listed and explained",
+  "the manual's example routes are served, listed and explained",
   { skip: await whyNoNode(), timeout: 180_000 },
   async (t) => {
     await using one = await OneNode.start(shortDirectory(t), address, ["--https-port=8443"]);

@@ -168,29 +168,26 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     t.match(await skein("source", "key", namespace), /^age1\w+\n$/);
   });
 
-  await t.test(
-    "[O1] a push, a revert and a force-push are deployed, by poll or webhook",
-    async (t) => {
-      await repository.commit(page("two"));
-      await untilServed("two");
-      await skein(
-        "source",
-        "set",
-        namespace,
-        "--interval",
-        "1h",
-        "--webhook-secret-file",
-        file("webhook"),
-      );
-      await repository.git("revert", "--no-edit", "HEAD");
-      t.equal(await sendWebhook(node, "wrong"), 401);
-      await notify();
-      await untilServed("one");
-      await repository.git("reset", "--hard", first);
-      await push(page("three"));
-      await untilServed("three");
-    },
-  );
+  await t.test("a push, a revert and a force-push are deployed, by poll or webhook", async (t) => {
+    await repository.commit(page("two"));
+    await untilServed("two");
+    await skein(
+      "source",
+      "set",
+      namespace,
+      "--interval",
+      "1h",
+      "--webhook-secret-file",
+      file("webhook"),
+    );
+    await repository.git("revert", "--no-edit", "HEAD");
+    t.equal(await sendWebhook(node, "wrong"), 401);
+    await notify();
+    await untilServed("one");
+    await repository.git("reset", "--hard", first);
+    await push(page("three"));
+    await untilServed("three");
+  });
 
   await t.test("a commit elsewhere restarts nothing and reruns no job", async (t) => {
     const before = await tasks();
@@ -211,7 +208,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     t.strictSame(await tasks(), before);
   });
 
-  await t.test("[O1] drift is reported, and corrected on request or by setting", async (t) => {
+  await t.test("drift is reported, and corrected on request or by setting", async (t) => {
     await skein("scale", "web=2", "-d");
     t.match(await alerts(), "source_drifted");
     t.match(await node.skein("source", "diff", namespace, "--exit-code"), {

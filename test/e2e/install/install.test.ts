@@ -43,7 +43,7 @@ async function smokeTest(
   t.equal((await node.skein("down", "-f", file)).status, 0);
 }
 
-t.test("[M10] the globally installed package deploys and serves a service", async (t) => {
+t.test("the globally installed package deploys and serves a service", async (t) => {
   const directory = shortDirectory(t);
   const packed = run(root, "npm", "pack", "--silent", "--pack-destination", directory);
   const tarball = join(directory, packed.split("\n").at(-1) ?? "");
@@ -54,7 +54,7 @@ t.test("[M10] the globally installed package deploys and serves a service", asyn
     "lib/node_modules/skein/package.json",
   ]);
   await smokeTest(t, join(directory, "bin", "skein"), (node) =>
-    t.test("[A8] a program imports the client from it", (t) => checkLibrary(t, { tarball, node })),
+    t.test("a program imports the client from it", (t) => checkLibrary(t, { tarball, node })),
   );
 });
 

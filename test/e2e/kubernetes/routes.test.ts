@@ -53,7 +53,7 @@ t.test("routes", options, async (t) => {
   };
 
   await t.test(
-    "[F16] an Ingress is served by every node, and describe shows its backends",
+    "an Ingress is served by every node, and describe shows its backends",
     { timeout },
     async (t) => {
       await cluster.kubectl(

@@ -43,9 +43,9 @@ t.test("the storage of pods on two Docker nodes", { skip: skip ?? false, timeout
   for (const [name, run] of Object.entries({
     "scratch space, subpaths and host paths": testPodVolumes,
     "image and ephemeral volumes, and mount propagation": testOtherVolumes,
-    "[K3] local, NFS and plugin classes behave alike": testClasses,
+    "local, NFS and plugin classes behave alike": testClasses,
     "static, inline and provisioned NFS volumes work with root_squash": testNfs,
-    "[K4] a claim's data can be moved and exported, and is retained until it is pruned":
+    "a claim's data can be moved and exported, and is retained until it is pruned":
       testVolumeCommands,
     "a restored cluster has its objects, Secrets and data": testRestore,
   }))

@@ -89,7 +89,7 @@ t.test(
     await k9s.shows(/pods\(all\)\[0\]/i);
 
     await t.test(
-      "[B8] a Redis pod is entered, exported, deleted and applied again",
+      "a Redis pod is entered, exported, deleted and applied again",
       { timeout },
       async (t) => {
         await kubectl("run redis-dashboard --image=redis");
@@ -130,7 +130,7 @@ t.test(
       },
     );
 
-    await t.test("[L4] a namespace is created twice from a dry run", { timeout }, async (t) => {
+    await t.test("a namespace is created twice from a dry run", { timeout }, async (t) => {
       const text = await kubectl("create namespace demo --dry-run=client -o yaml");
       t.equal(await cluster.apply(text), "namespace/demo created");
       t.match(await cluster.apply(text), /namespace\/demo (unchanged|configured)/);
@@ -138,7 +138,7 @@ t.test(
 
     const apps = { one: 3, two: 1, three: 1 };
     await t.test(
-      "[M1] three applications are served under their Ingress hosts",
+      "three applications are served under their Ingress hosts",
       { timeout },
       async (t) => {
         for (const [name, replicas] of Object.entries(apps)) {
@@ -162,7 +162,7 @@ t.test(
       },
     );
 
-    await t.test("[D3] ReplicaSets, events, usage and port forwarding", { timeout }, async (t) => {
+    await t.test("ReplicaSets, events, usage and port forwarding", { timeout }, async (t) => {
       t.match(await kubectl("get replicasets -n demo"), /^one-\w+ +3 +3 +3 /m);
       t.match(
         await kubectl("describe pod -n demo -l app=two"),
@@ -192,31 +192,25 @@ t.test(
       }
     });
 
-    await t.test(
-      "[H4] describe shows that a container ran out of memory",
-      { timeout },
-      async (t) => {
-        const hungry = {
-          name: "hungry",
-          image: "skein-test/web:1",
-          command: ["sh", "-c", "sleep 1; x=x; while :; do x=$x$x; done"],
-          resources: { limits: { memory: "16Mi" } },
-        };
-        await cluster.apply({
-          apiVersion: "v1",
-          kind: "Pod",
-          metadata: { name: "hungry", namespace: "demo" },
-          spec: { restartPolicy: "Never", containers: [hungry] },
-        });
-        await kubectl(
-          "wait -n demo --for=jsonpath={.status.phase}=Failed pod/hungry --timeout=90s",
-        );
-        t.match(
-          await kubectl("describe pod hungry -n demo"),
-          /Reason: +OOMKilled.*Exit Code: +137.*Warning +OOMKilled.*16 ?M/s,
-        );
-      },
-    );
+    await t.test("describe shows that a container ran out of memory", { timeout }, async (t) => {
+      const hungry = {
+        name: "hungry",
+        image: "skein-test/web:1",
+        command: ["sh", "-c", "sleep 1; x=x; while :; do x=$x$x; done"],
+        resources: { limits: { memory: "16Mi" } },
+      };
+      await cluster.apply({
+        apiVersion: "v1",
+        kind: "Pod",
+        metadata: { name: "hungry", namespace: "demo" },
+        spec: { restartPolicy: "Never", containers: [hungry] },
+      });
+      await kubectl("wait -n demo --for=jsonpath={.status.phase}=Failed pod/hungry --timeout=90s");
+      t.match(
+        await kubectl("describe pod hungry -n demo"),
+        /Reason: +OOMKilled.*Exit Code: +137.*Warning +OOMKilled.*16 ?M/s,
+      );
+    });
 
     await t.test(
       "skein up takes the same manifests, and kubectl sees Compose services",

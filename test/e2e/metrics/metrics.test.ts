@@ -42,7 +42,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
   await up("2");
   t.equal(await fetchPath("/"), "2");
 
-  await t.test("[N1] top shows the usage of containers and processes", { timeout }, async (t) => {
+  await t.test("top shows the usage of containers and processes", { timeout }, async (t) => {
     const [busy, web] = await eventually(
       async () => (await n2.get<MetricsView>("/v1/figures?of=tasks"))?.rows,
       (rows) => rows.length === 2 && rows[0]?.throttledPercent && rows[1]?.memoryBytes,
@@ -69,7 +69,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     t.match(mistyped, { status: 6, stderr: /Did you mean shop\/web/ });
   });
 
-  await t.test("[A11] top nodes shows capacity, reservations and usage", async (t) => {
+  await t.test("top nodes shows capacity, reservations and usage", async (t) => {
     const rows = await n1.json<TopRow[]>("top", "nodes");
     t.has(rows, [
       { object: "node/n1" },
@@ -96,7 +96,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     t.ok(headings && headings[0].length <= 80, shown.stdout);
   });
 
-  await t.test("[N4] the request history survives an update", async (t) => {
+  await t.test("the request history survives an update", async (t) => {
     const { series, from } = (await history("service/shop/web")) ?? before;
     const failed = before.series.failuresPerSecond?.findIndex(Boolean) ?? -1;
     t.equal(from, before.from);
@@ -108,7 +108,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     t.strictSame(route.unreachable, []);
   });
 
-  await t.test("[N1] Prometheus discovers and scrapes every node", { timeout }, async (t) => {
+  await t.test("Prometheus discovers and scrapes every node", { timeout }, async (t) => {
     const last = async (expression: string, label: string, atLeast: number) => {
       const series = await eventually(
         () => query(expression),

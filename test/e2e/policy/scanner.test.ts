@@ -16,7 +16,7 @@ const httpScanner = `http.createServer((request, response) => {
 }).listen(9000, () => fs.writeFileSync(process.argv[2], String(process.pid)))`;
 
 t.test(
-  "[O3] a scanner refuses images, rescans what runs, and never blocks healing",
+  "a scanner refuses images, rescans what runs, and never blocks healing",
   options,
   async (t) => {
     const { kube, at, attempt, run, push, up, writeContext, untilAlert } =

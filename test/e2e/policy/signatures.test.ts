@@ -9,7 +9,7 @@ const refused = { status: /[1-9]/, stderr: /refuses .*it has no signature/ };
 const accepted = { status: 0 };
 
 t.test(
-  "[O3] every way in refuses an unsigned image and a tag that moved after signing",
+  "every way in refuses an unsigned image and a tag that moved after signing",
   options,
   async (t) => {
     // The second node is no voter, so it cannot open the registry's credentials.

@@ -37,7 +37,7 @@ t.test(
     };
 
     await t.test(
-      "[M9] up builds a missing image, and only a different result creates a revision",
+      "up builds a missing image, and only a different result creates a revision",
       async (t) => {
         t.match(await up(), { status: 1, stderr: /page.*The build of app\w+ failed/s });
         write("page", `first ${name}`);
@@ -53,7 +53,7 @@ t.test(
     );
 
     await t.test(
-      "[J7] a rollback and a promotion run the pinned build, even after its tag has moved",
+      "a rollback and a promotion run the pinned build, even after its tag has moved",
       async (t) => {
         t.match(await node.skein("image", "prune"), { status: 0, stdout: "nothing to remove" });
         t.match(await node.skein("rollback", "--detach", `kinds/${name}`), { status: 0 });

@@ -77,14 +77,11 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   write("large", randomBytes(16 * megabyte));
   const image = `${registry}/app`;
 
-  await t.test(
-    "[M9] an image on one node runs on all, whichever node gets the deploy",
-    async (t) => {
-      await build(1, image, "a");
-      t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
-      t.equal(await pages(), "a a a");
-    },
-  );
+  await t.test("an image on one node runs on all, whichever node gets the deploy", async (t) => {
+    await build(1, image, "a");
+    t.match(await up(2, { image }), { status: 0, stdout: /app@content:/ });
+    t.equal(await pages(), "a a a");
+  });
 
   await t.test("a second version transfers only the changed layer", async (t) => {
     await build(1, image, "b");
@@ -125,7 +122,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
     t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
   });
 
-  await t.test("[M9] a remote client uploads only the missing layers", async (t) => {
+  await t.test("a remote client uploads only the missing layers", async (t) => {
     const remote = [
       "--host=10.98.0.1",
       `--token-file=${write("token", await token("--role=admin"))}`,
@@ -160,7 +157,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   );
 
   await t.test(
-    "[J7] an image is pinned by registry digest, and comes from a node if the registry is unreachable",
+    "an image is pinned by registry digest, and comes from a node if the registry is unreachable",
     async (t) => {
       const storage = { filesystem: { rootdirectory: "/run/registry" } };
       const settings = write(

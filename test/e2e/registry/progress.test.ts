@@ -32,7 +32,7 @@ const reasonsInStatus = [
 ];
 
 t.test(
-  "[M5] up, status, ps and inspect show why each service is not ready",
+  "up, status, ps and inspect show why each service is not ready",
   { skip: await whyNoNode(), timeout: 3 * timeoutMs },
   async (t) => {
     using registry = await startSlowRegistry();

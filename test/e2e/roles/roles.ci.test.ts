@@ -268,7 +268,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   }
 
   await t.test(
-    "[O4] every route enforces roles, hides values from viewers, and hides other namespaces",
+    "every route enforces roles, hides values from viewers, and hides other namespaces",
     async (t) => {
       for (const holder of holders) {
         const violations: string[] = [];
@@ -341,7 +341,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     t.equal(named.code, "not_found", "the same as for an unknown name");
   });
 
-  await t.test("[O4] the exec, blob and metrics endpoints enforce the same roles", async (t) => {
+  await t.test("the exec, blob and metrics endpoints enforce the same roles", async (t) => {
     const [mine, theirs] = [(await tasksOf(shop, "web"))[0], (await tasksOf(zoo, "okapi"))[0]];
     const kinds = [
       { kind: "exec", command: ["true"], environment: {}, tty: false },
@@ -390,7 +390,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   });
 
   await t.test(
-    "[B11] a deploy token can deploy an ordinary project, but no privileged service or foreign secret",
+    "a deploy token can deploy an ordinary project, but no privileged service or foreign secret",
     async (t) => {
       mkdirSync(join(directory, "app/html"), { recursive: true });
       write("app/Dockerfile", `FROM ${testImage}\nCOPY page /page\n`);
@@ -452,25 +452,22 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test(
-    "[M8] a dry run is checked and placed by the cluster, and starts nothing",
-    async (t) => {
-      const file = write("dry.yaml", { name: shop, services: { dry: { ...quick, ...hostPort } } });
-      t.match(await deployer.run("up", "--dry-run", "-f", file), { status: 0, stdout: /dry/ });
-      t.match(await deployer.run("plan", "-f", file), {
-        stdout: /18228.* in use by \(another namespace\)/,
-      });
-      const taken = { ...quick, "x-ingress": ["okapi.localhost/admin:80"] };
-      const refused = write("dry.yaml", { name: shop, services: { dry: taken } });
-      t.match(await deployer.run("up", "--dry-run", "-f", refused), {
-        status: 8,
-        stderr: /another namespace owns the host name/,
-      });
-      t.strictSame(await tasksOf(shop, "dry"), []);
-      const params = { namespace: shop, name: "dry" };
-      await t.rejects(local.call("getService", { params, signal }), { code: "not_found" });
-    },
-  );
+  await t.test("a dry run is checked and placed by the cluster, and starts nothing", async (t) => {
+    const file = write("dry.yaml", { name: shop, services: { dry: { ...quick, ...hostPort } } });
+    t.match(await deployer.run("up", "--dry-run", "-f", file), { status: 0, stdout: /dry/ });
+    t.match(await deployer.run("plan", "-f", file), {
+      stdout: /18228.* in use by \(another namespace\)/,
+    });
+    const taken = { ...quick, "x-ingress": ["okapi.localhost/admin:80"] };
+    const refused = write("dry.yaml", { name: shop, services: { dry: taken } });
+    t.match(await deployer.run("up", "--dry-run", "-f", refused), {
+      status: 8,
+      stderr: /another namespace owns the host name/,
+    });
+    t.strictSame(await tasksOf(shop, "dry"), []);
+    const params = { namespace: shop, name: "dry" };
+    await t.rejects(local.call("getService", { params, signal }), { code: "not_found" });
+  });
 
   await t.test("the commands in the error repair a context whose token was revoked", async (t) => {
     const env = { SKEIN_CONFIG: join(directory, "contexts.json") };

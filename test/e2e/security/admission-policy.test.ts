@@ -34,7 +34,7 @@ async function pushImage(directory: string, image: string, user: string): Promis
 }
 
 t.test(
-  "[O3] a policy warns and refuses on every way in, and never blocks what already runs",
+  "a policy warns and refuses on every way in, and never blocks what already runs",
   { skip, timeout: 360_000 },
   async (t) => {
     const directory = shortDirectory(t);

@@ -84,7 +84,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
   );
 
   await t.test(
-    "[M6] contexts switch between two clusters, and x-context rejects the wrong one",
+    "contexts switch between two clusters, and x-context rejects the wrong one",
     async (t) => {
       const hosts = [n3, n2, n1].map(({ address }) => address);
       t.match(await runWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
@@ -115,7 +115,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
   );
 
   await t.test(
-    "[O2] each change is recorded with its actor, time, address and fields, but no values",
+    "each change is recorded with its actor, time, address and fields, but no values",
     async (t) => {
       const beganAt = new Date().toISOString();
       t.match(await run("up", "-f", file("second-value")), { status: 0 });
@@ -155,7 +155,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
   });
 
   await t.test(
-    "[O2] records survive the loss of the receiving node, and the context fails over",
+    "records survive the loss of the receiving node, and the context fails over",
     async (t) => {
       const before = await listAudit(n3);
       await n3.stop("SIGKILL");
@@ -173,7 +173,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     },
   );
 
-  await t.test("[O2] actions without a quorum are recorded, and survive a restart", async (t) => {
+  await t.test("actions without a quorum are recorded, and survive a restart", async (t) => {
     await n2.stop("SIGKILL");
     await until("n1 is alone", async () => (await getQuorum(n1))?.hasQuorum === false);
     t.match(await run("scale", "web=1"), { status: 5 });

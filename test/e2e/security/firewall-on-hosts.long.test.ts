@@ -63,7 +63,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   const output = await cluster.up("shop", { services });
 
   await t.test(
-    "[F5] only published ports, the cluster port and SSH are open",
+    "only published ports, the cluster port and SSH are open",
     { timeout },
     async (t) => {
       const [task] = await cluster.tasks("shop/web");
@@ -83,7 +83,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("[F12] the hook receives the open ports and the nodes' addresses", async (t) => {
+  await t.test("the hook receives the open ports and the nodes' addresses", async (t) => {
     t.match(output, "8080");
     const last = hookPayloads().at(-1);
     t.strictSame(last?.ports, (await firewall(1, "status")).ports);
@@ -144,7 +144,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     },
   );
 
-  await t.test("[F5] a port closes with its service", { timeout }, async (t) => {
+  await t.test("a port closes with its service", { timeout }, async (t) => {
     t.match(await rules(1), "8080");
     await cluster.skein("rm", "shop/web");
     await watch.until("the rule is gone", 10_000, async () => !(await rules(1)).includes("8080"));

@@ -36,7 +36,7 @@ configs:
 `;
 
 t.test(
-  "[J4] A secret in a cluster of three voters and one follower",
+  "A secret in a cluster of three voters and one follower",
   { skip, timeout: 300_000 },
   async (t) => {
     await using hosts = await TestHosts.start(4);

@@ -46,39 +46,36 @@ t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (
   const pushed = `127.0.0.1:${registry?.port}/seen:1`;
   t.teardown(async () => (registry === undefined ? undefined : await docker("rmi", "-f", pushed)));
 
-  await t.test(
-    "[A9] [B7] ps shows the same containers, images and ports as the engine",
-    async (t) => {
-      if (registry === undefined) t.comment(`no digest is compared: ${noRegistry}`);
-      else {
-        await docker("tag", testImage, pushed);
-        await docker("push", "-q", pushed);
-      }
-      const image = registry === undefined ? testImage : pushed;
-      const seen = { ...web("seen"), image, ports: ["8080"] };
-      await up("seen", { name: "kinds", services: { web: seen } });
-      const shown = await running("kinds");
-      const [task] = shown;
-      if (task?.containerId == null) throw new Error("no task with a container runs");
-      const own = ["--filter", `label=skein.node=${task.nodeId}`];
-      const ids = (await docker("ps", "-q", "--no-trunc", ...own)).split("\n");
-      t.strictSame(ids, [task.containerId], "ps lists exactly the running containers");
-      if (registry !== undefined) {
-        t.equal(await docker("inspect", "-f", "{{.Config.Image}}", task.containerId), task.image);
-        const digests = await docker("image", "inspect", "-f", "{{.RepoDigests}}", image);
-        t.match(digests, `/seen@${task.image.split("@")[1]}`);
-      }
-      t.equal(task.node, "n1");
-      const port = Number(/(\d+)->8080/.exec(task.ports.join(" "))?.[1]);
-      const published = await docker("port", task.containerId, "8080");
-      t.match(published, `:${port}`);
-      t.equal(
-        await fetchBody({ host: address, port }),
-        "seen",
-        "the task responds on the port shown",
-      );
-    },
-  );
+  await t.test("ps shows the same containers, images and ports as the engine", async (t) => {
+    if (registry === undefined) t.comment(`no digest is compared: ${noRegistry}`);
+    else {
+      await docker("tag", testImage, pushed);
+      await docker("push", "-q", pushed);
+    }
+    const image = registry === undefined ? testImage : pushed;
+    const seen = { ...web("seen"), image, ports: ["8080"] };
+    await up("seen", { name: "kinds", services: { web: seen } });
+    const shown = await running("kinds");
+    const [task] = shown;
+    if (task?.containerId == null) throw new Error("no task with a container runs");
+    const own = ["--filter", `label=skein.node=${task.nodeId}`];
+    const ids = (await docker("ps", "-q", "--no-trunc", ...own)).split("\n");
+    t.strictSame(ids, [task.containerId], "ps lists exactly the running containers");
+    if (registry !== undefined) {
+      t.equal(await docker("inspect", "-f", "{{.Config.Image}}", task.containerId), task.image);
+      const digests = await docker("image", "inspect", "-f", "{{.RepoDigests}}", image);
+      t.match(digests, `/seen@${task.image.split("@")[1]}`);
+    }
+    t.equal(task.node, "n1");
+    const port = Number(/(\d+)->8080/.exec(task.ports.join(" "))?.[1]);
+    const published = await docker("port", task.containerId, "8080");
+    t.match(published, `:${port}`);
+    t.equal(
+      await fetchBody({ host: address, port }),
+      "seen",
+      "the task responds on the port shown",
+    );
+  });
 
   await t.test("restart replaces the containers, and stop keeps only the spec", async (t) => {
     const ids = async () => (await running("kinds")).map(({ containerId }) => containerId);
@@ -96,60 +93,54 @@ t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (
     t.equal((await ids()).length, before.length);
   });
 
-  await t.test(
-    "[B8] a service that is exported, removed and deployed again is unchanged",
-    async (t) => {
-      const exported = (await node.skein("export", "-n", "kinds")).stdout;
-      t.equal((await node.skein("rm", "kinds/web")).status, 0);
-      const file = join(directory, "exported.yaml");
-      writeFileSync(file, exported);
-      t.equal((await node.skein("up", "-f", file)).status, 0);
-      t.equal((await node.skein("export", "-n", "kinds")).stdout, exported);
-      t.equal((await running("kinds")).length, 1);
-    },
-  );
+  await t.test("a service that is exported, removed and deployed again is unchanged", async (t) => {
+    const exported = (await node.skein("export", "-n", "kinds")).stdout;
+    t.equal((await node.skein("rm", "kinds/web")).status, 0);
+    const file = join(directory, "exported.yaml");
+    writeFileSync(file, exported);
+    t.equal((await node.skein("up", "-f", file)).status, 0);
+    t.equal((await node.skein("export", "-n", "kinds")).stdout, exported);
+    t.equal((await running("kinds")).length, 1);
+  });
 
   const three = ["tiny", "tiny-two", "tiny-three"];
-  await t.test(
-    "[B10] [C5] one app runs three times, each with its own name, variable and host",
-    async (t) => {
-      const services = Object.fromEntries(
-        three.map((name) => [
-          name,
-          {
-            ...web(`this is ${name}`),
-            deploy: { replicas: 3, resources: { limits: { memory: "32M" } } },
-            "x-ingress": [`${name}.localhost:8080`],
-          },
-        ]),
-      );
-      const file = await up("three", { name: "kinds", services });
-      await one.until("nine replicas run", 30_000, async () => {
-        const all = await running("kinds");
-        return all.filter(({ service }) => three.includes(service)).length === 9;
-      });
-      for (const name of three) {
-        const response = await fetchBody({ host: address, port: 8080, name: `${name}.localhost` });
-        t.equal(response, `this is ${name}`);
-      }
-      for (const { containerId, service } of await running("kinds")) {
-        if (!three.includes(service)) continue;
-        const limit = await docker("inspect", "-f", "{{.HostConfig.Memory}}", containerId ?? "");
-        t.equal(limit, String(32 * 2 ** 20), "each has its memory limit");
-      }
-      const down = await node.skein("down", "-f", file);
-      t.strictSame(
-        down.stdout.trim().split("\n"),
-        three.map((name) => `removed kinds/${name}`).sort(),
-      );
-      t.equal((await running("kinds")).length, 1, "a service that is not in the file remains");
-      t.equal((await node.skein("ns", "rm", "kinds")).status, 0);
-      t.equal((await tasks("kinds")).length, 0);
-    },
-  );
+  await t.test("one app runs three times, each with its own name, variable and host", async (t) => {
+    const services = Object.fromEntries(
+      three.map((name) => [
+        name,
+        {
+          ...web(`this is ${name}`),
+          deploy: { replicas: 3, resources: { limits: { memory: "32M" } } },
+          "x-ingress": [`${name}.localhost:8080`],
+        },
+      ]),
+    );
+    const file = await up("three", { name: "kinds", services });
+    await one.until("nine replicas run", 30_000, async () => {
+      const all = await running("kinds");
+      return all.filter(({ service }) => three.includes(service)).length === 9;
+    });
+    for (const name of three) {
+      const response = await fetchBody({ host: address, port: 8080, name: `${name}.localhost` });
+      t.equal(response, `this is ${name}`);
+    }
+    for (const { containerId, service } of await running("kinds")) {
+      if (!three.includes(service)) continue;
+      const limit = await docker("inspect", "-f", "{{.HostConfig.Memory}}", containerId ?? "");
+      t.equal(limit, String(32 * 2 ** 20), "each has its memory limit");
+    }
+    const down = await node.skein("down", "-f", file);
+    t.strictSame(
+      down.stdout.trim().split("\n"),
+      three.map((name) => `removed kinds/${name}`).sort(),
+    );
+    t.equal((await running("kinds")).length, 1, "a service that is not in the file remains");
+    t.equal((await node.skein("ns", "rm", "kinds")).status, 0);
+    t.equal((await tasks("kinds")).length, 0);
+  });
 
   await t.test(
-    "[L1] [L4] namespaces are created implicitly and can hold the same service name",
+    "namespaces are created implicitly and can hold the same service name",
     async (t) => {
       for (const namespace of ["kinds", "kinds2"]) {
         const manifest = { name: namespace, services: { web: web(namespace) } };

@@ -75,7 +75,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     );
 
   await t.test(
-    "[G1] command, HTTP and TCP checks report health; the last two need nothing in the image",
+    "command, HTTP and TCP checks report health; the last two need nothing in the image",
     async (t) => {
       const http = { image: bare, expose: ["8080", "8081"] };
       const once = { interval: "1s", timeout: "5s", retries: 1 };
@@ -143,7 +143,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
       return [...poller.since(from)].toSorted().join() === names.toSorted().join();
     });
 
-  await t.test("[G4] a slow starter gets no request before its first pass", async (t) => {
+  await t.test("a slow starter gets no request before its first pass", async (t) => {
     const up = await one.up({ web: { ...web, deploy: { replicas: 2 } } }, "--detach");
     t.equal(up.status, 0, up.stderr);
     await one.until("both listen", 30_000, async () => {
@@ -167,7 +167,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
   });
 
   await t.test(
-    "[G2] a failing replica is removed from routing, restarted, and routed to again",
+    "a failing replica is removed from routing, restarted, and routed to again",
     async (t) => {
       const [sick, healthy] = [await nameOf(1), await nameOf(2)];
       const ended = docker("wait", sick).then(() => performance.now());
@@ -206,7 +206,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     },
   );
 
-  await t.test("[B5] scaling down stops the unhealthy replica first", async (t) => {
+  await t.test("scaling down stops the unhealthy replica first", async (t) => {
     const [old, healthy] = [await nameOf(1), await nameOf(2)];
     await docker("exec", old, "rm", "/ready"); // The file would survive the restart.
     await docker("kill", old);

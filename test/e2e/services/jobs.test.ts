@@ -27,7 +27,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   };
 
   await t.test(
-    "[D2] [D6] a job that exits with 0 succeeds, is not restarted, and keeps its output",
+    "a job that exits with 0 succeeds, is not restarted, and keeps its output",
     async (t) => {
       const up = await one.up({ migrate: { ...shell("echo migrated"), deploy: job } });
       t.equal(up.status, 0, up.stderr);
@@ -42,7 +42,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     },
   );
 
-  await t.test("[D2] [D6] a failing job is retried up to max_attempts, then fails", async (t) => {
+  await t.test("a failing job is retried up to max_attempts, then fails", async (t) => {
     const up = await one.up({
       broken: {
         ...shell("echo attempt; exit 3"),
@@ -58,7 +58,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.equal(stdout.match(/attempt/g)?.length, 2, "the output of each attempt is kept");
   });
 
-  await t.test("[D2] an unschedulable task is Pending, and a started one is Running", async (t) => {
+  await t.test("an unschedulable task is Pending, and a started one is Running", async (t) => {
     const large = {
       ...shell("sleep 600"),
       deploy: { resources: { reservations: { cpus: "64" } } },
@@ -93,7 +93,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.equal((await node.skein("job", "run", "nobody")).status, 6);
   });
 
-  await t.test("[D6] completions and parallelism", async (t) => {
+  await t.test("completions and parallelism", async (t) => {
     const up = await one.up({
       batch: {
         ...shell("sleep 1"),
@@ -119,7 +119,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
     t.match(triggered.stderr, /kinds\/batch has no schedule.*skein job run kinds\/batch/);
   });
 
-  await t.test("[D7] a schedule can be triggered manually, suspended and resumed", async (t) => {
+  await t.test("a schedule can be triggered manually, suspended and resumed", async (t) => {
     const up = await one.up({ nightly: { ...shell("echo backup"), "x-schedule": "0 3 * * *" } });
     t.equal(up.status, 0, up.stderr);
     t.equal((await tasks("nightly")).length, 0, "nothing runs before it is due");
@@ -133,7 +133,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   });
 
   await t.test(
-    "[D7] a due run starts once despite a leader failure, and follows its overlap policy",
+    "a due run starts once despite a leader failure, and follows its overlap policy",
     async (t) => {
       const token = (await node.skein("token", "create")).stdout.trim();
       const seed = "127.0.71.1:7946";

@@ -89,38 +89,35 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   const up = await one.up(services, "--detach");
   t.equal(up.status, 0, up.stderr);
 
-  await t.test("[H1] a task is not placed where its reservations cannot be met", async (t) => {
+  await t.test("a task is not placed where its reservations cannot be met", async (t) => {
     await containerOf("greedy");
     const list = await output("ps");
     t.match(list, /huge .*1000 CPUs needed/);
     t.match(list, /gpu .*its engine reports no device driver 3dfx/);
   });
 
-  await t.test(
-    "[H2] limits are applied to the container, capped at the node's capacity",
-    async (t) => {
-      t.match(
-        await inside(
-          "parent",
-          "cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes",
-        ),
-        String(16 * 2 ** 20),
-      );
-      const nanos = await docker(
-        "inspect",
-        "-f",
-        "{{.HostConfig.NanoCpus}}",
-        await containerOf("greedy"),
-      );
-      t.equal(Number(nanos), Number(await docker("info", "-f", "{{.NCPU}}")) * 1e9);
-      matchWhole(t, await tasksOf("greedy"), [
-        { placement: /sets a limit of \d+ CPUs? instead of 1000/ },
-      ]);
-    },
-  );
+  await t.test("limits are applied to the container, capped at the node's capacity", async (t) => {
+    t.match(
+      await inside(
+        "parent",
+        "cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes",
+      ),
+      String(16 * 2 ** 20),
+    );
+    const nanos = await docker(
+      "inspect",
+      "-f",
+      "{{.HostConfig.NanoCpus}}",
+      await containerOf("greedy"),
+    );
+    t.equal(Number(nanos), Number(await docker("info", "-f", "{{.NCPU}}")) * 1e9);
+    matchWhole(t, await tasksOf("greedy"), [
+      { placement: /sets a limit of \d+ CPUs? instead of 1000/ },
+    ]);
+  });
 
   await t.test(
-    "[H4] each OOM kill records one event with the limit, and other kills record none",
+    "each OOM kill records one event with the limit, and other kills record none",
     async (t) => {
       await inside("parent", `for i in $(seq ${kills}); do ${hog}; done; true`);
       t.match(
@@ -163,7 +160,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   });
 
   await t.test(
-    "[H3] a busy loop is throttled but not killed, and a failing check mentions the throttling",
+    "a busy loop is throttled but not killed, and a failing check mentions the throttling",
     async (t) => {
       t.match(await until("busy", ({ throttledPercent = 0 }) => throttledPercent >= 10), {
         restarts: 0,

@@ -36,7 +36,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     t.equal(result.status, 0, result.stderr);
   };
 
-  await t.test("[B9] down by file, by name and by namespace removes nothing else", async (t) => {
+  await t.test("down by file, by name and by namespace removes nothing else", async (t) => {
     const top = { name: "kinds" };
     const first = file("first", { web: {}, debug: { profiles: ["debug"] } }, top);
     const mounts = { volumes: [`${volume}:/data`] };
@@ -58,7 +58,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
   });
 
   await t.test(
-    "[L2] removing a namespace deletes its containers and routes, and keeps its volumes",
+    "removing a namespace deletes its containers and routes, and keeps its volumes",
     async (t) => {
       const serves = shell(
         "mkdir -p /www && echo here >/www/index.html && exec httpd -f -p 8080 -h /www",
@@ -96,7 +96,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     },
   );
 
-  await t.test("[L3] a deploy above the quota is rejected with the numbers", async (t) => {
+  await t.test("a deploy above the quota is rejected with the numbers", async (t) => {
     const set = await node.skein("ns", "quota", "kinds", "--tasks", "2", "--memory", "64m");
     t.match(set.stdout, /kinds +0 +0\/2 +0 +0B\/64M/);
     const memory = { resources: { reservations: { memory: "16M" } } };

@@ -24,7 +24,7 @@ async function readCounters(container: string) {
 }
 
 t.test(
-  "[H5] CPU hogs stay within their limit or share, and a neighbor on their core keeps its own",
+  "CPU hogs stay within their limit or share, and a neighbor on their core keeps its own",
   { skip: await whyNoNode(), timeout: 300_000 },
   async (t) => {
     await using one = await OneNode.start(shortDirectory(t), "127.0.218.2");

@@ -38,7 +38,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     t.equal((await node.skein("why", "web.9")).status, 6);
   });
 
-  await t.test("[C4] why explains a pending task with numbers and a remedy", async (t) => {
+  await t.test("why explains a pending task with numbers and a remedy", async (t) => {
     await one.up({ large }, "-d");
     await one.until("it is pending", 10_000, async () => {
       return (await node.skein("why", "large")).stdout.includes("pending");
@@ -72,7 +72,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     },
   );
 
-  await t.test("[E5] history shows what changed, rollback brings it back", async (t) => {
+  await t.test("history shows what changed, rollback brings it back", async (t) => {
     t.equal((await one.up({ web: web("blue") })).status, 0);
     const { stdout } = await node.skein("history", "web");
     t.match(stdout, /^2 .* submitted .*environment COLOUR changed .*current$/m);
@@ -85,7 +85,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
   });
 
   await t.test(
-    "[C1] [C4] a task that fits on no node stays pending until capacity is freed; smaller ones are placed",
+    "a task that fits on no node stays pending until capacity is freed; smaller ones are placed",
     async (t) => {
       const token = (await node.skein("token", "create")).stdout.trim();
       await other.start({ seed: "127.0.70.1:7946", token });

@@ -30,7 +30,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
     });
 
   await t.test(
-    "[D1] two containers of a pod are on one node, reach each other on localhost, share volumes, and start, stop and fail together",
+    "two containers of a pod are on one node, reach each other on localhost, share volumes, and start, stop and fail together",
     async (t) => {
       const up = await one.up({
         prepare: {
@@ -117,7 +117,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
   );
 
   await t.test(
-    "[D10] a database with its volume, the web service that waits for it, and an exporter on every node come from one file",
+    "a database with its volume, the web service that waits for it, and an exporter on every node come from one file",
     async (t) => {
       const start = "rm -f /data/state; sleep 3; echo ready > /data/state; exec sleep 1000";
       const up = await one.up({

@@ -77,7 +77,7 @@ t.test(
       },
     );
 
-    await t.test("[J6] the same file gives other values with another --env-file", async (t) => {
+    await t.test("the same file gives other values with another --env-file", async (t) => {
       t.strictSame(await inPeers("echo $STAGE"), ["staging", "staging"]);
       await up("production");
       t.strictSame(await inPeers("echo $STAGE"), ["production", "production"]);

@@ -89,39 +89,36 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
 
   t.match(await hosts.skein(1, "up", "-f", file("1")), { status: 0 });
 
-  await t.test(
-    "[D4] [E1] [E2] [E3] [E5] replicas are replaced one at a time, without a failed request",
-    async (t) => {
-      const before = watch.allContainers();
-      let seen: ReadonlySet<number> = new Set();
-      const samples = await underLoad(async () => {
-        const { result, counts } = await sampleContainerCounts(() =>
-          hosts.skein(1, "up", "-f", file("2")),
-        );
-        t.equal(result.status, 0, result.stderr);
-        seen = counts;
-      });
-      t.strictSame(failures(samples), []);
-      t.strictSame(
-        [...new Set(samples.map(versionOf))].sort(),
-        ["1", "2"],
-        "both versions served requests",
+  await t.test("replicas are replaced one at a time, without a failed request", async (t) => {
+    const before = watch.allContainers();
+    let seen: ReadonlySet<number> = new Set();
+    const samples = await underLoad(async () => {
+      const { result, counts } = await sampleContainerCounts(() =>
+        hosts.skein(1, "up", "-f", file("2")),
       );
-      t.ok(Math.min(...seen) >= 3, `never fewer than three: ${[...seen].join(" ")}`);
-      const after = watch.allContainers();
-      t.equal(after.length, 3);
-      t.strictSame(
-        after.filter((id) => before.includes(id)),
-        [],
-        "none was changed in place",
-      );
-      t.strictSame([...new Set((await hosts.request(targets, 30)).map(versionOf))], ["2"]);
-      t.match(hosts.docker(1, "image", "inspect", "skein-test/web:1"), { status: 0 });
-    },
-  );
+      t.equal(result.status, 0, result.stderr);
+      seen = counts;
+    });
+    t.strictSame(failures(samples), []);
+    t.strictSame(
+      [...new Set(samples.map(versionOf))].sort(),
+      ["1", "2"],
+      "both versions served requests",
+    );
+    t.ok(Math.min(...seen) >= 3, `never fewer than three: ${[...seen].join(" ")}`);
+    const after = watch.allContainers();
+    t.equal(after.length, 3);
+    t.strictSame(
+      after.filter((id) => before.includes(id)),
+      [],
+      "none was changed in place",
+    );
+    t.strictSame([...new Set((await hosts.request(targets, 30)).map(versionOf))], ["2"]);
+    t.match(hosts.docker(1, "image", "inspect", "skein-test/web:1"), { status: 0 });
+  });
 
   await t.test(
-    "[E3] [E4] a changed variable causes a rollout, stop-first if configured; replicas and labels do not",
+    "a changed variable causes a rollout, stop-first if configured; replicas and labels do not",
     async (t) => {
       const before = watch.allContainers();
       const same = await hosts.skein(1, "up", "-f", file("2", {}, { labels: { tier: "front" } }));
@@ -154,7 +151,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   );
 
   await t.test(
-    "[E7] a revision that never becomes healthy is rolled back after its first batch",
+    "a revision that never becomes healthy is rolled back after its first batch",
     async (t) => {
       const before = watch.allContainers();
       const bad = {
@@ -189,7 +186,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
 
   const blueGreen = { "x-update": { strategy: "blue-green", keep: "20s" } };
 
-  await t.test("[E6] blue-green moves all traffic in one step, and back in one", async (t) => {
+  await t.test("blue-green moves all traffic in one step, and back in one", async (t) => {
     const soon = { "x-update": { strategy: "blue-green", keep: "1s" } };
     t.match(await hosts.skein(1, "up", "-f", file("2", soon)), { status: 0 });
     await watch.until("three again", 20_000, () => watch.allContainers().length === 3);

@@ -14,7 +14,7 @@ const base = "skein-test/qemu:1";
 const skip = process.arch === "x64" ? await whyNoNode() : "the example's guest is for x86-64";
 
 t.test(
-  "[D9] the example's guest boots, serves its port, logs its console and shuts down cleanly",
+  "the example's guest boots, serves its port, logs its console and shuts down cleanly",
   { skip, timeout: 600_000 },
   async (t) => {
     const directory = shortDirectory(t);

@@ -51,7 +51,7 @@ const stacks: Readonly<Record<string, readonly [Check, string]>> = {
 
 t.setTimeout(timeout);
 
-t.test("[D10] [M12] whole stacks run unchanged on three nodes", { skip, timeout }, async (t) => {
+t.test("whole stacks run unchanged on three nodes", { skip, timeout }, async (t) => {
   const chosen = (process.env["SKEIN_STACKS"]?.split(",") ?? Object.keys(stacks)).map((name) => {
     const stack = stacks[name];
     if (!stack) throw new Error(`SKEIN_STACKS: ${name} is not one of ${Object.keys(stacks)}`);

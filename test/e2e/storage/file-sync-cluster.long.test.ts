@@ -25,7 +25,7 @@ const services = {
   reader: service("./shared/public:/files:ro"),
 };
 
-t.test("[K2] file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
+t.test("file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
   await using hosts = await TestHosts.start(3);
   const watch = new ClusterObserver(t, hosts, numbers, {
     socketPath: "/var/lib/skein/data/skein.sock",

@@ -37,7 +37,7 @@ const skip =
   (await whyNoNode()) || (process.getuid?.() !== 0 && "needs root, to change file owners");
 
 await t.test(
-  "[K1] local files are synced into a container, and its writes survive updates",
+  "local files are synced into a container, and its writes survive updates",
   { skip, timeout: 180_000 },
   async (t) => {
     const directory = shortDirectory(t);

@@ -70,36 +70,33 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
   write("password", first);
   await skein("up", "-f", file);
 
-  await t.test("[J1] [J2] a container has its variables and its files, read-only", async (t) => {
+  await t.test("a container has its variables and its files, read-only", async (t) => {
     const line = "echo $STAGE; /opt/bin/show; stat -c '%a %u:%g' /run/secrets/db /opt/bin/show";
     t.equal(await inside("web", line), `test\nkinds_web.1 test ${first}\n400 70:71\n550 5:71`);
     t.match(await inside("worker", "echo > /run/secrets/db"), "Read-only file system");
     t.match(await skein("up", "-d", "-f", file), "no changes");
   });
 
-  await t.test(
-    "[J5] secret set updates all users, and a rollback restores the old value",
-    async (t) => {
-      const text = await skein("secret", "set", "kinds_db", write("password", second));
-      t.match(text, "~ kinds/web  secret /run/secrets/db kinds_db v1 -> kinds_db v2");
-      t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
-      t.equal(await inside("worker", "cat /run/secrets/db"), second);
-      await skein("rollback", "worker");
-      t.equal(await inside("worker", "cat /run/secrets/db"), first);
-      await one.until(
-        "old tasks have no files",
-        30_000,
-        async () => readdirSync(memory).length === 2,
-      );
-    },
-  );
+  await t.test("secret set updates all users, and a rollback restores the old value", async (t) => {
+    const text = await skein("secret", "set", "kinds_db", write("password", second));
+    t.match(text, "~ kinds/web  secret /run/secrets/db kinds_db v1 -> kinds_db v2");
+    t.equal(await inside("web", "/opt/bin/show"), `kinds_web.1 test ${second}`);
+    t.equal(await inside("worker", "cat /run/secrets/db"), second);
+    await skein("rollback", "worker");
+    t.equal(await inside("worker", "cat /run/secrets/db"), first);
+    await one.until(
+      "old tasks have no files",
+      30_000,
+      async () => readdirSync(memory).length === 2,
+    );
+  });
 
   const backup = [
     join(directory, "backup"),
     "--passphrase-file",
     write("phrase", "a b c"),
   ] as const;
-  await t.test("[J4] a secret is in memory, and nowhere else in the clear", async (t) => {
+  await t.test("a secret is in memory, and nowhere else in the clear", async (t) => {
     t.equal(await inside("web", "stat -f -c %T /run/secrets/db /opt/bin/show"), "tmpfs\ntmpfs");
     await skein("backup", ...backup);
     t.match(await skein("export"), "external: true");
@@ -121,7 +118,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     }
   });
 
-  await t.test("[J3] a shared secret can be removed only when unused", async (t) => {
+  await t.test("a shared secret can be removed only when unused", async (t) => {
     const refused = await node.skein("secret", "rm", "kinds_db");
     t.match(refused.stderr, "is in use by kinds/web, kinds/worker");
     await skein("down", "-n", "kinds");

@@ -70,13 +70,10 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   writeFileSync(file, JSON.stringify({ name: "shop", services, volumes }));
   await skein("up", "-f", file);
 
-  await t.test(
-    "[K2] tasks are placed on the node that has their volume or directory",
-    async (t) => {
-      for (const service of Object.keys(services)) await runsOn("m2", service);
-      t.strictSame(await copies(), ["m2 used"]);
-    },
-  );
+  await t.test("tasks are placed on the node that has their volume or directory", async (t) => {
+    for (const service of Object.keys(services)) await runsOn("m2", service);
+    t.strictSame(await copies(), ["m2 used"]);
+  });
   await inside(
     `dd if=/dev/urandom of=/data/blob bs=1M count=${megabytes}; chown -R 70 /data; date > /logs/a`,
   );
@@ -113,7 +110,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     },
   );
 
-  await t.test("[K2] after a copy the services run on the target with the same data", async (t) => {
+  await t.test("after a copy the services run on the target with the same data", async (t) => {
     const beganMs = performance.now();
     const { status, stderr } = await copy(1);
     t.equal(status, 0, stderr);
@@ -125,20 +122,17 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     await skein("volume", "rm", "big", "--node", "m2");
   });
 
-  await t.test(
-    "[K1] the data survives an engine restart, and is exported on schedule",
-    async (t) => {
-      await hosts.restartEngine(3);
-      await until("db runs", () =>
-        inside("true").then(
-          () => true,
-          () => false,
-        ),
-      );
-      t.equal(await content(), original);
-      await until("an export", async () =>
-        (await skein("events", "--reason", "VolumeExported")).includes("shop_logs"),
-      );
-    },
-  );
+  await t.test("the data survives an engine restart, and is exported on schedule", async (t) => {
+    await hosts.restartEngine(3);
+    await until("db runs", () =>
+      inside("true").then(
+        () => true,
+        () => false,
+      ),
+    );
+    t.equal(await content(), original);
+    await until("an export", async () =>
+      (await skein("events", "--reason", "VolumeExported")).includes("shop_logs"),
+    );
+  });
 });

@@ -63,7 +63,7 @@ t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, asy
     t.match(await skein("volume", "inspect", data, "--node", "n1"), /node +n1\n/);
   });
 
-  await t.test("[K1] data survives an update, and can be restored from an archive", async (t) => {
+  await t.test("data survives an update, and can be restored from an archive", async (t) => {
     await skein("volume", "export", data, at("one.tgz"));
     t.equal(execFileSync("tar", ["-xzOf", at("one.tgz"), "./log"]).toString(), "one\n");
     await up("two");

@@ -53,7 +53,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     return { status: child.exitCode, stdout, stderr };
   }
 
-  await t.test("[D8] runs a command on either node and returns its exit code", async (t) => {
+  await t.test("runs a command on either node and returns its exit code", async (t) => {
     for (const name of ["near", "far"]) {
       const ran = await node.skein("exec", name, "sh", "-c", "echo out; echo err >&2; exit 42");
       t.same(ran, { status: 42, stdout: "out\n", stderr: "err\n" }, name);
@@ -108,7 +108,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
 
   const noPython = existsSync(python) ? false : `${python} is not installed`;
   await t.test(
-    "[D8] [M3] an interactive shell handles resizing, Ctrl-C and its exit code",
+    "an interactive shell handles resizing, Ctrl-C and its exit code",
     { skip: noPython },
     async (t) => {
       const steps = [

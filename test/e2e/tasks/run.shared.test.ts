@@ -30,7 +30,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     return { status: child.exitCode, stdout };
   }
 
-  await t.test("[D8] -d creates a named, running service that accepts exec", async (t) => {
+  await t.test("-d creates a named, running service that accepts exec", async (t) => {
     const started = await run("-d", "--name", "redis-dashboard", testImage, "sleep", "1000");
     t.same(started, { status: 0, stdout: "redis-dashboard\n", stderr: "" });
     t.match((await node.skein("ps", "redis-dashboard")).stdout, /redis-dashboard\.1 +running/);
@@ -51,7 +51,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.equal((await node.skein("rm", "waiting")).status, 0);
   });
 
-  await t.test("[D8] a foreground run returns all output and the exit code", async (t) => {
+  await t.test("a foreground run returns all output and the exit code", async (t) => {
     const script = "echo $A; printf err >&2; printf 'no end'; exit 42";
     const ran = await run("--name", "once", "-e", "A=$B", testImage, "sh", "-c", script);
     t.same(ran, { status: 42, stdout: "$B\nno end", stderr: "err" });
@@ -108,7 +108,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.equal((await node.skein("rm", "kept")).status, 0);
   });
 
-  await t.test("[D8] --rm removes the service even if the client was killed", async (t) => {
+  await t.test("--rm removes the service even if the client was killed", async (t) => {
     const child = client("--rm", "--name", "left", testImage, "sh", "-c", "echo up; sleep 2");
     await once(child.stdout, "readable");
     child.kill("SIGKILL");
@@ -117,7 +117,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
   });
 
   const noPython = existsSync(python) ? false : `${python} is not installed`;
-  await t.test("[D8] -it opens a shell in a new container", { skip: noPython }, async (t) => {
+  await t.test("-it opens a shell in a new container", { skip: noPython }, async (t) => {
     const steps = [
       { after: "# $", keys: "stty size\n" },
       { after: "24 80\r\n(?:.|\n)*# $", keys: "exit 6\n" },

@@ -127,56 +127,52 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.match(await skein("ui", "--web", "--port", "65536"), { status: 2, stderr: /invalid port/ });
   });
 
-  await t.test(
-    "[A8] a user finds out why a task is pending, and fixes it",
-    { timeout },
-    async (t) => {
-      await up(web);
-      await waitUntilRunning(tab);
-      await go("n2");
-      await tab.waitForScreen("n2");
-      await tab.press("r");
-      t.match(await tab.confirm("Drain"), /1 task would be pending.*skein node drain n2/s);
-      await n1.skein("restart", "shop/web", "-d");
-      await n1.skein("scale", "shop/web=3", "-d");
+  await t.test("a user finds out why a task is pending, and fixes it", { timeout }, async (t) => {
+    await up(web);
+    await waitUntilRunning(tab);
+    await go("n2");
+    await tab.waitForScreen("n2");
+    await tab.press("r");
+    t.match(await tab.confirm("Drain"), /1 task would be pending.*skein node drain n2/s);
+    await n1.skein("restart", "shop/web", "-d");
+    await n1.skein("scale", "shop/web=3", "-d");
 
-      await tab.press("1");
-      const alert = alerts.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
-      await alert.waitFor();
-      // The alert may change between the two reads while the restart continues.
-      const { words } = await eventually(
-        async () => ({
-          words: await alert.locator(".cause, .remedy").allInnerTexts(),
-          status: (await n1.skein("status")).stdout,
-        }),
-        ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
-      );
-      t.equal(words.length, 2, "cause and remedy match skein status");
-      t.strictSame(await tab.axeViolations(), []);
+    await tab.press("1");
+    const alert = alerts.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
+    await alert.waitFor();
+    // The alert may change between the two reads while the restart continues.
+    const { words } = await eventually(
+      async () => ({
+        words: await alert.locator(".cause, .remedy").allInnerTexts(),
+        status: (await n1.skein("status")).stdout,
+      }),
+      ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
+    );
+    t.equal(words.length, 2, "cause and remedy match skein status");
+    t.strictSame(await tab.axeViolations(), []);
 
-      await tab.press("3");
-      await page.getByText(/^\d tasks?, \d pending$/).waitFor();
-      await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
-      t.strictSame(await tab.axeViolations(), []);
-      await tab.press("1");
+    await tab.press("3");
+    await page.getByText(/^\d tasks?, \d pending$/).waitFor();
+    await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
+    t.strictSame(await tab.axeViolations(), []);
+    await tab.press("1");
 
-      await alert.getByRole("link", { name: "Why" }).click();
-      const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
-      await verdict.waitFor();
-      t.strictSame(await tab.axeViolations(), []);
-      await tab.press("=");
-      await page.getByLabel("Replicas").fill("2");
-      t.match(await tab.confirm("Scale"), "skein scale shop/web=2");
-      await verdict.getByRole("link").click();
-      await page.getByRole("button", { name: "Resume…" }).first().click();
-      t.match(await tab.confirm("Resume"), "skein node resume n2");
-      await tab.press("1");
-      await waitUntilRunning(tab);
-      // The restart may still have an old task beside the new ones.
-      const settled = await eventually(service, ({ running }) => running === 2);
-      t.match(settled, { running: 2, desired: 2 });
-    },
-  );
+    await alert.getByRole("link", { name: "Why" }).click();
+    const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
+    await verdict.waitFor();
+    t.strictSame(await tab.axeViolations(), []);
+    await tab.press("=");
+    await page.getByLabel("Replicas").fill("2");
+    t.match(await tab.confirm("Scale"), "skein scale shop/web=2");
+    await verdict.getByRole("link").click();
+    await page.getByRole("button", { name: "Resume…" }).first().click();
+    t.match(await tab.confirm("Resume"), "skein node resume n2");
+    await tab.press("1");
+    await waitUntilRunning(tab);
+    // The restart may still have an old task beside the new ones.
+    const settled = await eventually(service, ({ running }) => running === 2);
+    t.match(settled, { running: 2, desired: 2 });
+  });
 
   await t.test("a user rolls back a bad update", { timeout }, async (t) => {
     const { revision: good } = await service();
@@ -198,31 +194,27 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.strictSame((await service()).spec.template.environment, web.environment);
   });
 
-  await t.test(
-    "[M4] logs follow a task replacement, and can be searched",
-    { timeout },
-    async (t) => {
-      await tab.press("l");
-      await tab.waitForScreen("Logs");
-      const hello = lines.filter({ hasText: "hello from" });
-      await hello.nth(1).waitFor();
-      await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
-      await lines.getByText("1500", { exact: true }).first().waitFor();
-      t.ok((await lines.count()) < 200, "only the visible rows are in the DOM");
-      await tab.press("g");
-      await hello.first().waitFor();
-      await lines.getByText(markup).first().waitFor();
-      t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
+  await t.test("logs follow a task replacement, and can be searched", { timeout }, async (t) => {
+    await tab.press("l");
+    await tab.waitForScreen("Logs");
+    const hello = lines.filter({ hasText: "hello from" });
+    await hello.nth(1).waitFor();
+    await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
+    await lines.getByText("1500", { exact: true }).first().waitFor();
+    t.ok((await lines.count()) < 200, "only the visible rows are in the DOM");
+    await tab.press("g");
+    await hello.first().waitFor();
+    await lines.getByText(markup).first().waitFor();
+    t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
 
-      const requested = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
-      await tab.press("/");
-      await page.keyboard.type("THE NEW");
-      await requested;
-      await lines.locator("mark").nth(1).waitFor();
-      t.strictSame((await lines.locator(".source").allInnerTexts()).sort(), ["web.1", "web.2"]);
-      await tab.press("Escape");
-    },
-  );
+    const requested = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
+    await tab.press("/");
+    await page.keyboard.type("THE NEW");
+    await requested;
+    await lines.locator("mark").nth(1).waitFor();
+    t.strictSame((await lines.locator(".source").allInnerTexts()).sort(), ["web.1", "web.2"]);
+    await tab.press("Escape");
+  });
 
   await t.test("a task's charts mark its creation", { timeout }, async (t) => {
     await navigateTo(page, "#/task/shop/web?name=web.2");
@@ -273,7 +265,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     return heights;
   }
 
-  await t.test("[M3] a shell works and can be resized", { timeout }, async (t) => {
+  await t.test("a shell works and can be resized", { timeout }, async (t) => {
     const isLoaded = `performance.getEntries().some((it) => it.name.includes("/terminal-"))`;
     t.notOk(await page.evaluate(isLoaded), "the terminal code is loaded lazily");
     const [small = 0, large = 0] = await useShell(tab);

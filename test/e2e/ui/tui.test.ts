@@ -35,7 +35,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   // Prints sequences that would clear the screen and set the title.
   const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
 
-  await t.test("[M7] explains a pending task like skein status, and fixes it", async (t) => {
+  await t.test("explains a pending task like skein status, and fixes it", async (t) => {
     await tmux.shows("n2 ready");
     await tmux.press(":n2", "Enter", "r");
     await tmux.shows("Command: skein node drain n2");
@@ -63,7 +63,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
   });
 
-  await t.test("[M4] [M7] logs of all replicas continue after their replacement", async (t) => {
+  await t.test("logs of all replicas continue after their replacement", async (t) => {
     const countSources = (screen: string) =>
       new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
     await tmux.press(":web", "Enter", "L");
@@ -85,24 +85,21 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     );
   });
 
-  await t.test(
-    "[M3] [M7] a shell on another node is resized, and the UI resumes afterwards",
-    async (t) => {
-      await tmux.press(":web.2", "Enter", "S");
-      await tmux.shows(/Shell in kinds\/web\.2 on n2.*#\s*$/s);
-      await tmux.press("while sleep 0.1; do stty size; done", "Enter");
-      await tmux.shows("24 80");
-      await tmux.resize(132, 40);
-      await tmux.shows("40 132");
-      await tmux.press("C-c");
-      await tmux.shows(/#\s*$/);
-      await tmux.press("exit", "Enter");
-      const screen = await tmux.shows(/kinds\/web › web\.2.*\? keys/s);
-      t.equal(screen.split("\n")[39]?.length, 132);
-    },
-  );
+  await t.test("a shell on another node is resized, and the UI resumes afterwards", async (t) => {
+    await tmux.press(":web.2", "Enter", "S");
+    await tmux.shows(/Shell in kinds\/web\.2 on n2.*#\s*$/s);
+    await tmux.press("while sleep 0.1; do stty size; done", "Enter");
+    await tmux.shows("24 80");
+    await tmux.resize(132, 40);
+    await tmux.shows("40 132");
+    await tmux.press("C-c");
+    await tmux.shows(/#\s*$/);
+    await tmux.press("exit", "Enter");
+    const screen = await tmux.shows(/kinds\/web › web\.2.*\? keys/s);
+    t.equal(screen.split("\n")[39]?.length, 132);
+  });
 
-  await t.test("[M7] a bad update is rolled back after its diff is shown", async (t) => {
+  await t.test("a bad update is rolled back after its diff is shown", async (t) => {
     t.equal((await one.up(web("echo no database; exit 1"), "-d")).status, 0);
     await tmux.press("1");
     await tmux.shows(/kinds\/web .*u roll back.*\n.*The update to revision 3 is paused/);

@@ -81,7 +81,7 @@ async function cluster(t: Test) {
   return { n3: await start("n3", 50, 60), open, setStatus };
 }
 
-t.test("[O2] a node that joins later backfills the audit log from several peers", async (t) => {
+t.test("a node that joins later backfills the audit log from several peers", async (t) => {
   const { n3, open } = await cluster(t);
   t.strictSame(await viewOf(n3.journal), { isWhole: false, indexes: indexes(51, 60) });
   await n3.gaps.fill();

@@ -32,7 +32,7 @@ function recordsAfter(commands: readonly Command[], by: typeof actor | null = ac
 
 const nowMs = 5;
 
-t.test("[O2] every accepted change is recorded with its diff, without secret values", async (t) => {
+t.test("every accepted change is recorded with its diff, without secret values", async (t) => {
   const secret = { kind: "secret", name: "shop_key" } as const;
   const times = { createdAtMs: 0, expiresAtMs: 3_600_000 };
   const token = { id: "a2", role: "viewer", secretHash: "0".repeat(64), ...times } as const;

@@ -17,13 +17,9 @@ async function firstViolation(Simulation: typeof World): Promise<string | undefi
   return undefined;
 }
 
-t.test(
-  "[I1] [I2] replicas follow any load in time, and do not flap",
-  { timeout: 600_000 },
-  async (t) => {
-    t.equal(await firstViolation(World), undefined);
-  },
-);
+t.test("replicas follow any load in time, and do not flap", { timeout: 600_000 }, async (t) => {
+  t.equal(await firstViolation(World), undefined);
+});
 
 const bugs = [
   ["a new leader scales up at once", "scaler", "first.atMs + policy.windowMs", "0"],

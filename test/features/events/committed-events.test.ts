@@ -171,7 +171,7 @@ t.test("a global service's task is named after its node", async (t) => {
   t.match(lines[1], /^Placed task\/shop\/web\.n1/);
 });
 
-t.test("[B6] a failed rollout's event gives the cause of its rollback or pause", async (t) => {
+t.test("a failed rollout's event gives the cause of its rollback or pause", async (t) => {
   const failing = [
     put(one),
     updateTasks({ create: [taskOn("a", "n1")] }),

@@ -129,7 +129,7 @@ t.test("corruption loses only the affected lines", async (t) => {
   );
 });
 
-t.test("[N3] the journal is bounded in files, in events and in age", async (t) => {
+t.test("the journal is bounded in files, in events and in age", async (t) => {
   const cases = [
     { name: "files", limits: { fileBytes: 2_000, maxFiles: 3 } },
     { name: "events", limits: { fileBytes: 2_000, maxEvents: 20 } },

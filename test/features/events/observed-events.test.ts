@@ -43,7 +43,7 @@ function eventLines(...steps: readonly (TaskStatus | undefined)[]): string[] {
 }
 
 t.test(
-  "[G3] Unhealthy has the last probe result, Restarted the cause, and Healthy follows",
+  "Unhealthy has the last probe result, Restarted the cause, and Healthy follows",
   async (t) => {
     const unhealthy = "The container is unhealthy: The command ended with exit code 7. no disk";
     t.strictSame(
@@ -68,7 +68,7 @@ t.test(
   },
 );
 
-t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause", async (t) => {
+t.test("Restarted has the exit code and backoff, and Failed the final cause", async (t) => {
   const message = "The container exited (exit code 3).";
   const waiting = { phase: "preparing", message, exitCode: 3, sinceMs: 3_000 } as const;
   t.strictSame(

@@ -13,7 +13,7 @@ import { startNodes } from "../../transport/real-nodes.ts";
 
 const { signal } = new AbortController();
 
-t.test("[D8] data piped through a command on another node returns intact", async (t) => {
+t.test("data piped through a command on another node returns intact", async (t) => {
   const { nodes } = await startNodes(t, 2);
   const [local, remote] = nodes;
   if (local === undefined || remote === undefined) throw new Error("expected two nodes");

@@ -84,7 +84,7 @@ const text = (frames: readonly ExecFrame[]) =>
     .map((frame) => (frame.kind === "output" ? Buffer.from(frame.bytes).toString() : ""))
     .join("");
 
-t.test("[D8] exec reaches a task on the local node and on a remote one", async (t) => {
+t.test("exec reaches a task on the local node and on a remote one", async (t) => {
   const { web, n1, n2, connect } = await start(t);
   for (const node of [n2, n1]) {
     const { client, serve } = connect(node);

@@ -31,20 +31,17 @@ function workload(kind: string, pod: object = {}, annotations = {}) {
   };
 }
 
-t.test(
-  "[O3] a workload is refused or warned of by its pinned image, also in a dry run",
-  async (t) => {
-    const kube = await start(t);
-    for (const mode of ["enforce", "warn"] as const) {
-      kube.cluster.submit(setPolicy({ mode, requiresNonRoot: true }));
-      for (const query of ["dryRun=All", ""]) {
-        const { status, body, warnings } = await kube.tryApply(workload("Deployment"), { query });
-        t.equal(status, mode === "warn" ? 201 : 403);
-        t.match(body.message ?? warnings, /container web runs as root.*runAsUser/);
-      }
+t.test("a workload is refused or warned of by its pinned image, also in a dry run", async (t) => {
+  const kube = await start(t);
+  for (const mode of ["enforce", "warn"] as const) {
+    kube.cluster.submit(setPolicy({ mode, requiresNonRoot: true }));
+    for (const query of ["dryRun=All", ""]) {
+      const { status, body, warnings } = await kube.tryApply(workload("Deployment"), { query });
+      t.equal(status, mode === "warn" ? 201 : 403);
+      t.match(body.message ?? warnings, /container web runs as root.*runAsUser/);
     }
-  },
-);
+  }
+});
 
 t.test("a workload that predates a policy can be restarted, but gets no new image", async (t) => {
   const kube = await start(t);
@@ -65,7 +62,7 @@ t.test("a workload that predates a policy can be restarted, but gets no new imag
   }
 });
 
-t.test("[O3] a host path behind a claim is refused, whichever object comes last", async (t) => {
+t.test("a host path behind a claim is refused, whichever object comes last", async (t) => {
   const common = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
   const size = { storage: "1Gi" };
   const named = { apiVersion: "v1", metadata: { name: "data" } };

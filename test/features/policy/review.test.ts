@@ -23,7 +23,7 @@ const scannerDown = async () => [
 ];
 
 t.test(
-  "[O3] every policy that covers a namespace applies, and a dry run gets the same verdict",
+  "every policy that covers a namespace applies, and a dry run gets the same verdict",
   async (t) => {
     const node = createNode();
     node.commit(
@@ -49,7 +49,7 @@ t.test(
 );
 
 t.test(
-  "[O3] a service that predates a policy can be operated, but its containers cannot change",
+  "a service that predates a policy can be operated, but its containers cannot change",
   async (t) => {
     const node = createNode({ checkImages: scannerDown });
     const value = { kind: "secret", name: "shop_key" } as const;
@@ -82,7 +82,7 @@ t.test(
   },
 );
 
-t.test("[O3] a requested rollback is reviewed, and an automatic one is not", async (t) => {
+t.test("a requested rollback is reviewed, and an automatic one is not", async (t) => {
   const node = createNode();
   node.commit(put(privileged), put(web()), deny);
   t.match(await node.verdict({ kind: "roll_back_service", service, nowMs: 1 }), /^policy_denied/);

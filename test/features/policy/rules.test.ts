@@ -152,32 +152,29 @@ const imageUsers = new Map([
 ]);
 
 for (const [name, { policy, allowed, refused }] of Object.entries(cases)) {
-  t.test(
-    `[O3] the rule for ${name} judges main containers, sidecars and init containers`,
-    async (t) => {
-      for (const settings of [...allowed, ...refused]) {
-        const own = template(settings);
-        const pods = (["init", "companion"] as const).map((role) =>
-          template({
-            ...allowed[0],
-            pod: { main: "web", others: [{ ...own, name: "other", role }] },
-          }),
-        );
-        const counts = [own, ...pods].map(
-          (each) =>
-            findRuleViolations(
-              { mode: "enforce", ...policy },
-              { state, imageUsers, spec: serviceSpec({ template: each }) },
-            ).length,
-        );
-        t.strictSame(
-          counts,
-          refused.includes(settings) ? [1, 1, 1] : [0, 0, 0],
-          JSON.stringify(settings),
-        );
-      }
-    },
-  );
+  t.test(`the rule for ${name} judges main containers, sidecars and init containers`, async (t) => {
+    for (const settings of [...allowed, ...refused]) {
+      const own = template(settings);
+      const pods = (["init", "companion"] as const).map((role) =>
+        template({
+          ...allowed[0],
+          pod: { main: "web", others: [{ ...own, name: "other", role }] },
+        }),
+      );
+      const counts = [own, ...pods].map(
+        (each) =>
+          findRuleViolations(
+            { mode: "enforce", ...policy },
+            { state, imageUsers, spec: serviceSpec({ template: each }) },
+          ).length,
+      );
+      t.strictSame(
+        counts,
+        refused.includes(settings) ? [1, 1, 1] : [0, 0, 0],
+        JSON.stringify(settings),
+      );
+    }
+  });
 }
 
 t.test("an image pattern needs a registry, and has no tag, scheme or inner wildcard", async (t) => {

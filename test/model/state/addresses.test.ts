@@ -36,7 +36,7 @@ const all = (state: ClusterState) => [
 const first = ["198.18.1.0", "198.18.1.1", "198.18.1.2", "198.18.1.3"];
 
 t.test(
-  "a service and its slots keep their addresses through updates and a scale to zero [F9]",
+  "a service and its slots keep their addresses through updates and a scale to zero",
   async (t) => {
     const state = stateAfter(raise, put());
     t.strictSame(all(state), first);

@@ -80,12 +80,12 @@ for (const [what, before, command, result] of [
   ],
   ["growing after the quota is removed", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
 ] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
-  t.test(`[L3] under a quota: ${what}`, async (t) => {
+  t.test(`under a quota: ${what}`, async (t) => {
     t.match(describeOutcome(applyAll(before, three), command), result);
   });
 }
 
-t.test("[L2] removing a namespace removes its services and quota, and nothing else", async (t) => {
+t.test("removing a namespace removes its services and quota, and nothing else", async (t) => {
   const state = applyAll(
     [
       put({}, { name: "db" }, { namespace: "shop2" }),

@@ -88,7 +88,7 @@ function authorize(
   return verdict.kind === "absent" ? "absent" : `${verdict.kind} ${verdict.from} ${verdict.why}`;
 }
 
-t.test("admit refuses a node that claims a source task it does not run [F14]", async (t) => {
+t.test("admit refuses a node that claims a source task it does not run", async (t) => {
   const cluster = new DiscoveryFixture().add("db").add("web", ["n2", "n3"]);
   const { router, refusals } = createRouter(cluster);
   const connection = connectionFrom(cluster, "web.1");
@@ -108,7 +108,7 @@ t.test("admit refuses a node that claims a source task it does not run [F14]", a
   t.strictSame(refusals.take(), []);
 });
 
-t.test("both nodes enforce networks and allow lists [F14]", async (t) => {
+t.test("both nodes enforce networks and allow lists", async (t) => {
   const guest = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
   const cluster = new DiscoveryFixture().add("db", ["n1", "n2"], {
     network: { allow: ["web", "far", "blog/api"] },

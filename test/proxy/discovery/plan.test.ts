@@ -167,7 +167,7 @@ t.test("a one-off task is allowed wherever its origin service is", async (t) => 
   t.strictSame(cluster.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
 });
 
-t.test("containers with the same policy share a group [F14]", async (t) => {
+t.test("containers with the same policy share a group", async (t) => {
   const cluster = new DiscoveryFixture()
     .add("a")
     .add("b")

@@ -32,7 +32,7 @@ function assertResolves(
   t.strictSame(Object.fromEntries(found), expected);
 }
 
-t.test("services and slots resolve by short and full names, case-insensitively [F8]", async (t) => {
+t.test("services and slots resolve by short and full names, case-insensitively", async (t) => {
   const cluster = new DiscoveryFixture().add("web", ["n1", "n2"]).add("API").add("idle", []);
   assertResolves(t, cluster, "API", {
     web: "web",
@@ -93,7 +93,7 @@ t.test("the slots of a global service resolve by node name", async (t) => {
   assertResolves(t, cluster, "far", { "agent.n3": "(none shop/agent)" });
 });
 
-t.test("tasks.NAME lists only serving tasks on responsive nodes [F8]", async (t) => {
+t.test("tasks.NAME lists only serving tasks on responsive nodes", async (t) => {
   const cluster = new DiscoveryFixture().add("web", ["n1", "n1", "n1", "n1", "n2", "n3"]);
   cluster
     .setStatus("web1", { health: "starting" })
@@ -105,7 +105,7 @@ t.test("tasks.NAME lists only serving tasks on responsive nodes [F8]", async (t)
   assertResolves(t, cluster.setMember("n3", "failed"), "web", { "tasks.web": "" });
 });
 
-t.test("a name does not resolve without a shared network, or across namespaces [L3]", async (t) => {
+t.test("a name does not resolve without a shared network, or across namespaces", async (t) => {
   const cluster = new DiscoveryFixture()
     .add("web", ["n1"], on("front"))
     .add("db", ["n1"], on("back"))
@@ -197,7 +197,7 @@ t.test("aliases are scoped to their network, and links to their service", async 
   });
 });
 
-t.test("x-external names resolve only within their namespace [F11]", async (t) => {
+t.test("x-external names resolve only within their namespace", async (t) => {
   const network = { externals: { db: "DB.example.com.", old: "10.0.0.5", job: "10.0.0.6" } };
   const cluster = new DiscoveryFixture().add("web", ["n1"], { network }).add("job").add("blog/web");
   assertResolves(t, cluster, "web", {

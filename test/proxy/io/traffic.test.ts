@@ -50,7 +50,7 @@ const byPath: RequestListener = ({ url = "", socket }, response) => {
   else if (url !== "/hang") response.writeHead(Number(url.slice(1)) || 200).end();
 };
 
-t.test("[N4] each route counts HTTP/1 and HTTP/2 requests by status class", async (t) => {
+t.test("each route counts HTTP/1 and HTTP/2 requests by status class", async (t) => {
   const replica = local("a", (await startBackend(t, "a", byPath)).port);
   const api = { ...hostRoute("a.test", replica), path: "/api" };
   const harness = await startTlsHarness(t, [hostRoute("a.test", replica), api]);
@@ -153,7 +153,7 @@ t.test("listHttpRouteNames lists only routes on which HTTP is parsed", async (t)
   t.strictSame(listHttpRouteNames(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
 });
 
-t.test("[N4] traceparent and X-Request-Id pass through the proxy", async (t) => {
+t.test("traceparent and X-Request-Id pass through the proxy", async (t) => {
   const trace = {
     traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
     tracestate: "shop=1",

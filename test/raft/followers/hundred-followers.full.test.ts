@@ -91,7 +91,7 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
     await leader.runner.propose(toBytes(text), { signal });
   };
 
-  await t.test("[A9] a write reaches all", async (t) => {
+  await t.test("a write reaches all", async (t) => {
     const from = performance.now();
     await write();
     await whenAllHave(all, written);

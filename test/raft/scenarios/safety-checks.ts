@@ -26,7 +26,7 @@ export class SafetyChecks {
     this.#committed.set(entry.index, shown);
   }
 
-  /** The next index is always above the match index (raft #149). */
+  /** The next index is always above the match index. */
   checkProgress(members: readonly MemberProgress[]): void {
     for (const { node, matchIndex, nextIndex } of members) {
       if (nextIndex <= matchIndex)

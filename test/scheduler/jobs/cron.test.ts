@@ -36,7 +36,7 @@ function dueTimes(cluster: FakeCluster): readonly string[] {
   return runs(cluster).map(({ dueAtMs = 0 }) => new Date(dueAtMs).toISOString().slice(11, 16));
 }
 
-t.test("[D7] a schedule runs once at each due time, and not before the first", async (t) => {
+t.test("a schedule runs once at each due time, and not before the first", async (t) => {
   const cluster = clusterAt("2026-01-01T10:00:30Z");
   cluster.put(scheduled());
   cluster.run(25_000);
@@ -46,14 +46,14 @@ t.test("[D7] a schedule runs once at each due time, and not before the first", a
   t.ok(runs(cluster).every(({ state }) => state === "succeeded"));
 });
 
-t.test("[D7] a schedule follows its time zone", async (t) => {
+t.test("a schedule follows its time zone", async (t) => {
   const cluster = clusterAt("2026-07-01T00:58:30Z");
   cluster.put(scheduled({ cron: "0 3 * * *", timezone: "Europe/Berlin" }));
   cluster.run(3 * minuteMs);
   t.strictSame(dueTimes(cluster), ["01:00"]);
 });
 
-t.test("[D7] two leaders that plan the same due time start it once", async (t) => {
+t.test("two leaders that plan the same due time start it once", async (t) => {
   const cluster = clusterAt("2026-01-01T10:00:30Z");
   cluster.put(scheduled());
   cluster.run(10_000);
@@ -82,23 +82,20 @@ t.test("[D7] two leaders that plan the same due time start it once", async (t) =
   t.equal(cluster.running().length, 1);
 });
 
-t.test(
-  "[D7] a leader that takes over with a clock behind does not repeat a due time",
-  async (t) => {
-    const cluster = clusterAt("2026-01-01T10:00:30Z");
-    cluster.put(scheduled());
-    cluster.run(35_000);
-    t.strictSame(dueTimes(cluster), ["10:01"]);
-    cluster.now -= 50_000;
-    cluster.run(40_000);
-    t.strictSame(dueTimes(cluster), ["10:01"]);
-    cluster.run(70_000);
-    t.strictSame(dueTimes(cluster), ["10:01", "10:02"]);
-  },
-);
+t.test("a leader that takes over with a clock behind does not repeat a due time", async (t) => {
+  const cluster = clusterAt("2026-01-01T10:00:30Z");
+  cluster.put(scheduled());
+  cluster.run(35_000);
+  t.strictSame(dueTimes(cluster), ["10:01"]);
+  cluster.now -= 50_000;
+  cluster.run(40_000);
+  t.strictSame(dueTimes(cluster), ["10:01"]);
+  cluster.run(70_000);
+  t.strictSame(dueTimes(cluster), ["10:01", "10:02"]);
+});
 
 t.test(
-  "[D7] after a leaderless gap, the last due time runs and the missed ones are counted",
+  "after a leaderless gap, the last due time runs and the missed ones are counted",
   async (t) => {
     const cluster = clusterAt("2026-01-01T10:00:30Z");
     cluster.put(scheduled());
@@ -110,7 +107,7 @@ t.test(
   },
 );
 
-t.test("[D7] a run that is due while the previous one is active", async (t) => {
+t.test("a run that is due while the previous one is active", async (t) => {
   const slow = { workMs: 90_000 };
   const states = (cluster: FakeCluster) => runs(cluster).map(({ state }) => state);
 
@@ -138,7 +135,7 @@ t.test("[D7] a run that is due while the previous one is active", async (t) => {
   });
 });
 
-t.test("[D7] a suspended schedule starts nothing and does not catch up afterwards", async (t) => {
+t.test("a suspended schedule starts nothing and does not catch up afterwards", async (t) => {
   const cluster = clusterAt("2026-01-01T10:00:30Z");
   cluster.put(scheduled());
   const suspend = (isSuspended: boolean) =>
@@ -162,7 +159,7 @@ t.test("[D7] a suspended schedule starts nothing and does not catch up afterward
   );
 });
 
-t.test("[D7] a change from a node with a slow clock does not repeat a run", async (t) => {
+t.test("a change from a node with a slow clock does not repeat a run", async (t) => {
   const cluster = clusterAt("2026-01-01T10:00:30Z");
   cluster.put(scheduled());
   cluster.run(40_000);
@@ -191,24 +188,21 @@ t.test("redeploying resumes a manually suspended schedule", async (t) => {
   t.strictSame(dueTimes(cluster), ["10:03"]);
 });
 
-t.test(
-  "[D7] a changed schedule counts from now, and an unchanged one repeats nothing",
-  async (t) => {
-    const cluster = clusterAt("2026-01-01T10:00:30Z");
-    cluster.put(scheduled());
-    cluster.run(40_000);
-    cluster.put({ ...scheduled(), labels: { team: "a" } });
-    cluster.run(10_000);
-    t.strictSame(dueTimes(cluster), ["10:01"], "nothing is repeated");
-    cluster.put(scheduled({ cron: "*/5 * * * *" }));
-    cluster.run(2 * minuteMs);
-    t.strictSame(dueTimes(cluster), ["10:01"]);
-  },
-);
+t.test("a changed schedule counts from now, and an unchanged one repeats nothing", async (t) => {
+  const cluster = clusterAt("2026-01-01T10:00:30Z");
+  cluster.put(scheduled());
+  cluster.run(40_000);
+  cluster.put({ ...scheduled(), labels: { team: "a" } });
+  cluster.run(10_000);
+  t.strictSame(dueTimes(cluster), ["10:01"], "nothing is repeated");
+  cluster.put(scheduled({ cron: "*/5 * * * *" }));
+  cluster.run(2 * minuteMs);
+  t.strictSame(dueTimes(cluster), ["10:01"]);
+});
 
 for (const seed of [1, 2, 3, 4]) {
   t.test(
-    `[D7] seed ${seed}: each due time runs exactly once across leaders with skewed clocks`,
+    `seed ${seed}: each due time runs exactly once across leaders with skewed clocks`,
     async (t) => {
       const random = seededRandom(seed);
       const cluster = clusterAt("2026-01-01T10:00:10Z");

@@ -31,7 +31,7 @@ function active(cluster: FakeCluster): readonly Task[] {
   return cluster.running().filter(({ result }) => result === undefined);
 }
 
-t.test("[D6] a job that exits with 0 has succeeded and is never started again", async (t) => {
+t.test("a job that exits with 0 has succeeded and is never started again", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], completing);
   cluster.put({ mode: job(), template: once });
   cluster.run(60_000);
@@ -63,7 +63,7 @@ t.test("a finished job runs again when its completion count changes", async (t) 
   matchWhole(t, runs(cluster), [first, { trigger: "deploy", counts: { succeeded: 3 } }]);
 });
 
-t.test("[D6] a job that exits with 1 is retried with backoff, then fails", async (t) => {
+t.test("a job that exits with 1 is retried with backoff, then fails", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], { behaviourOf: () => "fails" });
   cluster.put({ mode: job(1, { retries: 3 }), template: once });
   cluster.run(120_000);
@@ -82,7 +82,7 @@ t.test("[D6] a job that exits with 1 is retried with backoff, then fails", async
   t.strictSame(new Set(failed.map((task) => task.nodeId)).size, 2, "a retry runs elsewhere");
 });
 
-t.test("[D6] a successful retry makes the run succeed", async (t) => {
+t.test("a successful retry makes the run succeed", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], {
     behaviourOf: (_, { reason }) => (reason.startsWith("Retry in run") ? "completes" : "fails"),
   });
@@ -94,7 +94,7 @@ t.test("[D6] a successful retry makes the run succeed", async (t) => {
   t.equal(results(cluster, "failed").length, 2);
 });
 
-t.test("[D6] without retries, the first failure fails the run", async (t) => {
+t.test("without retries, the first failure fails the run", async (t) => {
   const cluster = new FakeCluster(["n1"], { behaviourOf: () => "fails" });
   cluster.put({ mode: job(1, { retries: 0 }), template: once });
   cluster.run(30_000);
@@ -102,7 +102,7 @@ t.test("[D6] without retries, the first failure fails the run", async (t) => {
   t.equal(cluster.tasks().length, 1);
 });
 
-t.test("[D6] a job reaches its completions within its parallelism", async (t) => {
+t.test("a job reaches its completions within its parallelism", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"], completing);
   cluster.put({ mode: job(7, { parallelism: 2 }), template: once });
   let most = 0;
@@ -117,29 +117,26 @@ t.test("[D6] a job reaches its completions within its parallelism", async (t) =>
   );
 });
 
-t.test(
-  "[D6] a job on a node that is lost runs again elsewhere, which costs no retry",
-  async (t) => {
-    const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 60_000 });
-    cluster.put({ mode: job(1, { retries: 0 }), template: once });
-    cluster.run(3_000);
-    const [first] = active(cluster);
-    cluster.setMember(first?.nodeId ?? "", "failed");
-    cluster.run(20_000);
-    const [, second, ...more] = active(cluster);
-    t.not(second?.nodeId, first?.nodeId);
-    t.strictSame(more, [], "and once only");
-    cluster.run(90_000);
-    matchWhole(t, runs(cluster), [{ state: "succeeded" }]);
-    t.strictSame(active(cluster), []);
-  },
-);
+t.test("a job on a node that is lost runs again elsewhere, which costs no retry", async (t) => {
+  const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 60_000 });
+  cluster.put({ mode: job(1, { retries: 0 }), template: once });
+  cluster.run(3_000);
+  const [first] = active(cluster);
+  cluster.setMember(first?.nodeId ?? "", "failed");
+  cluster.run(20_000);
+  const [, second, ...more] = active(cluster);
+  t.not(second?.nodeId, first?.nodeId);
+  t.strictSame(more, [], "and once only");
+  cluster.run(90_000);
+  matchWhole(t, runs(cluster), [{ state: "succeeded" }]);
+  t.strictSame(active(cluster), []);
+});
 
 for (const [what, awayMs] of [
   ["has completed meanwhile", 30_000],
   ["is still running", 10_000],
 ] as const) {
-  t.test(`[D6] a task that ${what} when its lost node returns is not repeated`, async (t) => {
+  t.test(`a task that ${what} when its lost node returns is not repeated`, async (t) => {
     const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 25_000 });
     cluster.put({ mode: job(1, { retries: 0 }), template: once });
     cluster.run(3_000);
@@ -159,7 +156,7 @@ for (const [what, awayMs] of [
   });
 }
 
-t.test("[D6] a job on a node that drains is moved", async (t) => {
+t.test("a job on a node that drains is moved", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 60_000 });
   cluster.put({ mode: job(1), template: once });
   cluster.run(3_000);
@@ -173,7 +170,7 @@ t.test("[D6] a job on a node that drains is moved", async (t) => {
   t.not(active(cluster)[0]?.nodeId, first?.nodeId);
 });
 
-t.test("[D6] a job that does not fit anywhere waits and says why", async (t) => {
+t.test("a job that does not fit anywhere waits and says why", async (t) => {
   const cluster = new FakeCluster(["n1"], completing);
   const large = template({ restart, reservations: { cpuMillis: 9_000 } });
   cluster.put({ mode: job(), template: large });
@@ -254,7 +251,7 @@ t.test("a service's terminally failed task is removed when it becomes a job", as
   t.equal(cluster.tasks().length, 1);
 });
 
-t.test("[D6] a global job", async (t) => {
+t.test("a global job", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"], completing);
   cluster.drain("n3");
   cluster.put({ mode: { kind: "global-job", retries: 1 }, template: once });
@@ -289,7 +286,7 @@ t.test("[D6] a global job", async (t) => {
   });
 });
 
-t.test("[D6] a job that was removed and is submitted again runs again", async (t) => {
+t.test("a job that was removed and is submitted again runs again", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], completing);
   cluster.put({ mode: job(), template: once });
   cluster.run(10_000);
@@ -304,7 +301,7 @@ t.test("[D6] a job that was removed and is submitted again runs again", async (t
   t.not(second?.id, first?.id);
 });
 
-t.test("[D8] the leader removes a removedAtEnd job shortly after it finishes", async (t) => {
+t.test("the leader removes a removedAtEnd job shortly after it finishes", async (t) => {
   for (const behaviour of ["completes", "fails"] as const) {
     const cluster = new FakeCluster(["n1"], { behaviourOf: () => behaviour });
     cluster.put({ mode: job(1, { retries: 0 }), template: once, removedAtEnd: true });
@@ -316,7 +313,7 @@ t.test("[D8] the leader removes a removedAtEnd job shortly after it finishes", a
   }
 });
 
-t.test("[D8] a removedAtEnd job is not removed while it runs", async (t) => {
+t.test("a removedAtEnd job is not removed while it runs", async (t) => {
   const cluster = new FakeCluster(["n1"]);
   cluster.put({ mode: job(1, { retries: 0 }), template: once, removedAtEnd: true });
   cluster.run(120_000);

@@ -25,7 +25,7 @@ function pendingText(cluster: FakeCluster, key = web): string {
   return (cluster.lastPlan.explanations.get(key) ?? []).map(({ message }) => message).join("\n");
 }
 
-t.test("[C1] with one CPU free on each node 1.5 CPUs wait and 0.9 are placed", async (t) => {
+t.test("with one CPU free on each node 1.5 CPUs wait and 0.9 are placed", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], {
     capacity: { cpuMillis: 1_000, memoryBytes: GiB },
   });
@@ -52,14 +52,14 @@ t.test("a node with an unresponsive engine gets no tasks until it recovers", (t)
   t.end();
 });
 
-t.test("[C2] six equal tasks on three equal nodes are two on each", async (t) => {
+t.test("six equal tasks on three equal nodes are two on each", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
   cluster.put({ mode: replicas(6) });
   cluster.run(2_000);
   t.strictSame(cluster.perNode(), { n1: 2, n2: 2, n3: 2 });
 });
 
-t.test("[C2] a busy node gets fewer tasks of a new service", async (t) => {
+t.test("a busy node gets fewer tasks of a new service", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
   const onFirst = { constraints: [{ key: "node.id", operator: "==" as const, value: "n1" }] };
   cluster.put({ name: "busy", mode: replicas(4), placement: onFirst });
@@ -68,7 +68,7 @@ t.test("[C2] a busy node gets fewer tasks of a new service", async (t) => {
   t.strictSame(cluster.perNode(), { n1: 1, n2: 2, n3: 1 });
 });
 
-t.test("[C3] pack fills the fewest nodes and begins another only when one is full", async (t) => {
+t.test("pack fills the fewest nodes and begins another only when one is full", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"], {
     capacity: { cpuMillis: 1_000, memoryBytes: GiB },
   });
@@ -79,52 +79,47 @@ t.test("[C3] pack fills the fewest nodes and begins another only when one is ful
 });
 
 for (const strategy of ["pack", undefined] as const) {
-  t.test(
-    `[C3] ${strategy ?? "spread"} uses the available capacity and never overcommits`,
-    async (t) => {
-      const random = seededRandom(11);
-      for (let round = 0; round < 40; round += 1) {
-        const nodes = Array.from({ length: 1 + randomBelow(random, 6) }, (_, i) => `n${i}`);
-        const cluster = new FakeCluster(nodes);
-        const sizes = new Map(nodes.map((name) => [name, 500 + randomBelow(random, 4_000)]));
-        for (const [name, cpuMillis] of sizes) {
-          cluster.setCapacity(name, { cpuMillis, memoryBytes: GiB });
-        }
-        const needs = new Map<string, number>();
-        for (let i = 0; i < 8; i += 1) {
-          const cpuMillis = 50 + randomBelow(random, 1_500);
-          needs.set(`shop/s${i}`, cpuMillis);
-          cluster.put({
-            name: `s${i}`,
-            mode: replicas(1 + randomBelow(random, 5)),
-            template: reserving(cpuMillis),
-            placement: { constraints: [], ...(strategy === undefined ? {} : { strategy }) },
-          });
-        }
-        cluster.run(1_500);
-        let mostFree = 0;
-        for (const [name, cpuMillis] of sizes) {
-          let used = 0;
-          for (const task of cluster.state.tasks.values()) {
-            if (task.nodeId === nodeId(name)) used += needs.get(task.service) ?? 0;
-          }
-          if (used > cpuMillis) t.fail(`${name} has ${cpuMillis}, ${used} are reserved`);
-          mostFree = Math.max(mostFree, cpuMillis - used);
-        }
-        for (const [key, { spec }] of cluster.state.services) {
-          const { mode } = spec;
-          const isWhole =
-            mode.kind === "replicated" && cluster.running(key).length === mode.replicas;
-          const needed = needs.get(key) ?? 0;
-          if (!isWhole && needed <= mostFree)
-            t.fail(`${key} needs ${needed}, ${mostFree} are free`);
-        }
+  t.test(`${strategy ?? "spread"} uses the available capacity and never overcommits`, async (t) => {
+    const random = seededRandom(11);
+    for (let round = 0; round < 40; round += 1) {
+      const nodes = Array.from({ length: 1 + randomBelow(random, 6) }, (_, i) => `n${i}`);
+      const cluster = new FakeCluster(nodes);
+      const sizes = new Map(nodes.map((name) => [name, 500 + randomBelow(random, 4_000)]));
+      for (const [name, cpuMillis] of sizes) {
+        cluster.setCapacity(name, { cpuMillis, memoryBytes: GiB });
       }
-    },
-  );
+      const needs = new Map<string, number>();
+      for (let i = 0; i < 8; i += 1) {
+        const cpuMillis = 50 + randomBelow(random, 1_500);
+        needs.set(`shop/s${i}`, cpuMillis);
+        cluster.put({
+          name: `s${i}`,
+          mode: replicas(1 + randomBelow(random, 5)),
+          template: reserving(cpuMillis),
+          placement: { constraints: [], ...(strategy === undefined ? {} : { strategy }) },
+        });
+      }
+      cluster.run(1_500);
+      let mostFree = 0;
+      for (const [name, cpuMillis] of sizes) {
+        let used = 0;
+        for (const task of cluster.state.tasks.values()) {
+          if (task.nodeId === nodeId(name)) used += needs.get(task.service) ?? 0;
+        }
+        if (used > cpuMillis) t.fail(`${name} has ${cpuMillis}, ${used} are reserved`);
+        mostFree = Math.max(mostFree, cpuMillis - used);
+      }
+      for (const [key, { spec }] of cluster.state.services) {
+        const { mode } = spec;
+        const isWhole = mode.kind === "replicated" && cluster.running(key).length === mode.replicas;
+        const needed = needs.get(key) ?? 0;
+        if (!isWhole && needed <= mostFree) t.fail(`${key} needs ${needed}, ${mostFree} are free`);
+      }
+    }
+  });
 }
 
-t.test("[C4] a pending task is placed once it fits, because", async (t) => {
+t.test("a pending task is placed once it fits, because", async (t) => {
   const cases: readonly { readonly name: string; readonly make: (cluster: FakeCluster) => void }[] =
     [
       { name: "another service was removed", make: (cluster) => removeBlocker(cluster) },
@@ -164,7 +159,7 @@ function scaleBlocker(cluster: FakeCluster): void {
   cluster.submit({ kind: "scale_service", service, replicas: 0, nowMs: cluster.now });
 }
 
-t.test("[C6] a platform excludes other nodes, and the pending reason names theirs", async (t) => {
+t.test("a platform excludes other nodes, and the pending reason names theirs", async (t) => {
   const cluster = new FakeCluster(["n1"]);
   cluster.setPlatform("n1", { os: "linux", arch: "arm64" });
   const placement = parsePlacement("services: {web: {image: web, platform: linux/amd64}}");
@@ -179,7 +174,7 @@ t.test("[C6] a platform excludes other nodes, and the pending reason names their
   t.strictSame(cluster.perNode(), { n2: 2 });
 });
 
-t.test("[F2] a static host port that is taken everywhere is named with its holders", async (t) => {
+t.test("a static host port that is taken everywhere is named with its holders", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"]);
   const port = { target: 80, published: 8888, protocol: "tcp", mode: "host", appProtocol: "auto" };
   cluster.put({ mode: replicas(3), template: template({ hostPorts: [port as never] }) });
@@ -228,7 +223,7 @@ t.test("a constraint that no longer holds moves the task, start-first", async (t
   t.strictSame(cluster.perNode(), { n2: 2 });
 });
 
-t.test("[K2] a task follows its volume", async (t) => {
+t.test("a task follows its volume", async (t) => {
   const withVolume = template({
     mounts: [{ kind: "volume", source: "shop_data", target: "/data", readOnly: false }],
   });

@@ -19,39 +19,33 @@ t.test("a good update", async (t) => {
   const seeds = [1, 2, 3, 4, 5, 6, 7, 8];
   for (const order of ["start-first", "stop-first"] as const) {
     for (const seed of seeds) {
-      t.test(
-        `[E3] ${order}, seed ${seed}, keeps its bounds and ends in the new revision`,
-        async (t) => {
-          const random = seededRandom(seed);
-          const desired = 1 + randomBelow(random, 6);
-          const parallelism = 1 + randomBelow(random, 3);
-          const cluster = new FakeCluster(["n1", "n2", "n3"], { seed });
-          const spec = {
-            mode: { kind: "replicated", replicas: desired },
-            update: update({ order, parallelism }),
-          } as const;
-          cluster.put(spec);
-          cluster.run(4_000);
-          cluster.put({ ...spec, template: next });
-          let fewest = desired;
-          let most = 0;
-          cluster.run(60_000, () => {
-            fewest = Math.min(fewest, cluster.serving().length);
-            most = Math.max(most, cluster.running().length);
-          });
-          const allowed = order === "start-first" ? desired : Math.max(0, desired - parallelism);
-          t.ok(fewest >= allowed, `at least ${allowed} served, fewest ${fewest}`);
-          t.ok(
-            most <= desired + (order === "start-first" ? parallelism : 0),
-            `at most ${most} ran`,
-          );
-          t.ok(all(cluster.running(), (task) => task.revision === 2));
-          t.equal(cluster.serving().length, desired);
-          t.equal(cluster.state.tasks.size, desired, "the old tasks are deleted");
-          const counts = ["n1", "n2", "n3"].map((node) => cluster.perNode()[node] ?? 0);
-          t.ok(Math.max(...counts) - Math.min(...counts) <= 1, "still spread");
-        },
-      );
+      t.test(`${order}, seed ${seed}, keeps its bounds and ends in the new revision`, async (t) => {
+        const random = seededRandom(seed);
+        const desired = 1 + randomBelow(random, 6);
+        const parallelism = 1 + randomBelow(random, 3);
+        const cluster = new FakeCluster(["n1", "n2", "n3"], { seed });
+        const spec = {
+          mode: { kind: "replicated", replicas: desired },
+          update: update({ order, parallelism }),
+        } as const;
+        cluster.put(spec);
+        cluster.run(4_000);
+        cluster.put({ ...spec, template: next });
+        let fewest = desired;
+        let most = 0;
+        cluster.run(60_000, () => {
+          fewest = Math.min(fewest, cluster.serving().length);
+          most = Math.max(most, cluster.running().length);
+        });
+        const allowed = order === "start-first" ? desired : Math.max(0, desired - parallelism);
+        t.ok(fewest >= allowed, `at least ${allowed} served, fewest ${fewest}`);
+        t.ok(most <= desired + (order === "start-first" ? parallelism : 0), `at most ${most} ran`);
+        t.ok(all(cluster.running(), (task) => task.revision === 2));
+        t.equal(cluster.serving().length, desired);
+        t.equal(cluster.state.tasks.size, desired, "the old tasks are deleted");
+        const counts = ["n1", "n2", "n3"].map((node) => cluster.perNode()[node] ?? 0);
+        t.ok(Math.max(...counts) - Math.min(...counts) <= 1, "still spread");
+      });
     }
   }
 
@@ -204,7 +198,7 @@ t.test("a stop-first update", async (t) => {
   const mode = { kind: "replicated", replicas: 6 } as const;
   const needing = (cpuMillis: number) => template({ image: "web:2", reservations: { cpuMillis } });
 
-  t.test("[E3] that is larger than any node stops nothing, and says why", async (t) => {
+  t.test("that is larger than any node stops nothing, and says why", async (t) => {
     const cluster = new FakeCluster(["n1", "n2"]);
     const spec = { mode, update: stopFirst(2) };
     cluster.put(spec);
@@ -217,7 +211,7 @@ t.test("a stop-first update", async (t) => {
   });
 
   for (const parallelism of [1, 2]) {
-    const name = `[E3] that fits nowhere stops nothing, and its fix ${parallelism} at a time`;
+    const name = `that fits nowhere stops nothing, and its fix ${parallelism} at a time`;
     t.test(name, async (t) => {
       const cluster = new FakeCluster(["n1", "n2", "n3"], { seed: parallelism });
       const spec = { mode, update: stopFirst(parallelism) };
@@ -236,7 +230,7 @@ t.test("a stop-first update", async (t) => {
     });
   }
 
-  t.test("[E3] that loses its freed capacity does not continue with the next slot", async (t) => {
+  t.test("that loses its freed capacity does not continue with the next slot", async (t) => {
     const cluster = new FakeCluster(["n1"], { startMs: { min: 0, max: 1 } });
     const spec = { mode: { kind: "replicated", replicas: 3 } as const, update: stopFirst(1) };
     const third = { reservations: { cpuMillis: 1_300 } };
@@ -271,7 +265,7 @@ t.test("a stop-first update", async (t) => {
     t.ok(all(cluster.serving(), ({ revision }) => revision === 2));
   });
 
-  t.test("[E3] waits for a new task whose node drains, and which fits nowhere else", async (t) => {
+  t.test("waits for a new task whose node drains, and which fits nowhere else", async (t) => {
     const cluster = new FakeCluster(["n1", "n2"], {
       startMs: { min: 1_000, max: 1_000 },
       capacity: { cpuMillis: 1_000, memoryBytes: 2 ** 33 },
@@ -350,7 +344,7 @@ t.test("a bad update", async (t) => {
         t.equal(grown, kept + 2, "scaling up adds tasks of the old revision");
       });
 
-      t.test(`[E7] that ${behaviour} (${order}) is rolled back automatically`, async (t) => {
+      t.test(`that ${behaviour} (${order}) is rolled back automatically`, async (t) => {
         const cluster = new FakeCluster(["n1", "n2", "n3"], bad);
         const rollout = update({ order, failureAction: "rollback" });
         cluster.put({ update: rollout });
@@ -420,7 +414,7 @@ t.test("a bad update", async (t) => {
     t.match(cluster.state.services.get(web), { rollout: "paused", revision: 3 });
   });
 
-  t.test("[E7] that never becomes healthy stays at its first batch", async (t) => {
+  t.test("that never becomes healthy stays at its first batch", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"], {
       behaviourOf: (image) => (image === "web:2" ? "hangs" : "serves"),
     });
@@ -661,7 +655,7 @@ t.test("changed constraints move tasks one at a time, start-first", async (t) =>
   t.strictSame(cluster.perNode(), { n2: 2, n3: 1 });
 });
 
-t.test("[E4] a rollback before the rollout starts restarts nothing", async (t) => {
+t.test("a rollback before the rollout starts restarts nothing", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
   cluster.put();
   cluster.run(5_000);

@@ -56,7 +56,7 @@ function put(
   cluster.put({ mode: { kind: "replicated", replicas }, update, template: changed });
 }
 
-t.test("[E6] blue-green", async (t) => {
+t.test("blue-green", async (t) => {
   for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
     t.test(`seed ${seed}: all traffic switches at once to a full set of new tasks`, async (t) => {
       const replicas = 1 + randomBelow(seededRandom(seed), 6);

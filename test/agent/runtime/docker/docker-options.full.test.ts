@@ -342,7 +342,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
     });
   }
 
-  t.test("[O5] a container is confined by default, and can be restricted or relaxed", async (t) => {
+  t.test("a container is confined by default, and can be restricted or relaxed", async (t) => {
     const script =
       "grep -E '^(Uid|CapEff|NoNewPrivs|Seccomp):' /proc/self/status; touch /x && echo writes";
     const inspectSecurity = async (lines: string) => {

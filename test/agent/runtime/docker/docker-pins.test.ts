@@ -13,7 +13,7 @@ import { openFakeEngine } from "./fake-engine.ts";
 const one = `sha256:${"1".repeat(64)}`;
 const two = `sha256:${"2".repeat(64)}`;
 
-t.test("[J7] an image is pinned to the digest of its own repository", async (t) => {
+t.test("an image is pinned to the digest of its own repository", async (t) => {
   const cases: readonly (readonly [
     image: string,
     digests: readonly string[],
@@ -36,7 +36,7 @@ t.test("[J7] an image is pinned to the digest of its own repository", async (t) 
   }
 });
 
-t.test("[J7] only images from a registry are pinned, in the containerd store too", async (t) => {
+t.test("only images from a registry are pinned, in the containerd store too", async (t) => {
   const responses: Record<string, object> = {
     "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },
     "/images/built/json": { Id: one, RepoDigests: [`built@${one}`] },

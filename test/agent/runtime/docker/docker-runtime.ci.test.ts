@@ -81,7 +81,7 @@ t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
     (await docker("top", id, "-eo", "pid,args")).includes(mark);
   await execSessionContract(t, { runtime, image: testImage, runs });
 
-  await t.test("[D8] a TTY session supports resizing and control keys", async (t) => {
+  await t.test("a TTY session supports resizing and control keys", async (t) => {
     const template = taskTemplate({ image: testImage, entrypoint: ["sleep"], command: ["1000"] });
     const id = await runtime.run(containerRequest(template), { signal });
     const request = execRequest(["sh"], { tty: true, stdin: true });

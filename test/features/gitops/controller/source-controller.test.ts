@@ -30,7 +30,7 @@ t.test(
   },
 );
 
-t.test("[O1] a commit is applied within a minute, and the history is bounded", async (t) => {
+t.test("a commit is applied within a minute, and the history is bounded", async (t) => {
   const world = await startSynced(t);
   for (const commit of "bcdefghijklm") {
     world.head = commit;

@@ -35,7 +35,7 @@ function patchVolume(api: KubeHarness, name: string, spec: object) {
   });
 }
 
-t.test("[K4] a claim is bound at once, and all its users run with its one location", async (t) => {
+t.test("a claim is bound at once, and all its users run with its one location", async (t) => {
   await using api = await KubeHarness.start();
   await api.apply(deployment("web", "data", { spec: { replicas: 3 } }));
   api.run();

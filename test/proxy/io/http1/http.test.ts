@@ -240,7 +240,7 @@ function unmask(frame: Buffer): Buffer {
   return Buffer.concat([Buffer.from([frame[0] ?? 0, length]), payload]);
 }
 
-t.test("[A5] no request fails when one replica refuses connections", async (t) => {
+t.test("no request fails when one replica refuses connections", async (t) => {
   const harness = await startProxyHarness(t);
   const good = await startBackend(t, "good");
   const closed = await freePort();
