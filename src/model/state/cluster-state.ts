@@ -14,6 +14,7 @@ import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
+import type { KeyHolder, Keyring } from "./keys/keyring.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
@@ -182,6 +183,8 @@ export type Token = {
   readonly expiresAtMs: number;
   /** Remaining joins. Absent means unlimited. */
   readonly usesLeft?: number;
+  /** The generation of the cluster key and CA that its text pins. Absent means 0. */
+  readonly keyGeneration?: number;
   readonly createdAtMs: number;
 };
 
@@ -245,6 +248,10 @@ export type ClusterState = {
   readonly objects?: StoredObjects;
   /** Absent until the first pod of a workload is edited. */
   readonly podEdits?: PodEdits;
+  /** Absent until the first key rotation. Until then, each node's credentials have the only root. */
+  readonly keyring?: Keyring;
+  /** Absent below cluster version 8. */
+  readonly keyHolders?: readonly KeyHolder[];
 };
 
 export const defaultMaxVoters = 5;

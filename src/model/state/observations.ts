@@ -7,6 +7,7 @@ import type { WarningFields } from "../reasons/warning.ts";
 import type { NodeDevices } from "../spec/index.ts";
 import type { VrrpReport } from "./automation/public-address.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
+import type { KeyReport } from "./keys/keyring.ts";
 import type { ReplicationReport } from "./replication/replication-report.ts";
 import type { TaskStatus } from "./task.ts";
 import type { StorageProbe } from "./volumes/storage-record.ts";
@@ -73,6 +74,8 @@ export type NodeReport = {
   readonly replication?: ReplicationReport;
   /** Set while the node runs keepalived for the floating address. */
   readonly vrrp?: VrrpReport;
+  /** Absent until the node learns of the first key rotation. */
+  readonly keys?: KeyReport;
   readonly tasks: readonly TaskStatus[];
   /** Sequence number of this node's latest event. Subscribers use it to fetch what they missed. */
   readonly eventsHead?: number;

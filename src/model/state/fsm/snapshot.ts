@@ -61,6 +61,8 @@ type StoredState = {
   readonly restrictedNamespaces?: readonly string[];
   readonly objects?: readonly StoredObject[];
   readonly podEdits?: Entries<PodEdits>;
+  readonly keyring?: ClusterState["keyring"];
+  readonly keyHolders?: ClusterState["keyHolders"];
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
 };
@@ -98,6 +100,8 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.restrictedNamespaces && { restrictedNamespaces: state.restrictedNamespaces }),
     ...(state.owners && { owners: [...state.owners.values()] }),
     ...(state.objects && { objects: [...state.objects.values()] }),
+    ...(state.keyring && { keyring: state.keyring }),
+    ...(state.keyHolders && { keyHolders: state.keyHolders }),
     ...(state.podEdits && { podEdits: [...state.podEdits] }),
     ...(digest === undefined ? {} : { digest }),
   };
@@ -154,6 +158,8 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.objects && {
       objects: persistentMap(stored.objects.map((each) => [objectKey(each), each])),
     }),
+    ...(stored.keyring && { keyring: stored.keyring }),
+    ...(stored.keyHolders && { keyHolders: stored.keyHolders }),
     ...(stored.podEdits && { podEdits: persistentMap(stored.podEdits) }),
     ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
