@@ -32,7 +32,8 @@ function drawFailoverSwarm(random: Random): ClusterSwarmConfig {
   return {
     ...swarm,
     nodes: Math.min(swarm.nodes, 5),
-    // Without the engine, not even the watchdog can end a container. See decision 14.
+    // Without the engine, not even the watchdog can end a container.
+    // See docs/design/scheduling.md#fencing.
     faults: swarm.faults.filter((fault) => fault !== "engine_unreachable"),
     faultGapMs: 25_000,
     maxDownMs: maxFaultMs,

@@ -55,7 +55,7 @@ t.test("every page is at most two links away from the README", async (t) => {
     [page, ...findLinks(page).map(({ target }) => target)].filter((each) => pages.includes(each));
   const reached = near("README.md").flatMap(near);
   const lost = pages.filter((page) => !reached.includes(page));
-  t.strictSame(lost, [], "List a new page in docs/README.md or docs/decisions/README.md.");
+  t.strictSame(lost, [], "List a new page in docs/README.md.");
 });
 
 t.test("the basic guides exist, and no how-to is for contributors", async (t) => {

@@ -3,6 +3,6 @@ import t from "tap";
 import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 
 t.test("the log format page names the newest cluster version", async (t) => {
-  const page = readFileSync(new URL("../../docs/reference/log-format.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/design/log-format.md", import.meta.url), "utf8");
   t.equal(/, and (\d+) in \S+ It rises/.exec(page)?.[1], String(maxClusterVersion));
 });

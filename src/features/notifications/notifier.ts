@@ -1,4 +1,5 @@
-// Runs the notification loops of a node that may lead, or report a lost quorum. See decision 70.
+// Runs the notification loops of a node that may lead, or report a lost quorum.
+// See docs/design/observability.md#notifications.
 
 import { selectChanges, startController } from "../../lib/index.ts";
 import { runWhile } from "../../lib/run-while.ts";

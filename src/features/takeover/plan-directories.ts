@@ -1,4 +1,7 @@
-/** Decides for each relative mount source whether it is used in place or synced. See decision 47. */
+/**
+ * Decides for each relative mount source whether it is used in place or synced.
+ * See docs/design/storage.md#taking-over-from-compose.
+ */
 import { ApiError } from "../../api/contract/index.ts";
 import type {
   TakeoverPath,

@@ -1,4 +1,5 @@
-// What the cluster remembers of its open alerts, so that no restart ends one. See decision 33.
+// What the cluster remembers of its open alerts, so that no restart ends one.
+// See docs/design/observability.md#alerts.
 
 import { z } from "zod";
 import type { ServiceKey } from "../../lib/index.ts";

@@ -1,4 +1,5 @@
-// Decides which tasks run under a fencing lease, and how long it is. See decision 14.
+// Decides which tasks run under a fencing lease, and how long it is.
+// See docs/design/scheduling.md#fencing.
 
 import type { NodeId } from "../../lib/index.ts";
 import { leaseMs, minLeaseMs } from "../spec/fencing-lease.ts";

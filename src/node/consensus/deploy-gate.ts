@@ -1,4 +1,5 @@
-// The step of `submit` that reviews what a user's change does to data and routes. See decision 69.
+// The step of `submit` that reviews what a user's change does to data and routes.
+// See docs/design/security.md#policies-and-the-deploy-review.
 
 import { type Abortable, Cell, whenCell } from "../../lib/index.ts";
 import type { ClusterState, Command, Outcome } from "../../model/state/index.ts";

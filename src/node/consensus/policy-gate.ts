@@ -1,4 +1,5 @@
-// The step of `submit` that applies admission policies. See decision 69.
+// The step of `submit` that applies admission policies.
+// See docs/design/security.md#policies-and-the-deploy-review.
 
 import { type Abortable, Cell, whenCell } from "../../lib/index.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";

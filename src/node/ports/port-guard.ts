@@ -1,5 +1,5 @@
 // Learns which ports belong to the host, for the route table filter and the prestart hook that keep
-// services off them. See decision 24.
+// services off them. See docs/design/networking.md#published-ports.
 
 import { type Abortable, Cell, type ReadableCell, whenCell } from "../../lib/index.ts";
 import {

@@ -1,4 +1,5 @@
-// Completes or cancels a move that `skein rebalance` has begun. See decision 71.
+// Completes or cancels a move that `skein rebalance` has begun.
+// See docs/design/scheduling.md#the-node-hook-and-rebalancing.
 
 import { moveStopReasons } from "../../model/reasons/legacy/state.ts";
 import { startDeadlineMs } from "../../model/spec/start-deadline.ts";

@@ -1,4 +1,5 @@
-// Chooses the tasks that a rebalance moves, and their new nodes. See decision 71.
+// Chooses the tasks that a rebalance moves, and their new nodes.
+// See docs/design/scheduling.md#the-node-hook-and-rebalancing.
 
 import type { NodeId, ServiceKey, TaskId } from "../../../lib/index.ts";
 import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";

@@ -1,4 +1,5 @@
-// The records that configure what a cluster does unattended, and their commands. See decision 66.
+// The records that configure what a cluster does unattended, and their commands.
+// See docs/design/consensus.md#automation-records.
 
 import { z } from "zod";
 import type { Envelope } from "../secrets/stored-values.ts";

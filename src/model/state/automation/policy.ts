@@ -1,4 +1,4 @@
-// The record of an admission policy. See decision 69.
+// The record of an admission policy. See docs/design/security.md#policies-and-the-deploy-review.
 
 import { z } from "zod";
 import { imageChecksSchema, scanStatusSchema } from "./image-checks.ts";

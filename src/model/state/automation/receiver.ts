@@ -1,4 +1,5 @@
-// The record of a receiver of notifications. Its URL is among its credentials. See decision 70.
+// The record of a receiver of notifications. Its URL is among its credentials.
+// See docs/design/observability.md#notifications.
 
 import { z } from "zod";
 

@@ -34,7 +34,8 @@ export async function signInWithTicket(): Promise<string | undefined> {
 }
 
 /**
- * The token is neither sent nor stored: the node receives a signature made with it (decision 16).
+ * The token is neither sent nor stored: the node receives a signature made with it.
+ * See docs/design/security.md#client-tokens.
  */
 export async function signInWithToken(text: string, nodeId: string): Promise<string> {
   const { tokenId, secret } = parseToken(text.trim());
