@@ -110,7 +110,7 @@ t.test("zero replicas disable a job, even one that others wait for", async (t) =
 });
 
 t.test("the guide lists every key that is refused", async (t) => {
-  const guide = new URL("../../docs/how-to/bring-a-compose-file.md", import.meta.url);
+  const guide = new URL("../../docs/how-to/compose.md", import.meta.url);
   const [, listed = ""] = readFileSync(guide, "utf8").split("## What is refused");
   const missing = Object.values(keyTable)
     .flatMap((keys) => Object.entries(keys))

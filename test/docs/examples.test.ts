@@ -9,14 +9,6 @@ const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 const pages = readdirSync(new URL("docs/how-to", root)).map((name) => read(`docs/how-to/${name}`));
 
-t.test("the guide to virtual machines shows its Compose file verbatim", async (t) => {
-  t.ok(
-    read("docs/how-to/run-a-virtual-machine.md").includes(
-      read("examples/virtual-machine/compose.yaml"),
-    ),
-  );
-});
-
 for (const name of readdirSync(new URL("examples", root)).filter((each) =>
   each.endsWith(".yaml"),
 )) {

@@ -4,7 +4,7 @@ import t from "tap";
 import manifest from "../../package.json" with { type: "json" };
 
 const root = join(import.meta.dirname, "../..");
-const pages = globSync(["*.md", "docs/**/*.md"], { cwd: root });
+const pages = globSync(["*.md", "{docs,examples}/**/*.md"], { cwd: root });
 
 function readProse(page: string): string {
   return readFileSync(join(root, page), "utf8").replaceAll(/^ *```.*?^ *```/gms, "");

@@ -36,13 +36,7 @@ t.test("the manifest reference", async (t) => {
   });
 });
 
-for (const name of [
-  "deploy-a-service",
-  "update-a-service",
-  "health-checks",
-  "placement",
-  "high-availability",
-]) {
+for (const name of ["compose", "update-a-service", "placement", "high-availability"]) {
   t.test(`The manifests in the how-to guide ${name} are valid`, async (t) => {
     const guide = new URL(`../../docs/how-to/${name}.md`, import.meta.url);
     const blocks = [...readFileSync(guide, "utf8").matchAll(/```yaml\n(.*?)```/gs)];

@@ -14,7 +14,7 @@ async function evictAll({ api }: Workload): Promise<readonly number[]> {
 const needsBudget = {
   expected: [201, 201],
   reason: "as in Kubernetes, only a budget limits evictions, and a workload can have one",
-  doc: "docs/reference/kubernetes/workloads.md#compose-services",
+  doc: "docs/kubernetes/workloads.md#compose-services",
 };
 
 testParity([

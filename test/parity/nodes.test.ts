@@ -3,7 +3,7 @@ import { firstServing, waitsOf } from "./operations.ts";
 import { type Difference, testParity } from "./table.ts";
 import type { Workload } from "./workload.ts";
 
-const page = "docs/reference/kubernetes/scheduler.md";
+const page = "docs/kubernetes/workloads.md";
 
 /** Drains a node that has all three replicas. */
 async function drainUnderBudget(web: Workload, minAvailable: number): Promise<void> {

@@ -75,7 +75,7 @@ function removeBtrfs({ api }: Workload): void {
 const onlyWarns: Difference = {
   expected: ["no pool"],
   reason: "objects arrive in any order, so none is refused for what another may change",
-  doc: "docs/reference/kubernetes/storage.md#copies-snapshots-and-backups",
+  doc: "docs/kubernetes/storage.md#copies-snapshots-and-backups",
 };
 
 for (const [variant, options] of Object.entries({

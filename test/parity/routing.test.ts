@@ -42,7 +42,7 @@ async function applyService({ kind, api }: Workload, type: string, port = 80): P
 const readyWhenRunning: Difference = {
   expected: [],
   reason: "as in Kubernetes, a container without a readiness probe is ready when it runs",
-  doc: "docs/reference/kubernetes/sandbox.md#probes",
+  doc: "docs/kubernetes/workloads.md#probes",
 };
 
 testParity([

@@ -33,7 +33,7 @@ testParity([
       StatefulSet: {
         expected: { fewest: 2, nodes: { n2: 3 } },
         reason: "a pod keeps its name, so it stops before its replacement starts",
-        doc: "docs/reference/kubernetes/scheduler.md#nodes-and-disruption-budgets",
+        doc: "docs/kubernetes/workloads.md#nodes-and-disruption-budgets",
       },
     },
   },

@@ -10,7 +10,7 @@ import {
 import { type Row, testParity } from "./table.ts";
 import type { Settings, Workload } from "./workload.ts";
 
-const doc = "docs/reference/kubernetes/scheduler.md#rollouts";
+const doc = "docs/kubernetes/workloads.md#rollouts";
 const faults = Object.entries({ ...unstartable, "unready replicas": neverReady });
 
 const disruptions: Record<string, (web: Workload) => void> = {

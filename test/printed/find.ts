@@ -28,7 +28,7 @@ const isCommand = (text: string) => new RegExp(`^${start}`).test(text);
  * Their commands depend on each other. test/e2e/install/tutorial.long.test.ts and
  * test/e2e/kubernetes/guide.test.ts run them in order.
  */
-const scriptedPages = ["docs/tutorial.md", "docs/how-to/use-kubectl-and-helm.md"];
+const scriptedPages = ["docs/tutorial.md", "docs/kubernetes/guide.md"];
 
 export function findPrinted(): readonly PrintedCommand[] {
   const each = (patterns: readonly string[], find: typeof findInPage) =>
@@ -36,7 +36,7 @@ export function findPrinted(): readonly PrintedCommand[] {
       .sort()
       .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
   return [
-    ...each(["README.md", "CHANGELOG.md", "docs/**/*.md"], findInPage),
+    ...each(["README.md", "CHANGELOG.md", "{docs,examples}/**/*.md"], findInPage),
     ...each(["src/**/*.{ts,tsx,mjs}", "scripts/demo.ts"], findInSource),
     ...each(["bin/skein"], (file, text) =>
       findInSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),

@@ -64,7 +64,7 @@ const engineSituations: readonly Situation[] = (
     { pattern: /^skein (?:build|up .*--(?:no-)?build)\b/, manifest: built, readsFile: true },
     {
       pattern: /^skein (?:up|plan)$/,
-      printedIn: /build-images|local-files/,
+      printedIn: /how-to\/(?:images|secrets-and-files)/,
       readsFile: true,
       isFirst: true,
     },

@@ -12,7 +12,7 @@ import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const guide = readFileSync(
-  join(import.meta.dirname, "../../../docs/how-to/scale-nodes.md"),
+  join(import.meta.dirname, "../../../docs/how-to/autoscaling.md"),
   "utf8",
 );
 

@@ -19,7 +19,7 @@ t.test(
     await cluster.loadImage("skein-test/postgres:1", "postgres:17");
     hosts.docker(1, "tag", "skein-test/web:1", "busybox:1.37");
     cpSync(join(root, "examples"), join(directory, "examples"), { recursive: true });
-    const page = readFileSync(join(root, "docs/how-to/use-kubectl-and-helm.md"), "utf8");
+    const page = readFileSync(join(root, "docs/kubernetes/guide.md"), "utf8");
     const script = page.match(/(?<=```sh\n).*?(?=```)/gs)?.join("") ?? "";
     const path = [dirname(skein), dirname(findKubeTool("kubectl") ?? ""), process.env["PATH"]].join(
       ":",
