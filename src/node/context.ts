@@ -134,6 +134,8 @@ export type Trust = {
   warnings(): readonly NodeWarning[];
   /** The current credentials, updated on certificate renewal. */
   readonly credentials: ReadableCell<Credentials>;
+  /** The keyring version whose roots and certificates are on disk and in the proxy, or 0. */
+  readonly rootsRevision: ReadableCell<number>;
   /** Set while this node is a voter. */
   readonly clusterKey: ReadableCell<ClusterKey | undefined>;
   /** Whether these nodes hold the cluster key. At least one voter must hold it at all times. */

@@ -1,11 +1,18 @@
 import { availableParallelism } from "node:os";
 import { gossipTimings } from "../gossip/index.ts";
+import { serverNameOfCa } from "../lib/server-names.ts";
 import { listenOnNodeSocket } from "../proxy/controller/io/node-socket.ts";
 import { startPeerRelay } from "../proxy/controller/io/peer-relay.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
-import type { Credentials } from "../transport/io/pki/credentials.ts";
+import { type Credentials, caFingerprint } from "../transport/io/pki/credentials.ts";
 import { toTrustAnchor } from "../transport/io/pki/trust-anchor.ts";
+import {
+  type CertifiedRoot,
+  issuerOf,
+  listCertifiedRoots,
+  listRoots,
+} from "../transport/io/pki/trust-roots.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import { type Settings, wildcardHost } from "./settings.ts";
 
@@ -111,13 +118,27 @@ function chooseWorkers({ proxyWorkers }: Settings): ProxyConfiguration["workers"
     : undefined;
 }
 
-/** Returns the proxy's key and certificate chain, and the CA that it verifies peers with. */
-export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
+/** Returns the proxy's keys and certificate chains, and the CAs that it verifies peers with. */
+export function tlsFiles(credentials: Credentials): ProxyConfiguration["tls"] {
+  const issuer = issuerOf(credentials);
+  const { serverName, key, cert } = toChain(issuer);
+  const served = listCertifiedRoots(credentials).map(toChain);
+  const anchors = listRoots(credentials).map(({ caPem }) => toTrustAnchor(caPem));
   return {
-    key: tlsKeyPem,
+    key,
+    cert,
+    ca: anchors.join(""),
+    ...(issuer.generation > 0 && { serverName }),
+    ...(served.length > 1 && { served }),
+  };
+}
+
+function toChain({ caPem, certificates }: CertifiedRoot) {
+  return {
+    serverName: serverNameOfCa(caFingerprint(caPem)),
+    key: certificates.tlsKeyPem,
     // Include the CA, for clients that pin its fingerprint.
-    cert: `${tlsCertificatePem}\n${caPem}`,
-    ca: toTrustAnchor(caPem),
+    cert: `${certificates.tlsCertificatePem}\n${caPem}`,
   };
 }
 

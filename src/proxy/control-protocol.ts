@@ -55,8 +55,16 @@ const configurationSchema = z.object({
   workers: z
     .object({ count: z.number().int().min(2).max(proxyWorkersMax), isOnDemand: z.boolean() })
     .optional(),
-  /** PEM: this node's key, its certificate, and the cluster's CA. */
-  tls: z.object({ key: z.string(), cert: z.string(), ca: z.string() }),
+  /** PEM: this node's key, its certificate, and the cluster's CAs. */
+  tls: z.object({
+    key: z.string(),
+    cert: z.string(),
+    ca: z.string(),
+    /** Asks a peer for its certificate from the same CA. Absent for the cluster's first CA. */
+    serverName: text.optional(),
+    /** During a key rotation, this node's certificate from each CA, oldest first. */
+    served: z.array(z.object({ serverName: text, key: z.string(), cert: z.string() })).optional(),
+  }),
   /** The daemon's own libp2p listener. */
   libp2p: z.object({ host: text, port }),
   /** The unix socket on which the daemon serves the API to remote clients. */

@@ -65,6 +65,7 @@ export function startJoinService(
     network,
     credentials: () => holds,
     clusterKey: () => key,
+    findKey: () => key,
     voters: () => [network.self],
     keyHolders: () => [network.self],
     isMember: () => true,

@@ -498,10 +498,12 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   t.equal(seed.admissions.length, 2);
 
   const { publicKeyPem } = generateTlsKey();
-  const renewed = await joinService.renew(publicKeyPem, { signal: soon() });
+  const renewed = await joinService.renew({ publicKeyPem }, { signal: soon() });
   t.equal(verifyMembership(renewed.membership, credentials.clusterPublicKey), network.self);
   seed.formerMembers.add(network.self);
-  await t.rejects(joinService.renew(publicKeyPem, { signal: soon() }), { code: "not_admitted" });
+  await t.rejects(joinService.renew({ publicKeyPem }, { signal: soon() }), {
+    code: "not_admitted",
+  });
 });
 
 t.test("the cluster key is shared only with voters and is validated on receipt", async (t) => {

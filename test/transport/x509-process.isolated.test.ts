@@ -26,7 +26,7 @@ const request = {
   ...authority,
   publicKeyPem: generateTlsKey().publicKeyPem,
   nodeId: nodeId("n1"),
-  hostName: "node.test",
+  hosts: ["node.test"],
   untilMs: Date.now() + 60_000,
 };
 const isSigned = (pem: string) =>

@@ -9,11 +9,11 @@ import { tokenView } from "../../api/views/token-view.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { compareText, parseAuthorToken } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
+import type { ClientTrust } from "../../node/pki/client-trust.ts";
 import type { TokenSpec } from "../../node/pki/issue-token.ts";
 
 type Deps = Pick<NodeContext, "self" | "state" | "submit"> & {
-  readonly credentials: { readonly caPem: string };
-  readonly serverName: string;
+  readonly clientTrust: () => ClientTrust;
   readonly tokenClock: Pick<NodeContext["tokenClock"], "now">;
   readonly createToken: (options: TokenSpec, caller: CallerContext) => Promise<CreatedToken>;
 };
@@ -41,13 +41,13 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
   },
   apiEndpoints: {
     permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
-    handle: async (_, { self, state, credentials: { caPem }, serverName }) => {
+    handle: async (_, { self, state, clientTrust }) => {
       const nodes = [...state.get().nodes.values()]
         .sort(
           (a, b) => Number(b.id === self) - Number(a.id === self) || compareText(a.name, b.name),
         )
         .map(({ id, name, address }) => ({ id, name, address }));
-      return { cluster: state.get().name ?? "skein", caPem, serverName, nodes };
+      return { cluster: state.get().name ?? "skein", ...clientTrust(), nodes };
     },
   },
   whoami: {

@@ -32,6 +32,12 @@ export function listHostAddresses(interfaces = networkInterfaces()): readonly st
   return [...all.filter(isIPv4), ...all.filter(isIPv6)];
 }
 
+/** Lists the addresses at which the cluster port listens, for the node's certificate. */
+export function listListeningHosts({ listen }: Settings): readonly string[] {
+  if (!wildcards.has(listen.host)) return [listen.host];
+  return ["localhost", "127.0.0.1", "::1", ...listHostAddresses()];
+}
+
 /**
  * Returns the advertised `HOST:PORT`. The known address is kept while the host has it, since it is
  * proven to work. Otherwise the source address towards the other nodes is used.

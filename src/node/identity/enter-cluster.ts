@@ -19,6 +19,7 @@ import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
 import { joinCluster } from "../../transport/io/join/join.ts";
+import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import {
   type ClusterKey,
   loadClusterKey,
@@ -34,7 +35,11 @@ import type { Identity } from "../../transport/io/pki/identity.ts";
 import { chooseAddressRange } from "../choose-address-range.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { type Settings, SettingsError, wildcardHost } from "../settings.ts";
-import { chooseAdvertiseAddress, configuredAddress } from "./advertise-address.ts";
+import {
+  chooseAdvertiseAddress,
+  configuredAddress,
+  listListeningHosts,
+} from "./advertise-address.ts";
 
 /** The node's membership, and how this daemon obtained it. */
 export type ClusterMembership = {
@@ -153,14 +158,15 @@ async function create({
 }: EnterOptions): Promise<ClusterMembership> {
   // Fails before anything is stored. The range itself is committed with the bootstrap.
   await chooseAddressRange(settings);
+  const address = await chooseAdvertiseAddress(settings, { others: [] });
   const { clusterKeyPem, caKeyPem, ...credentials } = await createClusterCredentials({
     clusterId: randomName(random, 12),
     self: identity.nodeId,
+    hosts: [splitPeerAddress(address).host, ...listListeningHosts(settings)],
     nowMs: clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });
   const clusterKey = { clusterKeyPem, caKeyPem };
-  const address = await chooseAdvertiseAddress(settings, { others: [] });
   return { kind: "created", isFounder: true, credentials, clusterKey, address };
 }
 
@@ -184,6 +190,7 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Clust
     name: settings.name,
     advertise: configuredAddress(settings),
     port: settings.listen.port,
+    hosts: listListeningHosts(settings),
     labels: settings.labels,
     rules: maxClusterVersion,
     signal,

@@ -1,100 +1,115 @@
-// Renews the node's certificates, and warns if they are about to expire.
+// Keeps the node's roots in line with the keyring, renews its certificates from each, and warns if
+// they are about to expire.
 
 import {
   type Abortable,
-  type Cell,
+  Cell,
   type Clock,
   type Logger,
+  type NodeId,
   type ReadableCell,
+  selectChanges,
   startController,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
+import { type ClusterState, clusterVersionOf } from "../../model/state/index.ts";
+import { type Keyring, trustedRoots } from "../../model/state/keys/keyring.ts";
 import type { JoinService } from "../../transport/io/join/join-service.ts";
+import { splitPeerAddress } from "../../transport/io/peer-address.ts";
+import { selectCertifiableHosts } from "../../transport/io/pki/certificate-hosts.ts";
 import {
   type Credentials,
   generateTlsKey,
-  hasAnyNodeName,
+  type Root,
   readCredentialValidity,
 } from "../../transport/io/pki/credentials.ts";
+import {
+  listCertifiedRoots,
+  listRoots,
+  withCertificates,
+  withRoots,
+} from "../../transport/io/pki/trust-roots.ts";
+import { type RenewalInputs, RenewalSchedule } from "./renewal-schedule.ts";
 
-/** Renew after a third of the lifetime, which leaves two thirds for retries. */
-const renewAfter = 1 / 3;
 /** Warn when less than this fraction of the lifetime is left. */
 const warnBelow = 1 / 3;
-/** A certificate issued up to this far in the future counts as fresh, to allow for clock skew. */
-const clockSkewMs = 3_600_000;
-/** A larger clock step triggers another attempt. */
-const clockStepMs = 60_000;
 /** The polling interval that detects clock steps. Each poll is only a comparison. */
 const maxPollMs = 5_000;
 const renewAgainMaxMs = 3_600_000;
-/** A certificate that only lacks a name is not renewed during startup. */
-const startupDelayMs = 60_000;
 const retryMaxMs = 300_000;
 const attemptTimeoutMs = 30_000;
 
 type CertificateLoopOptions = {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
   readonly credentials: Cell<Credentials>;
   readonly joinService: Pick<JoinService, "renew">;
+  /** For the certificates, besides the advertised host. */
+  readonly listHosts: () => readonly string[];
   /** Must be durable before it returns. */
   readonly save: (credentials: Credentials) => void;
   /** Passes new certificates to the proxy, which keeps its connections. */
   readonly configureProxy: (credentials: Credentials, options: Abortable) => Promise<void>;
+  /** Called once neither the daemon nor the proxy accepts a root that they trusted before. */
+  readonly onRootRetired: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
 export type CertificateLoop = AsyncDisposable & {
+  readonly rootsRevision: ReadableCell<number>;
   warnings(): readonly NodeWarning[];
 };
 
 /** Renews the certificates without a restart, and rotates the TLS key with them. */
 export function startCertificateLoop(options: CertificateLoopOptions): CertificateLoop {
-  const { credentials, joinService, clock, logger } = options;
+  const { state, credentials, clock, logger } = options;
+  const rootsRevision = new Cell(0);
   let inProxy = credentials.get();
-  let renewed: { readonly atMs: number; readonly clockOffsetMs: number } | undefined;
-  let isNamed = hasAnyNodeName(inProxy);
-  const startedAtMs = clock.monotonic();
   const { fromMs, untilMs } = readCredentialValidity(credentials.get());
   /** An interval that scales with the certificate lifetime. */
   const scaledIntervalMs = Math.max(1_000, (untilMs - fromMs) / 20);
-  const renewAgainMs = Math.min(renewAgainMaxMs, scaledIntervalMs);
+  const schedule = new RenewalSchedule(clock, Math.min(renewAgainMaxMs, scaledIntervalMs));
 
-  /**
-   * Rate-limits renewals that cannot help: with clock skew against the issuer no certificate is
-   * ever fresh, and an older voter omits the name that Prometheus verifies. These are retried after
-   * a clock step, and periodically.
-   */
-  function isDue(): boolean {
-    const lacksName = !isNamed && clock.monotonic() - startedAtMs >= startupDelayMs;
-    if (!lacksName && isFresh(readCredentialValidity(credentials.get()), clock.now())) return false;
-    if (renewed === undefined || clock.monotonic() - renewed.atMs >= renewAgainMs) return true;
-    return Math.abs(wallClockOffsetMs(clock) - renewed.clockOffsetMs) > clockStepMs;
+  async function updateProxy({ signal }: Abortable): Promise<void> {
+    const latest = credentials.get();
+    if (latest === inProxy) return;
+    await options.configureProxy(latest, { signal });
+    const hasRetired = listRoots(inProxy).some((root) => !includesRoot(listRoots(latest), root));
+    inProxy = latest;
+    if (hasRetired) options.onRootRetired();
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
-    if (isDue()) {
-      const { privateKeyPem, publicKeyPem } = generateTlsKey();
-      const timeout = timeoutSignal(attemptTimeoutMs, signal);
-      const issued = await joinService.renew(publicKeyPem, { signal: timeout });
-      const latest = { ...credentials.get(), ...issued, tlsKeyPem: privateKeyPem };
-      options.save(latest);
-      credentials.set(latest);
-      isNamed = hasAnyNodeName(latest);
-      renewed = { atMs: clock.monotonic(), clockOffsetMs: wallClockOffsetMs(clock) };
-      const { untilMs } = readCredentialValidity(latest);
-      logger.info({ until: new Date(untilMs).toISOString() }, "certificates renewed");
+    store(options, credentials.get());
+    // A root whose key no voter has must not hold up the others.
+    const failures: unknown[] = [];
+    for (const root of listRoots(credentials.get()).toReversed()) {
+      const inputs = readRenewalInputs(options);
+      const isTrusted = includesRoot(listRoots(credentials.get()), root);
+      if (!isTrusted || !schedule.isDue(root, inputs)) continue;
+      try {
+        await renew(options, root, { ...inputs, signal });
+        schedule.recordRenewal(root, inputs);
+      } catch (error) {
+        failures.push(error);
+      }
     }
-    if (credentials.get() !== inProxy) {
-      const latest = credentials.get();
-      await options.configureProxy(latest, { signal });
-      inProxy = latest;
-    }
+    await updateProxy({ signal });
+    const { keyring } = state.get();
+    if (keyring !== undefined && hasAdopted(inProxy, keyring)) rootsRevision.set(keyring.version);
+    if (failures.length > 0) throw failures[0];
   }
 
+  const changes = selectChanges(state, (current) => [
+    current.keyring?.version,
+    current.nodes.get(options.self)?.address,
+    clusterVersionOf(current),
+  ]);
   const controller = startController({
+    watch: [changes],
     reconcile,
     resyncMs: Math.min(maxPollMs, scaledIntervalMs),
     retryMaxMs: Math.min(retryMaxMs, scaledIntervalMs),
@@ -102,24 +117,67 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
     clock,
     logger,
   });
+  const unsubscribe = changes.subscribe(() => controller.retryNow());
   return {
+    rootsRevision,
     warnings: () => buildExpiryWarnings(credentials, clock.now(), controller.failure),
-    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => {
+      unsubscribe();
+      return controller[Symbol.asyncDispose]();
+    },
   };
 }
 
-/** Whether the certificates were issued recently, by a clock that agrees with this one. */
-function isFresh(
-  { fromMs, untilMs }: ReturnType<typeof readCredentialValidity>,
-  nowMs: number,
-): boolean {
-  const dueAtMs = fromMs + (untilMs - fromMs) * renewAfter;
-  return fromMs - clockSkewMs <= nowMs && nowMs < dueAtMs;
+function readRenewalInputs({ self, state }: CertificateLoopOptions): RenewalInputs {
+  const address = state.get().nodes.get(self)?.address;
+  return {
+    host: address === undefined ? undefined : splitPeerAddress(address).host,
+    clusterVersion: clusterVersionOf(state.get()),
+  };
 }
 
-/** Constant until the wall clock is set. */
-function wallClockOffsetMs(clock: Clock): number {
-  return clock.now() - clock.monotonic();
+async function renew(
+  options: CertificateLoopOptions,
+  { generation, clusterPublicKey }: Root,
+  { host, signal }: RenewalInputs & Abortable,
+): Promise<void> {
+  const { credentials, joinService, listHosts, logger } = options;
+  const { privateKeyPem, publicKeyPem } = generateTlsKey();
+  const hosts = selectCertifiableHosts(host === undefined ? listHosts() : [host, ...listHosts()]);
+  const issued = await joinService.renew(
+    { publicKeyPem, hosts, clusterPublicKey },
+    { signal: timeoutSignal(attemptTimeoutMs, signal) },
+  );
+  // Throws if another key has signed them.
+  const { untilMs } = readCredentialValidity({ ...issued, clusterPublicKey });
+  const certificates = { ...issued, tlsKeyPem: privateKeyPem };
+  store(options, withCertificates(credentials.get(), generation, certificates));
+  logger.info({ generation, until: new Date(untilMs).toISOString() }, "certificates renewed");
+}
+
+/** Applies the keyring to the credentials, and saves them if they have changed. */
+function store({ state, credentials, save }: CertificateLoopOptions, given: Credentials): void {
+  const { keyring } = state.get();
+  const desired = keyring && {
+    version: keyring.version,
+    roots: trustedRoots(keyring),
+    activeGeneration: keyring.active.generation,
+  };
+  const latest = desired === undefined ? given : withRoots(given, desired);
+  if (latest === credentials.get()) return;
+  save(latest);
+  credentials.set(latest);
+}
+
+/** Whether the node presents certificates from the active root, and could switch to the next. */
+function hasAdopted(credentials: Credentials, { version, active, next }: Keyring): boolean {
+  const { keyringVersion, generation = 0 } = credentials;
+  if (keyringVersion !== version || generation !== active.generation) return false;
+  return next === undefined || includesRoot(listCertifiedRoots(credentials), next);
+}
+
+function includesRoot(roots: readonly Root[], { generation }: Root): boolean {
+  return roots.some((root) => root.generation === generation);
 }
 
 function buildExpiryWarnings(

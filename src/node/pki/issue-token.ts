@@ -6,6 +6,7 @@ import { type ActorOrigin, clusterVersionOf, type Token } from "../../model/stat
 import { caFingerprint } from "../../transport/io/pki/credentials.ts";
 import { encodeToken } from "../../transport/token.ts";
 import type { NodeContext } from "../context.ts";
+import { findActiveRoot } from "./client-trust.ts";
 import { generateTokenSecret } from "./tokens.ts";
 
 export type TokenSpec = Pick<Token, "role" | "name" | "namespaces"> & {
@@ -18,10 +19,10 @@ export async function issueToken(
   {
     self,
     state,
-    credentials,
+    trust,
     tokenClock,
     submit,
-  }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenClock" | "submit">,
+  }: Pick<NodeContext, "self" | "state" | "trust" | "tokenClock" | "submit">,
   { ttlMs, uses, ...spec }: TokenSpec,
   options: Partial<ActorOrigin> & Abortable,
 ): Promise<CreatedToken> {
@@ -32,19 +33,21 @@ export async function issueToken(
   const { secret, stored } = generateTokenSecret({ isKey });
   const nowMs = tokenClock.now();
   const expiresAtMs = nowMs + ttlMs;
+  const root = findActiveRoot({ state, trust });
   const token: Token = {
     ...stored,
     ...spec,
     expiresAtMs,
     ...(uses === undefined ? {} : { usesLeft: uses }),
     createdAtMs: nowMs,
+    ...(root.generation > 0 && { keyGeneration: root.generation }),
   };
   const outcome = await submit({ kind: "put_token", token }, options);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   const text = encodeToken({
-    clusterId: credentials.clusterId,
-    clusterPublicKey: credentials.clusterPublicKey,
-    caFingerprint: caFingerprint(credentials.caPem),
+    clusterId: trust.credentials.get().clusterId,
+    clusterPublicKey: root.clusterPublicKey,
+    caFingerprint: caFingerprint(root.caPem),
     role,
     tokenId: stored.id,
     secret,

@@ -8,6 +8,7 @@ import {
 } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { LocalContext, NodeContext, Trust } from "../context.ts";
+import { listListeningHosts } from "../identity/advertise-address.ts";
 import { DuplicateNodeTracker } from "../identity/duplicate-warning.ts";
 import { proxyConfiguration } from "../start-proxy.ts";
 import { createNodeAdmitter } from "./admit.ts";
@@ -32,6 +33,7 @@ export function startTrust(
     identity,
     credentials: () => credentials.get(),
     clusterKey: () => clusterKey.get(),
+    findKey: () => clusterKey.get(),
     voters: () => raft.status.get().voters,
     keyHolders: () => [...raft.status.get().voters, ...raft.status.get().learners],
     isMember: (node) => state.get().nodes.has(node),
@@ -53,8 +55,12 @@ export function startTrust(
   );
   const certificateLoop = resources.use(
     startCertificateLoop({
+      self,
+      state,
       credentials,
       joinService,
+      listHosts: () => listListeningHosts(settings),
+      onRootRetired: () => network.forgetCertificates(),
       save: (renewed) => saveCredentials(paths.data, renewed),
       configureProxy: (renewed, options) =>
         proxy.configure(proxyConfiguration(context, renewed), options),
@@ -69,6 +75,7 @@ export function startTrust(
       ...certificateLoop.warnings(),
     ],
     credentials,
+    rootsRevision: certificateLoop.rootsRevision,
     clusterKey,
     mayVote: async (nodes, { signal }) => {
       // A leader that has lost the key itself must not block promotions.

@@ -187,7 +187,8 @@ export class ProxyEngine implements AsyncDisposable {
           void this.#retryListeners();
           this.mesh.network.rebindPublishedPorts();
         },
-        serveMesh: (socket, nodes) => this.mesh.transport.serve(socket, nodes),
+        serveMesh: (socket, nodes, isTrusted) =>
+          this.mesh.transport.serve(socket, nodes, isTrusted),
         onRemovals: (removedNodes, senders) => this.#onRemovalNotice(removedNodes, senders),
       });
       this.#clusterPort.refuse(this.#current.table.head.removedNodes ?? []);

@@ -18,7 +18,13 @@ import { PeerCodec } from "../peer-codec.ts";
 import type { ConnectionMonitor } from "./connection-monitor.ts";
 import { dialTimeoutMs, type Libp2pHost } from "./libp2p-host.ts";
 import { toMultiaddr } from "./peer-address.ts";
-import { type Credentials, isMembershipExpired, readMembership } from "./pki/credentials.ts";
+import {
+  type Credentials,
+  isMembershipExpired,
+  readMembership,
+  rootSchema,
+} from "./pki/credentials.ts";
+import { listAdmittingKeys } from "./pki/trust-roots.ts";
 import { sendUnaryRequest, serveUnaryRequest } from "./unary-request.ts";
 import { helloProtocol, unauthenticatedLimits } from "./unauthenticated-peers.ts";
 
@@ -27,8 +33,13 @@ const packr = new PeerCodec();
 /** Error code in the hello response to a node that was removed. */
 const removedCode = "removed";
 
-const helloSchema = z.object({ membership: z.string().max(2_048) });
+const helloSchema = z.object({
+  membership: z.string().max(2_048),
+  endorsements: rootSchema.shape.endorsements,
+});
 const helloResponseSchema = helloSchema.extend({ wasKnown: z.boolean() });
+
+type Hello = z.infer<typeof helloSchema>;
 
 export type DiallerOptions = {
   readonly host: Libp2pHost;
@@ -37,7 +48,8 @@ export type DiallerOptions = {
   readonly addressOf: (node: NodeId) => string | undefined;
   readonly isRemoved: (peer: string) => boolean;
   /**
-   * Whether the replicated state lists the peer, which admits it even with an expired certificate.
+   * Whether the replicated state lists the peer, which admits it by its identity key. It may have
+   * been away while its certificate expired or the cluster key was rotated.
    */
   readonly isCommittedMember: (peer: string) => boolean;
   readonly now: () => number;
@@ -156,11 +168,15 @@ export class Dialler {
 
   /** Exchanges certificates. Resolves to whether the peer had already admitted this node. */
   async #handshake(connection: Connection, signal: AbortSignal): Promise<boolean> {
-    const { membership } = this.#credentials;
-    const reply = await this.#sendHello(connection, packr.pack({ membership }), signal);
-    const { membership: peerMembership, wasKnown } = helloResponseSchema.parse(packr.unpack(reply));
-    this.#admit(connection.remotePeer.toString(), peerMembership);
+    const reply = await this.#sendHello(connection, packr.pack(this.#ownHello()), signal);
+    const { wasKnown, ...hello } = helloResponseSchema.parse(packr.unpack(reply));
+    this.#admit(connection.remotePeer.toString(), hello);
     return wasKnown;
+  }
+
+  #ownHello(): Hello {
+    const { membership, endorsements } = this.#credentials;
+    return { membership, ...(endorsements && { endorsements }) };
   }
 
   async #sendHello(
@@ -179,24 +195,16 @@ export class Dialler {
   }
 
   async #handleHello(connection: Connection, body: Uint8Array): Promise<Uint8Array> {
-    const { membership } = helloSchema.parse(packr.unpack(body));
-    this.#admit(connection.remotePeer.toString(), membership);
+    this.#admit(connection.remotePeer.toString(), helloSchema.parse(packr.unpack(body)));
     return packr.pack({
-      membership: this.#credentials.membership,
+      ...this.#ownHello(),
       wasKnown: this.#options.monitor.wasKnown(connection),
     });
   }
 
   /** @throws NetworkError `not_admitted`, CodedError {@link removedCode} */
-  #admit(peer: string, text: string): void {
+  #admit(peer: string, hello: Hello): void {
     const { isRemoved, isCommittedMember, now, certify } = this.#options;
-    const membership = readMembership(text, this.#credentials.clusterPublicKey);
-    if (membership.nodeId !== peer) {
-      throw new NetworkError(
-        "not_admitted",
-        "The membership certificate belongs to another node. The peer must join with its own data directory.",
-      );
-    }
     if (isRemoved(peer)) {
       throw new CodedError(
         removedCode,
@@ -204,6 +212,14 @@ export class Dialler {
       );
     }
     if (isCommittedMember(peer)) return;
+    const keys = listAdmittingKeys(this.#credentials, hello.endorsements ?? []);
+    const membership = readMembership(hello.membership, ...keys);
+    if (membership.nodeId !== peer) {
+      throw new NetworkError(
+        "not_admitted",
+        "The membership certificate belongs to another node. The peer must join with its own data directory.",
+      );
+    }
     if (isMembershipExpired(membership, now())) {
       throw new NetworkError(
         "not_admitted",

@@ -202,6 +202,16 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#dialler.useCredentials(credentials);
   }
 
+  /** Makes peers present their certificates again, after a root was retired. */
+  forgetCertificates(): void {
+    this.#parts.certified.clear();
+    for (const peer of this.#connected.get()) {
+      if (!this.#parts.isAdmitted(peer)) this.drop(peer, "The cluster key was rotated.");
+    }
+    this.#update();
+    this.#bulk?.expireConnections();
+  }
+
   /** Takes over a bulk connection whose certificate was verified to be that of `from`. */
   async acceptBulk(from: NodeId, socket: Socket): Promise<void> {
     if (this.#bulk === undefined) socket.destroy();

@@ -163,8 +163,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     ...bindHandlers(backupHandlers, deps),
     ...bindHandlers(tokenHandlers, {
       self: nodeId("n1"),
-      credentials: { caPem: "" },
-      serverName: "",
+      clientTrust: () => ({ caPem: "", serverName: "" }),
       state,
       submit,
       tokenClock: deps.clock,

@@ -2,9 +2,10 @@
 
 import type { IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
+import { serverNameOfCa } from "../../../lib/server-names.ts";
 import type { ExecStream } from "../../contract/exec/link.ts";
 import { execPath, execProtocol, roleHeader, userAgent } from "../../contract/http.ts";
 import { parseProblem } from "../../contract/problem.ts";
@@ -61,11 +62,12 @@ export function tlsTransport(options: {
             cause: error,
           },
         );
+  const servername = serverNameOfCa(options.caFingerprint);
   let ca: Promise<string> | undefined;
   const openConnection = async (signal: AbortSignal): Promise<RequestOptions> => {
     ca ??= fetchPinnedCa(options, signal);
     try {
-      const socket = await connectTls({ host, port, ca: await ca }, signal);
+      const socket = await connectTls({ host, port, servername, ca: await ca }, signal);
       const authorization = `Bearer ${createBearerToken(options, socket)}`;
       return { host, port, createConnection: () => socket, headers: { authorization } };
     } catch (error) {
@@ -101,17 +103,13 @@ function createBearerToken(
 
 /** Connects to a node whose certificate is signed by the cluster's CA. */
 async function connectTls(
-  { host, port, ca }: { readonly host: string; readonly port: number; readonly ca: string },
+  target: Pick<ConnectionOptions, "host" | "port" | "servername" | "ca">,
   signal: AbortSignal,
 ): Promise<TLSSocket> {
   const { connect } = process.getBuiltinModule("node:tls");
-  const { isIP } = process.getBuiltinModule("node:net");
   const socket = connect({
-    host,
-    port,
-    ca,
+    ...target,
     ALPNProtocols: ["http/1.1"],
-    ...(isIP(host) === 0 ? { servername: host } : {}),
     // Explicit, so that no environment variable can switch the check off.
     rejectUnauthorized: true,
     // Accept any node of the cluster.
@@ -145,6 +143,7 @@ async function fetchPinnedCa(
   const socket = connect({
     host,
     port,
+    servername: serverNameOfCa(caFingerprint),
     ALPNProtocols: ["http/1.1"],
     rejectUnauthorized: false,
     timeout: connectTimeoutMs,
@@ -160,7 +159,7 @@ async function fetchPinnedCa(
     reject(
       new TransportError(
         "not_trusted",
-        `${host}:${port} does not belong to the cluster that the token is for. Check the address and SKEIN_TOKEN.`,
+        `${host}:${port} does not belong to the cluster that the token is for. Check the address and SKEIN_TOKEN. If the cluster key was rotated, ask an admin for a new token.`,
       ),
     );
   });

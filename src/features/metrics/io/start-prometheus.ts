@@ -2,12 +2,13 @@ import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import type { PrometheusSource } from "../../../api/server/io/metrics-routes.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
+import { findClientTrust } from "../../../node/pki/client-trust.ts";
 import { prometheusHandlers } from "./prometheus-handlers.ts";
 import type { MetricsSampling } from "./start-sampling.ts";
 
 /** Serves the Prometheus endpoint. Its code is loaded on the first scrape. */
 export function startPrometheus(
-  { credentials }: NodeContext,
+  context: NodeContext,
   { facts, sampling }: FactsSource & { readonly sampling: MetricsSampling },
 ): PrometheusSource & { readonly handlers: Handlers<"prometheus"> } {
   return {
@@ -20,6 +21,9 @@ export function startPrometheus(
       return await renderScrape(buildScrape(facts(), readings));
     },
     targets: async () => (await import("./scrape.ts")).listScrapeTargets(facts()),
-    handlers: bindHandlers(prometheusHandlers, { facts, caPem: credentials.caPem }),
+    handlers: bindHandlers(prometheusHandlers, {
+      facts,
+      clientTrust: () => findClientTrust(context),
+    }),
   };
 }

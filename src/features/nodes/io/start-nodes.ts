@@ -2,8 +2,8 @@ import { bindHandlers } from "../../../api/server/handler.ts";
 import { QuorumRecovery } from "../../../node/consensus/recovery.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
+import { findClientTrust } from "../../../node/pki/client-trust.ts";
 import { issueToken } from "../../../node/pki/issue-token.ts";
-import { anyNodeName } from "../../../transport/io/pki/credentials.ts";
 import { clusterHandlers, type ListAlerts } from "../cluster-handlers.ts";
 import { nodeHandlers } from "../node-handlers.ts";
 import { systemdHost } from "../reboot/io/systemd-host.ts";
@@ -35,7 +35,7 @@ export function startNodes(
       ...bindHandlers(recoveryHandlers, new QuorumRecovery(context)),
       ...bindHandlers(tokenHandlers, {
         ...context,
-        serverName: anyNodeName,
+        clientTrust: () => findClientTrust(context),
         createToken: (options, caller) => issueToken(context, options, caller),
       }),
     },

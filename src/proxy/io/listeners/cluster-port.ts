@@ -26,13 +26,7 @@ import {
   unclassifiedMax,
   unclassifiedPerSourceMax,
 } from "../limits.ts";
-import {
-  dataProtocols,
-  isDataProtocol,
-  isMeshProtocol,
-  meshProtocols,
-  tlsSettings,
-} from "../mesh/data-path.ts";
+import { dataProtocols, isDataProtocol, isMeshProtocol, meshProtocols } from "../mesh/data-path.ts";
 import {
   confirmRemovals,
   readRemovalNotice,
@@ -48,6 +42,7 @@ import {
 } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
+import { loadNodeCertificates, type NodeCertificates } from "./node-certificates.ts";
 import { isFromThisHost, type ReadinessSource, serveReadiness } from "./readiness-endpoint.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
@@ -65,8 +60,15 @@ type ClusterPortOptions = ReadinessSource & {
     senders: readonly NodeId[],
   ) => Promise<void>;
   /** Takes over a peer's mesh link. `nodes` are those that its certificate identifies. */
-  readonly serveMesh?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
+  readonly serveMesh?: (
+    socket: TLSSocket,
+    nodes: readonly NodeId[],
+    isTrusted: () => boolean,
+  ) => void;
 };
+
+/** `isTrusted` becomes false when the CA of the peer's certificate is retired. */
+type Peer = { readonly nodes: readonly NodeId[]; readonly isTrusted: () => boolean };
 
 /**
  * The first byte distinguishes libp2p from TLS, and ALPN then distinguishes the data path from the
@@ -76,6 +78,7 @@ export class ClusterPort {
   readonly #options: ClusterPortOptions;
   readonly #tls: TlsServer;
   #configuration: ProxyConfiguration;
+  #certificates: NodeCertificates;
   /** Limits connections whose protocol is not identified yet. */
   readonly #unclassified = new HandshakeLimiter({
     max: unclassifiedMax,
@@ -105,9 +108,10 @@ export class ClusterPort {
     this.#configuration = configuration;
     this.#options = options;
     const mesh = options.serveMesh === undefined ? [] : meshProtocols;
+    this.#certificates = loadNodeCertificates(configuration.tls);
     this.#tls = createTlsServer({
-      ...configuration.tls,
-      ...tlsSettings,
+      ...this.#certificates.fallback,
+      SNICallback: (name, select) => select(null, this.#certificates.byServerName.get(name)),
       requestCert: true,
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
@@ -120,7 +124,8 @@ export class ClusterPort {
 
   reconfigure(configuration: ProxyConfiguration): void {
     this.#configuration = configuration;
-    this.#tls.setSecureContext({ ...configuration.tls, ...tlsSettings });
+    this.#certificates = loadNodeCertificates(configuration.tls);
+    this.#tls.setSecureContext(this.#certificates.fallback);
   }
 
   /** Rejects the certificates of removed nodes from now on, and closes their connections. */
@@ -212,15 +217,26 @@ export class ClusterPort {
     const protocol = socket.alpnProtocol;
     if (protocol === removalNoticeProtocol) void this.#receiveRemovalNotice(socket);
     else if (!isNodeProtocol(protocol)) this.#passToApi(socket);
-    else if (socket.authorized) this.#serveNode(socket);
-    else socket.destroy();
+    else this.#serveNode(socket);
+  }
+
+  #authenticate(socket: TLSSocket): Peer | undefined {
+    if (!socket.authorized) return undefined;
+    const certificate = socket.getPeerCertificate();
+    const nodes = listCertificateNodes(certificate);
+    // Node.js can report a resumed session as authorized although it has no certificate.
+    if (nodes.length === 0) return undefined;
+    const issuer = certificate.issuer.CN;
+    const isTrusted = () => this.#certificates.trustedIssuers.has(issuer);
+    // The handshake may have begun before the CA was retired.
+    return isTrusted() ? { nodes, isTrusted } : undefined;
   }
 
   async #receiveRemovalNotice(socket: TLSSocket): Promise<void> {
     try {
-      if (!socket.authorized) throw new Error("Only cluster members may send removal notices.");
-      const senders = listCertificateNodes(socket.getPeerCertificate());
-      await this.#options.onRemovals(await readRemovalNotice(socket), senders);
+      const peer = this.#authenticate(socket);
+      if (peer === undefined) throw new Error("Only cluster members may send removal notices.");
+      await this.#options.onRemovals(await readRemovalNotice(socket), peer.nodes);
       confirmRemovals(socket);
       linger(socket);
     } catch {
@@ -229,14 +245,15 @@ export class ClusterPort {
   }
 
   #serveNode(socket: TLSSocket): void {
-    const nodes = listCertificateNodes(socket.getPeerCertificate());
-    if (this.#isRefused(nodes)) {
+    const peer = this.#authenticate(socket);
+    if (peer === undefined || this.#isRefused(peer.nodes)) {
       socket.destroy();
       return;
     }
+    const { nodes, isTrusted } = peer;
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
-    if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes);
+    if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes, isTrusted);
     else if (socket.alpnProtocol === bulkProtocol) this.#passBulkToDaemon(socket, nodes);
     else void serveTunnel(socket, this.#options.targets);
   }

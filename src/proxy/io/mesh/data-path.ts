@@ -10,6 +10,7 @@ import {
 import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { isCertificateForNode } from "../../certificate-identity.ts";
+import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { encodePreamble, type Preamble, tunnelStatus } from "../../tunnel-preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
 import { closeOnError } from "../sockets/connect-tcp.ts";
@@ -38,6 +39,7 @@ const offeredGroups = "X25519MLKEM768:X25519";
 /** This node's certificate and the CA that it verifies peers against. */
 export type TlsIdentity = {
   readonly context: SecureContext;
+  readonly serverName: string | undefined;
   /**
    * The latest TLS session with each node. Resumption skips most of the handshake, which dominates
    * the cost of a short connection.
@@ -45,13 +47,14 @@ export type TlsIdentity = {
   readonly sessions: Map<NodeId, Buffer>;
 };
 
-export function createTlsIdentity(pem: {
-  readonly key: string;
-  readonly cert: string;
-  readonly ca: string;
-}): TlsIdentity {
-  const context = createSecureContext({ ...pem, ...tlsSettings, ecdhCurve: offeredGroups });
-  return { context, sessions: new Map() };
+export function createTlsIdentity({
+  key,
+  cert,
+  ca,
+  serverName,
+}: ProxyConfiguration["tls"]): TlsIdentity {
+  const context = createSecureContext({ key, cert, ca, ...tlsSettings, ecdhCurve: offeredGroups });
+  return { context, serverName, sessions: new Map() };
 }
 
 export function isDataProtocol(name: TLSSocket["alpnProtocol"]): boolean {
@@ -83,7 +86,7 @@ export type NodeAddress = {
  */
 export async function connectNode<T>(
   node: NodeAddress,
-  { context, sessions }: TlsIdentity,
+  { context, serverName, sessions }: TlsIdentity,
   {
     protocols,
     negotiate,
@@ -98,6 +101,7 @@ export async function connectNode<T>(
   const socket = tlsConnect({
     socket: plain,
     secureContext: context,
+    servername: serverName,
     ...(session === undefined ? {} : { session }),
     ALPNProtocols: [...protocols],
     minVersion: "TLSv1.3",

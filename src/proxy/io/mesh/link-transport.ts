@@ -25,7 +25,7 @@ import { TaskConnector } from "./task-connector.ts";
 import { connectUdp, createSocketFlow, FlowStream } from "./udp-flows.ts";
 
 type LinkTransportOptions = {
-  readonly dialer: Pick<Dialer, "dialMesh">;
+  readonly dialer: Pick<Dialer, "dialMesh" | "serverName">;
   readonly admit: AdmitConnection;
 };
 
@@ -35,7 +35,7 @@ export class LinkTransport implements MeshTransport, Disposable {
   readonly #tasks = new TaskConnector();
   readonly #budget: WindowBudget = { spareBytes: windowBudgetBytes };
   readonly #bulkBudget: BulkLinkBudget = { spareLinks: bulkLinksMax };
-  /** Keyed by route, so that open connections stay on the old one when a node's route changes. */
+  /** Keyed by route and CA, so that only open connections stay on the old link when either changes. */
   readonly #peers = new Map<string, MeshPeer>();
   readonly #inbound = new Map<MeshLink, readonly NodeId[]>();
   /** The close function of each node-local connection. */
@@ -81,14 +81,18 @@ export class LinkTransport implements MeshTransport, Disposable {
     return this.#openStream(route, (link, id) => new FlowStream(link, id, listener));
   }
 
-  /** Serves an inbound link. `nodes` are those that the peer's certificate identifies. */
-  serve(socket: TLSSocket, nodes: readonly NodeId[]): void {
+  /**
+   * Serves an inbound link. `nodes` are those that the peer's certificate identifies. Once its CA is
+   * no longer trusted, the link keeps its streams but gets no new ones.
+   */
+  serve(socket: TLSSocket, nodes: readonly NodeId[], isTrusted = () => true): void {
     const link: MeshLink = new MeshLink(socket, {
       onOpen: (frame) => acceptor.onOpen(frame),
       onClose: () => this.#inbound.delete(link),
     });
     const acceptor = new StreamAcceptor(link, {
-      admit: (connection) => this.#options.admit(connection, nodes),
+      admit: (connection) =>
+        isTrusted() ? this.#options.admit(connection, nodes) : Promise.resolve("absent"),
       findLink: (id) => this.#findInbound(id, nodes),
       tasks: this.#tasks,
       budget: this.#budget,
@@ -141,10 +145,10 @@ export class LinkTransport implements MeshTransport, Disposable {
     createStream: OpenStreamOptions<S>["createStream"],
   ): Promise<S | ConnectionFailure> {
     if (this.#isDisposed || this.#removed.has(node.nodeId)) return Promise.resolve("unreachable");
-    const key = `${node.nodeId} ${node.host} ${node.port} ${node.proxyPid} ${node.isDetour === true}`;
+    const { dialer } = this.#options;
+    const key = `${node.nodeId} ${node.host} ${node.port} ${node.proxyPid} ${node.isDetour === true} ${dialer.serverName}`;
     const peer =
-      this.#peers.get(key) ??
-      new MeshPeer(node, () => this.#options.dialer.dialMesh(node), this.#bulkBudget);
+      this.#peers.get(key) ?? new MeshPeer(node, () => dialer.dialMesh(node), this.#bulkBudget);
     this.#peers.set(key, peer);
     return peer.openStream(connection, createStream);
   }

@@ -25,6 +25,11 @@ export class Dialer {
     this.#relaySocketPath = relaySocketPath;
   }
 
+  /** Changes with the CA that new connections are authenticated by. */
+  get serverName(): string | undefined {
+    return this.#identity?.serverName;
+  }
+
   /** Rejects unless the node confirms the notice. */
   async sendRemovalNotice(
     {

@@ -55,6 +55,7 @@ export class BulkTransport {
   readonly #options: BulkTransportOptions;
   readonly #peers = new Map<NodeId, Peer>();
   #connections = 0;
+  #reusable = new WeakSet<BulkConnection>();
 
   constructor(options: BulkTransportOptions) {
     this.#options = options;
@@ -76,6 +77,11 @@ export class BulkTransport {
     peer?.pool.closeIdle();
   }
 
+  /** Lets the open connections finish their streams, but start no others. */
+  expireConnections(): void {
+    this.#reusable = new WeakSet();
+  }
+
   /** Opens a stream. Resolves to undefined if the caller has to use the shared connection. */
   async open(to: NodeId, protocol: string, { signal }: Abortable): Promise<PeerStream | undefined> {
     const { network, clock } = this.#options;
@@ -85,6 +91,7 @@ export class BulkTransport {
     for (;;) {
       const connection = await pool.take(limit);
       if (connection === undefined) return undefined;
+      if (this.#closeIfExpired(connection)) continue;
       using _limit = connection.destroyOnAbort(limit);
       const response = await connection
         .write("open", Buffer.from(protocol))
@@ -116,6 +123,12 @@ export class BulkTransport {
         "bulk connection rejected",
       );
     }
+  }
+
+  #closeIfExpired(connection: BulkConnection): boolean {
+    const isExpired = !this.#reusable.has(connection);
+    if (isExpired) connection.destroy(new Error("the cluster key was rotated"));
+    return isExpired;
   }
 
   #peerOf(id: NodeId): Peer {
@@ -181,6 +194,7 @@ export class BulkTransport {
   #track({ id, disconnected }: Peer, socket: Socket): BulkConnection {
     const connection = new BulkConnection(socket, id);
     const subscription = connection.destroyOnAbort(disconnected);
+    this.#reusable.add(connection);
     this.#connections += 1;
     void connection.closed.then(() => {
       subscription[Symbol.dispose]();
@@ -197,6 +211,7 @@ export class BulkTransport {
     let stream: PeerStream | undefined;
     try {
       const { payload } = await connection.read("open");
+      if (this.#closeIfExpired(connection)) return;
       const handler = this.#options.handlers.get(payload.toString());
       await connection.write(handler === undefined ? "not_served" : "ok");
       if (handler === undefined) return serveNext();

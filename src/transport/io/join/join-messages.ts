@@ -1,5 +1,10 @@
 import { z } from "zod";
 import type { NodeId } from "../../../lib/index.ts";
+import { hostsSchema } from "../pki/certificate-hosts.ts";
+import { issuedSchema, rootSchema } from "../pki/credentials.ts";
+
+/** Selects a root by its cluster key. Nodes from before 0.4 send none, and get the oldest. */
+export const rootSelector = { clusterPublicKey: z.string().max(64).optional() };
 
 /**
  * Requests of the join protocol. The seed first proves that it belongs to the token's cluster, and
@@ -7,8 +12,8 @@ import type { NodeId } from "../../../lib/index.ts";
  * token, so a non-voter can forward it without learning the token's secret.
  */
 export const joinRequestSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("who_are_you") }),
-  z.object({ kind: z.literal("admit"), sealed: z.instanceof(Uint8Array) }),
+  z.object({ kind: z.literal("who_are_you"), ...rootSelector }),
+  z.object({ kind: z.literal("admit"), sealed: z.instanceof(Uint8Array), ...rootSelector }),
   z.object({
     kind: z.literal("twin"),
     where: z.string().max(400),
@@ -17,8 +22,8 @@ export const joinRequestSchema = z.discriminatedUnion("kind", [
 ]);
 
 export type JoinRequest =
-  | { readonly kind: "who_are_you" }
-  | { readonly kind: "admit"; readonly sealed: Uint8Array }
+  | { readonly kind: "who_are_you"; readonly clusterPublicKey: string }
+  | { readonly kind: "admit"; readonly sealed: Uint8Array; readonly clusterPublicKey: string }
   /** Sent by a duplicate of the receiver before it refuses to start; see `duplicate-node.ts`. */
   | { readonly kind: "twin"; readonly where: string; readonly signature: Uint8Array };
 
@@ -31,6 +36,7 @@ export const sealedJoinSchema = z.object({
   address: z.string().max(300),
   labels: z.record(z.string().max(128), z.string().max(256)),
   publicKeyPem: z.string().max(1_024),
+  hosts: hostsSchema.optional(),
   /** The highest cluster version that the node supports. Absent means the first. */
   rules: z.int().positive().optional(),
 });
@@ -39,14 +45,11 @@ export type SealedJoin = z.infer<typeof sealedJoinSchema>;
 
 export const seedSchema = z.object({ membership: z.string().max(2_048) });
 
-/** A node's certificates. */
-export const issuedSchema = z.object({ membership: z.string(), tlsCertificatePem: z.string() });
-
-export type IssuedCertificates = Readonly<z.infer<typeof issuedSchema>>;
-
 export const admittedSchema = issuedSchema.extend({
   clusterId: z.string(),
-  caPem: z.string(),
+  ...rootSchema.omit({ clusterPublicKey: true }).partial({ generation: true }).shape,
+  otherRoots: z.array(rootSchema).optional(),
+  keyringVersion: z.int().optional(),
   members: z.array(z.object({ nodeId: z.string(), address: z.string() })).max(10_000),
 });
 

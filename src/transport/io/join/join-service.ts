@@ -17,26 +17,35 @@ import { NetworkError } from "../../errors.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import type { Libp2pNetwork } from "../libp2p-network.ts";
+import { hostsSchema } from "../pki/certificate-hosts.ts";
 import {
   type ClusterKey,
   clusterKeySeed,
   decodeClusterKey,
   encodeClusterKey,
 } from "../pki/cluster-key.ts";
-import { type Credentials, checkTlsKey, issueNodeCertificates } from "../pki/credentials.ts";
+import {
+  type Credentials,
+  checkTlsKey,
+  type IssuedCertificates,
+  issuedSchema,
+  issueNodeCertificates,
+  type Root,
+  rootSchema,
+} from "../pki/credentials.ts";
 import type { Identity } from "../pki/identity.ts";
 import { createNodeSigner } from "../pki/node-signer.ts";
 import { seal, unseal } from "../pki/seal.ts";
+import { listRoots } from "../pki/trust-roots.ts";
 import { serveUnaryRequest } from "../unary-request.ts";
 import { joinProtocol, unauthenticatedLimits } from "../unauthenticated-peers.ts";
 import { type CopyLocation, decodeLocation, verifyDuplicateClaim } from "./duplicate-node.ts";
 import { JoinLimiter } from "./join-limiter.ts";
 import {
-  type IssuedCertificates,
-  issuedSchema,
   joinPurpose,
   joinRequestSchema,
   type NodeAdmission,
+  rootSelector,
   sealedJoinSchema,
 } from "./join-messages.ts";
 
@@ -59,15 +68,28 @@ const packr = new PeerCodec();
 const forwardedJoinSchema = z.object({
   nodeId: z.string().max(128),
   sealed: z.instanceof(Uint8Array),
+  ...rootSelector,
 });
-const renewSchema = z.object({ publicKeyPem: z.string().max(1_024) });
+const renewSchema = z.object({
+  publicKeyPem: z.string().max(1_024),
+  hosts: hostsSchema.optional(),
+  ...rootSelector,
+});
 const keyRequestSchema = z.object({ kind: z.enum(["get", "has"]) });
 const keyResponseSchema = z.object({
   hasKey: z.boolean(),
   sealed: z.instanceof(Uint8Array).optional(),
 });
 
+type ForwardedJoin = z.infer<typeof forwardedJoinSchema>;
+type CertificateRequest = z.infer<typeof renewSchema>;
+type RootSelector = Pick<CertificateRequest, "clusterPublicKey">;
 type Member = { readonly nodeId: NodeId; readonly address: string };
+
+/** A stored root includes this node's TLS key, which must not be sent. Parsing strips it. */
+function withoutCertificates(root: Root): Root {
+  return rootSchema.parse(root);
+}
 
 export type JoinServiceOptions = {
   readonly network: Libp2pNetwork;
@@ -75,6 +97,8 @@ export type JoinServiceOptions = {
   readonly credentials: () => Credentials;
   /** Returns the cluster key if this node holds it, as voters do. */
   readonly clusterKey: () => ClusterKey | undefined;
+  /** Returns the private keys of a root if this node holds them, as voters do. */
+  readonly findKey: (clusterPublicKey: string) => ClusterKey | undefined;
   /** Returns the voters known to this node. */
   readonly voters: () => readonly NodeId[];
   /** Returns the nodes that may receive the cluster key: voters and those about to be promoted. */
@@ -107,8 +131,7 @@ export class JoinService {
     const { network, isMember } = options;
     network.handle(admitProtocol, async (_, body, { signal }) => {
       using _permit = this.#limiter.acquire();
-      const { nodeId: joiner, sealed } = forwardedJoinSchema.parse(packr.unpack(body));
-      return packr.pack(await this.#admit(nodeId(joiner), sealed, signal));
+      return packr.pack(await this.#admit(forwardedJoinSchema.parse(packr.unpack(body)), signal));
     });
     network.handle(renewProtocol, async (from, body) => {
       if (!isMember(from))
@@ -116,18 +139,17 @@ export class JoinService {
           "not_admitted",
           "Only members can renew certificates. Join the cluster again with a new token.",
         );
-      const { publicKeyPem } = renewSchema.parse(packr.unpack(body));
-      return packr.pack(await this.#issue(from, publicKeyPem));
+      return packr.pack(await this.#issue(from, renewSchema.parse(packr.unpack(body))));
     });
     network.handle(clusterKeyProtocol, async (from, body) => this.#handleKeyRequest(from, body));
     this.#serveJoinProtocol();
   }
 
   /** Obtains new certificates for this node. @throws NetworkError, CodedError `no_quorum` */
-  async renew(publicKeyPem: string, { signal }: Abortable): Promise<IssuedCertificates> {
-    const { identity, clusterKey } = this.#options;
-    if (clusterKey() !== undefined) return await this.#issue(identity.nodeId, publicKeyPem);
-    const body = packr.pack({ publicKeyPem });
+  async renew(request: CertificateRequest, { signal }: Abortable): Promise<IssuedCertificates> {
+    if (this.#findSigner(request) !== undefined)
+      return await this.#issue(this.#options.identity.nodeId, request);
+    const body = packr.pack(request);
     return await this.#requestFromVoters(renewProtocol, body, { signal, schema: issuedSchema });
   }
 
@@ -190,10 +212,11 @@ export class JoinService {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    const { network, credentials, clusterKey } = this.#options;
+    const { network, credentials } = this.#options;
     const request = joinRequestSchema.parse(packr.unpack(body));
     if (request.kind === "who_are_you") {
-      return packr.pack({ membership: credentials().membership });
+      const { membership } = this.#findRoot(request)?.certificates ?? credentials();
+      return packr.pack({ membership });
     }
     if (request.kind === "twin") {
       if (verifyDuplicateClaim(this.#signer, network.self, { sender: joiner, ...request })) {
@@ -203,28 +226,35 @@ export class JoinService {
     }
     // Limit only admissions, so that identity queries cannot lock out nodes with a token.
     using _permit = this.#limiter.acquire();
-    const { sealed } = request;
+    const { sealed, clusterPublicKey } = request;
+    const join = { nodeId: joiner, sealed, clusterPublicKey };
     const admitted =
-      clusterKey() === undefined
-        ? await this.#forward(joiner, sealed, signal)
-        : await this.#admit(joiner, sealed, signal);
+      this.#findSigner(join) === undefined
+        ? await this.#forward(join, signal)
+        : await this.#admit(join, signal);
     network.certify(joiner);
     return packr.pack(admitted);
   }
 
-  async #forward(joiner: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
-    const body = packr.pack({ nodeId: joiner, sealed });
+  async #forward(join: ForwardedJoin, signal: AbortSignal): Promise<unknown> {
+    const body = packr.pack(join);
     return await this.#requestFromVoters(admitProtocol, body, { signal, schema: z.unknown() });
   }
 
   /** Decrypts and admits a request. Requires the cluster key. */
-  async #admit(joiner: NodeId, sealed: Uint8Array, signal: AbortSignal): Promise<unknown> {
-    const { admit, credentials, clusterKey } = this.#options;
-    const key = clusterKey();
-    if (key === undefined) throw noKeyError();
-    const { clusterId, caPem } = credentials();
-    const opened = unseal(clusterKeySeed(key), sealed, joinPurpose(clusterId));
-    const { publicKeyPem, ...admission } = sealedJoinSchema.parse(packr.unpack(opened));
+  async #admit(join: ForwardedJoin, signal: AbortSignal): Promise<unknown> {
+    const { admit, credentials } = this.#options;
+    const signer = this.#findSigner(join);
+    if (signer === undefined) throw noKeyError();
+    const joiner = nodeId(join.nodeId);
+    const { clusterId, keyringVersion } = credentials();
+    const { root, key } = signer;
+    const { clusterPublicKey } = root;
+    const otherRoots = listRoots(credentials())
+      .filter(({ generation }) => generation !== root.generation)
+      .map(withoutCertificates);
+    const opened = unseal(clusterKeySeed(key), join.sealed, joinPurpose(clusterId));
+    const { publicKeyPem, hosts, ...admission } = sealedJoinSchema.parse(packr.unpack(opened));
     // Prevents a forwarding member from substituting another node for the request's author.
     if (admission.nodeId !== joiner) {
       throw new CodedError(
@@ -234,20 +264,35 @@ export class JoinService {
     }
     // Sign before committing, since signing may fail or be slow. The commit spends a use of the
     // token.
-    const issued = await this.#issue(joiner, publicKeyPem);
+    const issued = await this.#issue(joiner, { publicKeyPem, hosts, clusterPublicKey });
     const members = await admit({ ...admission, nodeId: joiner }, { signal });
-    return { ...issued, clusterId, caPem, members };
+    return { ...issued, ...root, clusterId, otherRoots, keyringVersion, members };
   }
 
-  async #issue(node: NodeId, publicKeyPem: string): Promise<IssuedCertificates> {
-    const { credentials, clusterKey, now, lifetimeMs } = this.#options;
-    const key = clusterKey();
-    if (key === undefined) throw noKeyError();
+  #findRoot({ clusterPublicKey }: RootSelector) {
+    const roots = listRoots(this.#options.credentials());
+    if (clusterPublicKey === undefined) return roots[0];
+    return roots.find((root) => root.clusterPublicKey === clusterPublicKey);
+  }
+
+  /** Returns a trusted root, if this node holds its private keys. */
+  #findSigner(selector: RootSelector) {
+    const root = this.#findRoot(selector);
+    const key = root && this.#options.findKey(root.clusterPublicKey);
+    return root && key && { root: withoutCertificates(root), key };
+  }
+
+  async #issue(node: NodeId, request: CertificateRequest): Promise<IssuedCertificates> {
+    const { credentials, now, lifetimeMs } = this.#options;
+    const { publicKeyPem, hosts } = request;
+    const signer = this.#findSigner(request);
+    if (signer === undefined) throw noKeyError();
     checkTlsKey(publicKeyPem);
-    const trust = { ...credentials(), ...key };
+    const trust = { clusterId: credentials().clusterId, ...signer.root, ...signer.key };
     return await issueNodeCertificates(trust, {
       nodeId: node,
       publicKeyPem,
+      hosts,
       nowMs: now(),
       lifetimeMs,
     });

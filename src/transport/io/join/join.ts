@@ -10,6 +10,7 @@ import { PeerCodec } from "../../peer-codec.ts";
 import { type ClusterToken, decodeToken } from "../../token.ts";
 import { createLibp2pHost } from "../libp2p-host.ts";
 import { splitPeerAddress, toMultiaddr } from "../peer-address.ts";
+import { selectCertifiableHosts } from "../pki/certificate-hosts.ts";
 import {
   type Credentials,
   caFingerprint,
@@ -41,6 +42,8 @@ export type JoinOptions = {
   /** The address at which peers reach this node. Defaults to the local address towards the seed. */
   readonly advertise: string | undefined;
   readonly port: number;
+  /** For the certificate, besides the advertised host. */
+  readonly hosts?: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   /** The highest cluster version that this node supports. */
   readonly rules: number;
@@ -104,12 +107,15 @@ async function joinThrough(
   connection: Connection,
   options: Omit<JoinOptions, "token"> & { readonly seed: string; readonly token: ClusterToken },
 ): Promise<JoinResult> {
-  const { identity, token, seed, signal, name, labels, rules } = options;
+  const { identity, token, seed, signal, name, labels, rules, hosts = [] } = options;
+  const { clusterPublicKey } = token;
   const callSeed = async (request: JoinRequest): Promise<unknown> =>
     packr.unpack(await sendUnaryRequest(connection, joinProtocol, packr.pack(request), signal));
   try {
-    const { membership } = seedSchema.parse(await callSeed({ kind: "who_are_you" }));
-    if (verifyMembership(membership, token.clusterPublicKey) !== connection.remotePeer.toString()) {
+    const { membership } = seedSchema.parse(
+      await callSeed({ kind: "who_are_you", clusterPublicKey }),
+    );
+    if (verifyMembership(membership, clusterPublicKey) !== connection.remotePeer.toString()) {
       throw new NetworkError("not_admitted", "It presented another node's certificate.");
     }
     const address = options.advertise ?? (await localAddressTowards(seed, options.port, signal));
@@ -124,19 +130,19 @@ async function joinThrough(
       address,
       labels: { ...labels },
       publicKeyPem,
+      hosts: selectCertifiableHosts([splitPeerAddress(address).host, ...hosts]),
       rules,
     };
-    const clusterKey = Buffer.from(token.clusterPublicKey, "base64url");
+    const clusterKey = Buffer.from(clusterPublicKey, "base64url");
     const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));
-    const reply = admittedSchema.parse(await callSeed({ kind: "admit", sealed }));
+    const reply = admittedSchema.parse(await callSeed({ kind: "admit", sealed, clusterPublicKey }));
     const { members, ...admitted } = reply;
     if (caFingerprint(admitted.caPem) !== token.caFingerprint) {
       throw new NetworkError("not_admitted", "Its CA certificate does not match the token.");
     }
-    if (verifyMembership(admitted.membership, token.clusterPublicKey) !== identity.nodeId) {
+    if (verifyMembership(admitted.membership, clusterPublicKey) !== identity.nodeId) {
       throw new NetworkError("not_admitted", "It issued a certificate for another node.");
     }
-    const { clusterPublicKey } = token;
     const own = { clusterPublicKey, tlsKeyPem: tls.privateKeyPem, seeds: members };
     return { credentials: { ...admitted, ...own }, address };
   } catch (error) {

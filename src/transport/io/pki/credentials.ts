@@ -5,6 +5,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  type KeyObject,
   X509Certificate as NodeX509,
   sign,
   verify,
@@ -15,8 +16,10 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { anyNodeName, serverNameOfCa } from "../../../lib/server-names.ts";
 import { NetworkError } from "../../errors.ts";
 import { readStateFile } from "../state-file.ts";
+import { selectCertifiableHosts } from "./certificate-hosts.ts";
 import type { ClusterKey } from "./cluster-key.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -29,19 +32,48 @@ const legacyLifetimeMs = 365 * dayMs;
 /** Grace period after expiry, to allow for clock skew. */
 const clockSkewMs = 3_600_000;
 
-/** A name in every node's certificate, for clients that require a host name. It never resolves. */
-export const anyNodeName = "node.skein.invalid";
+/** The number of rotations that a node can miss, and still admit members that it does not know. */
+export const maxEndorsements = 8;
 
-/** A node's membership credentials, stored in one file with mode 0600. */
-const credentialsSchema = z.object({
-  clusterId: z.string(),
+/** The public half of one generation of the cluster key and the CA. */
+export const rootSchema = z.object({
+  generation: z.int().min(0),
   /** Ed25519, raw, base64url. */
   clusterPublicKey: z.string(),
   caPem: z.string(),
+  /** `SIGNER.SUCCESSOR.SIGNATURE` for each rotation that led to this key, oldest first. */
+  endorsements: z.array(z.string().max(256)).max(maxEndorsements).optional(),
+});
+
+/** What a root issues to a node. */
+export const issuedSchema = z.object({
   /** Signed by the cluster key, base64url; see {@link readMembership}. */
   membership: z.string(),
-  tlsKeyPem: z.string(),
   tlsCertificatePem: z.string(),
+  /** The CA's certificate for strict clients. A voter from before 0.4 sends none. */
+  clientCaPem: z.string().optional(),
+});
+
+const certificatesSchema = issuedSchema.extend({ tlsKeyPem: z.string() });
+const storedRootSchema = rootSchema.extend({ certificates: certificatesSchema.optional() });
+
+export type Root = Readonly<z.infer<typeof rootSchema>>;
+export type IssuedCertificates = Readonly<z.infer<typeof issuedSchema>>;
+export type NodeCertificates = Readonly<z.infer<typeof certificatesSchema>>;
+export type StoredRoot = Readonly<z.infer<typeof storedRootSchema>>;
+
+/**
+ * A node's membership credentials, stored in one file with mode 0600. The top level has the
+ * certificates that it presents to its peers, and their root.
+ */
+const credentialsSchema = z.object({
+  clusterId: z.string(),
+  ...rootSchema.partial({ generation: true }).shape,
+  ...certificatesSchema.shape,
+  /** Also trusted, during a key rotation. */
+  otherRoots: z.array(storedRootSchema).optional(),
+  /** The version of the replicated keyring that the roots come from. */
+  keyringVersion: z.int().optional(),
   /** Member addresses at join time, dialled until the Raft log provides current ones. */
   seeds: z.array(z.object({ nodeId: z.string(), address: z.string() })),
 });
@@ -72,29 +104,35 @@ export function saveCredentials(directory: string, credentials: Credentials): vo
 export async function createClusterCredentials(options: {
   readonly clusterId: string;
   readonly self: NodeId;
+  readonly hosts?: readonly string[];
   readonly nowMs: number;
   readonly lifetimeMs?: number;
 }): Promise<Credentials & ClusterKey> {
-  const { clusterId, self, nowMs, lifetimeMs = certificateLifetimeMs } = options;
-  const cluster = generateKeyPairSync("ed25519");
-  const { runX509Job } = await loadX509();
-  const { caPem, caKeyPem } = await runX509Job("createAuthority", `CN=skein cluster ${clusterId}`);
-  const trust = {
-    clusterId,
-    clusterPublicKey: cluster.publicKey.export({ format: "jwk" }).x ?? "",
-    clusterKeyPem: cluster.privateKey.export({ format: "pem", type: "pkcs8" }).toString(),
-    caPem,
-    caKeyPem,
-  };
+  const { clusterId, self, hosts, nowMs, lifetimeMs = certificateLifetimeMs } = options;
+  const trust = { clusterId, ...(await generateRoot(`CN=skein cluster ${clusterId}`)) };
   const tls = generateTlsKey();
   const { publicKeyPem } = tls;
   const issued = await issueNodeCertificates(trust, {
     nodeId: self,
     publicKeyPem,
+    hosts,
     nowMs,
     lifetimeMs,
   });
   return { ...trust, ...issued, tlsKeyPem: tls.privateKeyPem, seeds: [] };
+}
+
+/** Generates a cluster key, and a CA with this distinguished name. */
+export async function generateRoot(
+  name: string,
+): Promise<Pick<Root, "clusterPublicKey" | "caPem"> & ClusterKey> {
+  const { publicKey, privateKey } = generateKeyPairSync("ed25519");
+  const { runX509Job } = await loadX509();
+  return {
+    clusterPublicKey: publicKey.export({ format: "jwk" }).x ?? "",
+    clusterKeyPem: privateKey.export({ format: "pem", type: "pkcs8" }).toString(),
+    ...(await runX509Job("createAuthority", name)),
+  };
 }
 
 /** A dynamic import makes it a separate file in the bundle, which can be forked as a program. */
@@ -110,10 +148,11 @@ export async function issueNodeCertificates(
   subject: {
     readonly nodeId: NodeId;
     readonly publicKeyPem: string;
+    readonly hosts?: readonly string[] | undefined;
     readonly nowMs: number;
     readonly lifetimeMs?: number;
   },
-): Promise<{ readonly membership: string; readonly tlsCertificatePem: string }> {
+): Promise<IssuedCertificates> {
   const expiresAtMs = subject.nowMs + (subject.lifetimeMs ?? certificateLifetimeMs);
   const body = packr.pack({
     nodeId: subject.nodeId,
@@ -123,27 +162,30 @@ export async function issueNodeCertificates(
   });
   const signature = sign(null, body, createPrivateKey(trust.clusterKeyPem));
   const { runX509Job } = await loadX509();
+  const authority = { caPem: trust.caPem, caKeyPem: trust.caKeyPem };
+  const serverNames = [anyNodeName, serverNameOfCa(caFingerprint(trust.caPem))];
   const tlsCertificatePem = await runX509Job("createNodeCertificate", {
-    caPem: trust.caPem,
-    caKeyPem: trust.caKeyPem,
+    ...authority,
     publicKeyPem: subject.publicKeyPem,
     nodeId: subject.nodeId,
-    hostName: anyNodeName,
+    hosts: [...serverNames, ...selectCertifiableHosts(subject.hosts ?? [])],
     untilMs: expiresAtMs,
   });
   return {
     membership: Buffer.from(packr.pack({ body, signature })).toString("base64url"),
     tlsCertificatePem,
+    clientCaPem: await runX509Job("withKeyIdentifier", authority),
   };
 }
 
-type Validity = { readonly fromMs: number; readonly untilMs: number };
+type Signed = IssuedCertificates & Pick<Root, "clusterPublicKey">;
+export type Validity = { readonly fromMs: number; readonly untilMs: number };
 
 /** Cached because every API response needs it, and verifying the signature would dominate. */
-const validityCache = new WeakMap<Credentials, Validity>();
+const validityCache = new WeakMap<Signed, Validity>();
 
 /** Returns when a node's certificates were issued and when the first of them expires. */
-export function readCredentialValidity(credentials: Credentials): Validity {
+export function readCredentialValidity(credentials: Signed): Validity {
   const known = validityCache.get(credentials);
   if (known !== undefined) return known;
   const { membership, clusterPublicKey, tlsCertificatePem } = credentials;
@@ -152,11 +194,6 @@ export function readCredentialValidity(credentials: Credentials): Validity {
   const validity = { fromMs: issuedAtMs, untilMs: Math.min(expiresAtMs, tlsUntilMs) };
   validityCache.set(credentials, validity);
   return validity;
-}
-
-/** Whether the TLS certificate includes {@link anyNodeName}. Those of earlier versions do not. */
-export function hasAnyNodeName({ tlsCertificatePem }: Credentials): boolean {
-  return new NodeX509(tlsCertificatePem).checkHost(anyNodeName) !== undefined;
 }
 
 /** Generates a TLS key pair. Only the public key leaves the node. */
@@ -200,27 +237,28 @@ export type Membership = {
   readonly expiresAtMs: number;
 };
 
+export function importClusterPublicKey(x: string): KeyObject {
+  return createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
+}
+
 /**
- * Verifies and decodes a membership certificate, ignoring expiry.
+ * Decodes a membership certificate that one of the keys has signed, ignoring expiry.
  * @throws NetworkError `not_admitted`
  */
-export function readMembership(text: string, clusterPublicKey: string): Membership {
+export function readMembership(text: string, ...clusterPublicKeys: readonly string[]): Membership {
   try {
     const { body, signature } = packr.unpack(Buffer.from(text, "base64url")) as {
       body: Uint8Array;
       signature: Uint8Array;
     };
-    const key = createPublicKey({
-      key: { kty: "OKP", crv: "Ed25519", x: clusterPublicKey },
-      format: "jwk",
-    });
-    if (!verify(null, body, key, signature)) throw new Error("the signature is invalid");
+    const hasSigned = (key: string) => verify(null, body, importClusterPublicKey(key), signature);
+    if (!clusterPublicKeys.some(hasSigned)) throw new Error("the signature is invalid");
     const { nodeId: node, issuedAtMs, expiresAtMs } = membershipSchema.parse(packr.unpack(body));
     return { nodeId: node, issuedAtMs, expiresAtMs: expiresAtMs ?? issuedAtMs + legacyLifetimeMs };
   } catch (error) {
     throw new NetworkError(
       "not_admitted",
-      "The membership certificate was not issued by this cluster.",
+      "The membership certificate was not issued by this cluster, or the cluster key has been rotated.",
       {
         cause: error,
       },

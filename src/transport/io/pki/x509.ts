@@ -3,6 +3,7 @@
 // Must come before @peculiar/x509, whose dependency injection needs it.
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, webcrypto } from "node:crypto";
+import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import type { NodeId } from "../../../lib/index.ts";
 
@@ -24,6 +25,23 @@ export async function createAuthority(name: string): Promise<{
   readonly caKeyPem: string;
 }> {
   const keys = await webcrypto.subtle.generateKey(signing, true, ["sign", "verify"]);
+  return { caPem: await selfSign(name, keys), caKeyPem: await exportPem(keys.privateKey) };
+}
+
+/**
+ * Returns the CA's certificate with a subject key identifier, which strict clients require. A CA from
+ * before 0.4 has none, and tokens pin its bytes, so it gets a second certificate for the same key.
+ */
+export async function withKeyIdentifier(authority: {
+  readonly caPem: string;
+  readonly caKeyPem: string;
+}): Promise<string> {
+  const certificate = new x509.X509Certificate(authority.caPem);
+  if (certificate.getExtension(x509.SubjectKeyIdentifierExtension)) return authority.caPem;
+  return await selfSign(certificate.subject, await importKeyPair(authority.caKeyPem));
+}
+
+async function selfSign(name: string, keys: webcrypto.CryptoKeyPair): Promise<string> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: randomSerial(),
     name,
@@ -37,9 +55,10 @@ export async function createAuthority(name: string): Promise<{
         x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign,
         true,
       ),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return { caPem: certificate.toString("pem"), caKeyPem: await exportPem(keys.privateKey) };
+  return certificate.toString("pem");
 }
 
 /** Creates a node's PEM certificate for TLS client and server use, valid only for its own names. */
@@ -48,23 +67,12 @@ export async function createNodeCertificate(options: {
   readonly caKeyPem: string;
   readonly publicKeyPem: string;
   readonly nodeId: NodeId;
-  readonly hostName: string;
+  /** Host names and IP addresses. */
+  readonly hosts: readonly string[];
   readonly untilMs: number;
 }): Promise<string> {
-  const signingKey = await webcrypto.subtle.importKey(
-    "pkcs8",
-    createPrivateKey(options.caKeyPem).export({ format: "der", type: "pkcs8" }),
-    signing,
-    false,
-    ["sign"],
-  );
-  const publicKey = await webcrypto.subtle.importKey(
-    "spki",
-    createPublicKey(options.publicKeyPem).export({ format: "der", type: "spki" }),
-    signing,
-    true,
-    ["verify"],
-  );
+  const caKeys = await importKeyPair(options.caKeyPem);
+  const publicKey = await importPublicKey(options.publicKeyPem);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: randomSerial(),
     subject: `CN=${options.nodeId}`,
@@ -72,7 +80,7 @@ export async function createNodeCertificate(options: {
     notBefore,
     notAfter: new Date(options.untilMs),
     publicKey,
-    signingKey,
+    signingKey: caKeys.privateKey,
     signingAlgorithm: signing,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
@@ -83,8 +91,10 @@ export async function createNodeCertificate(options: {
       ]),
       new x509.SubjectAlternativeNameExtension([
         { type: "url", value: `skein://node/${options.nodeId}` },
-        { type: "dns", value: options.hostName },
+        ...options.hosts.map((value) => ({ type: isIP(value) ? "ip" : "dns", value }) as const),
       ]),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(caKeys.publicKey),
     ],
   });
   return certificate.toString("pem");
@@ -136,6 +146,19 @@ export async function createServerChain(server: {
     ]),
   ]);
   return { ca, cert, key: await exportPem(keys.privateKey) };
+}
+
+async function importKeyPair(privateKeyPem: string): Promise<webcrypto.CryptoKeyPair> {
+  const der = createPrivateKey(privateKeyPem).export({ format: "der", type: "pkcs8" });
+  return {
+    privateKey: await webcrypto.subtle.importKey("pkcs8", der, signing, false, ["sign"]),
+    publicKey: await importPublicKey(privateKeyPem),
+  };
+}
+
+async function importPublicKey(pem: string): Promise<webcrypto.CryptoKey> {
+  const der = createPublicKey(pem).export({ format: "der", type: "spki" });
+  return await webcrypto.subtle.importKey("spki", der, signing, true, ["verify"]);
 }
 
 async function exportPem(key: webcrypto.CryptoKey): Promise<string> {
