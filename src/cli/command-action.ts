@@ -1,6 +1,7 @@
 // Attaches actions to commands: adds the global flags, creates the session and handles SIGINT.
 
 import { type Command, Option } from "commander";
+import { escapeControls } from "../lib/escape-controls.ts";
 import { codeOf } from "../lib/index.ts";
 import { fitTables, type GlobalOptions, makeSession } from "./project/process-session.ts";
 import { CliError } from "./session/cli-error.ts";
@@ -75,8 +76,14 @@ export function withSession(
     try {
       const { selectContext, connect } = await import("./session/connection.ts");
       const context = hasContext ? selectContext(options, process.env) : undefined;
+      const warn = createTokenWarner();
       const createSessionWith = (given: GlobalOptions) =>
-        makeSession(given, () => connect(given, process.env, context), interrupted.signal, context);
+        makeSession(
+          given,
+          () => connect(given, process.env, context, warn),
+          interrupted.signal,
+          context,
+        );
       const session = createSessionWith(
         await withProjectNamespace(command, options, createSessionWith(options)),
       );
@@ -105,6 +112,15 @@ export function withSession(
       process.removeListener("SIGINT", interrupt);
     }
   });
+}
+
+/** Every response repeats the warning, and a command prints it once. */
+function createTokenWarner(): (text: string) => void {
+  let hasWarned = false;
+  return (text) => {
+    if (!hasWarned) process.stderr.write(`warning: ${escapeControls(text)}\n`);
+    hasWarned = true;
+  };
 }
 
 /**

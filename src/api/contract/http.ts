@@ -18,6 +18,9 @@ export const maxExecFrameBytes = 256 * 1024;
 /** With the value `viewer`, this header limits a request to that role. */
 export const roleHeader = "skein-role";
 
+/** Starts a `Warning` header about the caller's token. The quoted text follows. */
+export const tokenWarningPrefix = "299 skein-token ";
+
 /** Whether a URL belongs to the Kubernetes API. */
 export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);

@@ -14,6 +14,8 @@ export interface ApiAccess {
   checkToken(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined;
   /** Returns the token's permissions, or undefined if the token no longer exists. */
   findGrant(tokenId: string): Grant | undefined;
+  /** Returns why a valid token will soon stop working, if it will. */
+  findWarning?(tokenId: string): string | undefined;
   /**
    * Calls `onEnd` when a valid token becomes invalid, so that its open streams can be closed.
    * Returns a function that unsubscribes.

@@ -17,6 +17,11 @@ import type { NamedContext } from "./contexts/select-context.ts";
 
 export { selectContext } from "./contexts/select-context.ts";
 
+type TokenSource = {
+  readonly read: () => string | undefined;
+  readonly onTokenWarning: ((text: string) => void) | undefined;
+};
+
 const defaultPort = 7946;
 const systemSocket = "/run/skein/skein.sock";
 const serviceRemedy =
@@ -48,11 +53,12 @@ export function connect(
   options: { readonly host?: string; readonly context?: string; readonly tokenFile?: string },
   environment: NodeJS.ProcessEnv,
   context?: NamedContext,
+  onTokenWarning?: TokenSource["onTokenWarning"],
 ): ApiClient {
   if (context !== undefined) {
     // Ignore SKEIN_TOKEN, which may be a join token or belong to another cluster.
-    const token = () => readToken(options.tokenFile, {}) ?? context.token;
-    return createApiClient(createTransport(context.hosts, environment, token));
+    const read = () => readToken(options.tokenFile, {}) ?? context.token;
+    return createApiClient(createTransport(context.hosts, environment, { read, onTokenWarning }));
   }
   const address = options.host ?? (options.context === undefined ? environment["SKEIN_HOST"] : "");
   if (address === undefined || address === "") {
@@ -60,9 +66,8 @@ export function connect(
     const isService = path === systemSocket && isInstalled();
     return createApiClient(socketTransport(path, isService ? serviceRemedy : undefined));
   }
-  return createApiClient(
-    createTransport([address], environment, () => readToken(options.tokenFile, environment)),
-  );
+  const read = () => readToken(options.tokenFile, environment);
+  return createApiClient(createTransport([address], environment, { read, onTokenWarning }));
 }
 
 export function parseSocketPath(host: string): string | undefined {
@@ -89,7 +94,7 @@ export function parseSshUrl(url: string): SshTarget | undefined {
 function createTransport(
   hosts: readonly string[],
   environment: NodeJS.ProcessEnv,
-  token: () => string | undefined,
+  token: TokenSource,
 ): HttpTransport {
   const endpoints = hosts.map((name) => ({
     name,
@@ -108,7 +113,7 @@ function createTransport(
 function createTransportFactory(
   host: string,
   environment: NodeJS.ProcessEnv,
-  token: () => string | undefined,
+  { read, onTokenWarning }: TokenSource,
 ): () => HttpTransport {
   const path = parseSocketPath(host);
   if (path !== undefined) return () => socketTransport(path);
@@ -120,7 +125,7 @@ function createTransportFactory(
         return sshTransport(target, environment);
       });
   }
-  const text = token();
+  const text = read();
   if (text === undefined || text === "") {
     throw new CliError(
       "usage",
@@ -133,7 +138,7 @@ function createTransportFactory(
       // Imported lazily: the token codec takes longer to load than the rest of the client.
       const { decodeToken } = await import("../../transport/token.ts");
       const { tokenId, secret, caFingerprint } = decodeToken(text);
-      return tlsTransport({ ...address, tokenId, secret, caFingerprint });
+      return tlsTransport({ ...address, tokenId, secret, caFingerprint, onTokenWarning });
     });
 }
 

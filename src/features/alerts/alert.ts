@@ -74,6 +74,8 @@ export const alertReasons = {
   source_drifted: "Something that a Git source manages was changed or removed outside Git.",
   certificate: "A host name has no certificate, or its certificate is expiring without renewal.",
   issuer_differs: "Daemons are configured with different certificate issuers.",
+  token_expiring:
+    "An API token or kubeconfig that was valid for a week or more is about to expire.",
   change_refused: "A change that was queued on the queried node was later rejected.",
 } as const;
 

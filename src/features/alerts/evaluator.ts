@@ -45,6 +45,7 @@ import { detectServiceAlerts, detectStalledUpdate } from "./service-alerts.ts";
 import { detectSourceAlerts } from "./source-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
 import { type TaskObservations, TaskObserver } from "./task-observer.ts";
+import { detectTokenAlerts } from "./token-alerts.ts";
 
 /**
  * How long scheduler explanations are cached. A state or membership change also invalidates them.
@@ -156,6 +157,7 @@ export class AlertEvaluator {
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectNodeHookAlerts(context),
+      ...detectTokenAlerts(context),
       ...detectAddressAlerts(context),
       ...detectBackupAlerts(context),
       ...detectSourceAlerts(context),

@@ -100,6 +100,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   issuer_differs: (context, alert) =>
     context.state.nodes.keys().every((id) => isReporting(context, id)) ||
     isViewSettled(context, alert),
+  token_expiring: durable,
   change_refused: durable,
 };
 

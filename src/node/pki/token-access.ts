@@ -7,6 +7,7 @@ import {
   grantOf,
   type TokenRefusal,
 } from "../../model/state/index.ts";
+import { findTokenWarning } from "../../model/state/token-expiry.ts";
 import type { NodeContext } from "../context.ts";
 import { verifyApiToken } from "./tokens.ts";
 
@@ -33,6 +34,12 @@ export class TokenAccess implements ApiAccess {
 
   findGrant(tokenId: string): Grant | undefined {
     return grantOf(this.#options.state.get().tokens.get(tokenId));
+  }
+
+  findWarning(tokenId: string): string | undefined {
+    const { state, now } = this.#options;
+    const token = state.get().tokens.get(tokenId);
+    return token && findTokenWarning(state.get(), token, now(tokenId));
   }
 
   watch(tokenId: string, onEnd: (reason: TokenRefusal) => void): () => void {

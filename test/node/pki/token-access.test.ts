@@ -174,3 +174,17 @@ t.test("a token survives an entry whose timestamp is far ahead of all clocks", a
   await trueClock.advance(60_000);
   t.match(access.checkToken("a1.secret")?.summary, /has expired/);
 });
+
+t.test("a token warns in the last quarter of its life, and for 14 days at most", async (t) => {
+  for (const { ttlDays, quietDays } of [
+    { ttlDays: 4, quietDays: 3 },
+    { ttlDays: 365, quietDays: 351 },
+  ]) {
+    const { trueClock, access, put } = startNode(t);
+    put(ttlDays * dayMs);
+    await trueClock.advance(quietDays * dayMs - 1);
+    t.equal(access.findWarning("a1"), undefined);
+    await trueClock.advance(1);
+    t.match(access.findWarning("a1"), /^The token a1 expires at \d{4}-/);
+  }
+});

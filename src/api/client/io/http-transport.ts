@@ -7,7 +7,13 @@ import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index
 import { http } from "../../../lib/io/http.ts";
 import { serverNameOfCa } from "../../../lib/server-names.ts";
 import type { ExecStream } from "../../contract/exec/link.ts";
-import { execPath, execProtocol, roleHeader, userAgent } from "../../contract/http.ts";
+import {
+  execPath,
+  execProtocol,
+  roleHeader,
+  tokenWarningPrefix,
+  userAgent,
+} from "../../contract/http.ts";
 import { parseProblem } from "../../contract/problem.ts";
 import type { ApiTransport, TransportResponse } from "../client.ts";
 import { FrameSocket } from "./frame-socket.ts";
@@ -49,6 +55,8 @@ export function tlsTransport(options: {
   readonly secret: string;
   /** SHA-256 of the CA's DER form, hex. */
   readonly caFingerprint: string;
+  /** Called with each response, once the token is about to stop working. */
+  readonly onTokenWarning?: ((text: string) => void) | undefined;
 }): HttpTransport {
   const { host, port } = options;
   const where = `${host}:${port}`;
@@ -75,11 +83,17 @@ export function tlsTransport(options: {
     }
   };
   return {
-    send: async (request) =>
-      await sendHttpRequest(http.request, await openConnection(request.signal), request, {
+    send: async (request) => {
+      const connection = await openConnection(request.signal);
+      const response = await sendHttpRequest(http.request, connection, request, {
         where,
         describe,
-      }),
+      });
+      const warning = response.warnings?.find((header) => header.startsWith(tokenWarningPrefix));
+      if (warning === undefined) return response;
+      options.onTokenWarning?.(warning.slice(tokenWarningPrefix.length).replaceAll('"', ""));
+      return { ...response, warnings: response.warnings?.filter((header) => header !== warning) };
+    },
     openExecStream: async (options) =>
       await upgradeToExecStream(
         http.request,

@@ -1,7 +1,7 @@
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type ActorOrigin, formatAuthor, type Grant } from "../../../model/state/index.ts";
-import { roleHeader } from "../../contract/http.ts";
+import { roleHeader, tokenWarningPrefix } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { ClusterFacts } from "../../views/service-views.ts";
 import { type ApiAccess, type TokenUse, tokenError } from "../access.ts";
@@ -42,6 +42,12 @@ export class Authenticator {
   tokenIdOf({ headers }: IncomingMessage): string | undefined {
     if (this.#access === undefined) return undefined;
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
+  }
+
+  /** Call this only for an authenticated request. */
+  addTokenWarning(request: IncomingMessage, response: ServerResponse): void {
+    const warning = this.#access?.findWarning?.(this.tokenIdOf(request) ?? "");
+    if (warning !== undefined) response.setHeader("warning", `${tokenWarningPrefix}"${warning}"`);
   }
 
   identifyCaller(request: IncomingMessage): ActorOrigin {

@@ -75,6 +75,7 @@ async function authenticateAndServe(
     const message = `${refusal.details?.summary} Each context is for one node. To write a new file: skein kubeconfig`;
     return sendUnauthorized(response, message);
   }
+  authenticator.addTokenWarning(request, response);
   const caller = {
     ...authenticator.identifyCaller(request),
     grant: authenticator.resolveGrant(request),

@@ -124,7 +124,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   };
   if (options.kubernetes !== undefined)
     addKubernetesEndpoint(app, { serve: options.kubernetes, authenticator, requestSignal });
-  app.addHook("onRequest", (request) => checkCaller(authenticator, request));
+  app.addHook("onRequest", (request, reply) => checkCaller(authenticator, request, reply));
   if (exec !== undefined) {
     serveExecSessions(app.server, { ...exec, authenticator, requestSignal, signal });
   }
@@ -183,12 +183,17 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
 }
 
 /** Checks the token and its role before the request body is read. */
-async function checkCaller(authenticator: Authenticator, request: FastifyRequest): Promise<void> {
+async function checkCaller(
+  authenticator: Authenticator,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<void> {
   const { access } = request.routeOptions.config;
   const refusal = authenticator.authenticate(request.raw, {
     isForMetrics: access === rawEndpoints.metrics,
   });
   if (refusal !== undefined) throw refusal;
+  authenticator.addTokenWarning(request.raw, reply.raw);
   if (!request.is404) (await authenticator.createGuard(request.raw))?.checkAccess(access);
 }
 

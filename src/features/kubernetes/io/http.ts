@@ -35,8 +35,10 @@ export async function serveExchange(exchange: KubernetesExchange, server: Server
     caller.grant.namespaces
       ? hideOtherNamespaces(new TokenScope(caller.grant, server.view()), value)
       : value;
+  const tokenWarnings = response.hasHeader("warning") ? [`${response.getHeader("warning")}`] : [];
   const send = (reply: Reply) => {
-    response.setHeader("warning", formatWarnings(redact([...findings.warnings])));
+    const warnings = formatWarnings(redact([...findings.warnings]));
+    response.setHeader("warning", [...tokenWarnings, ...warnings]);
     return sendReply(response, reply, server.clock, caller.signal);
   };
   try {
