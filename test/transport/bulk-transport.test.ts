@@ -72,6 +72,17 @@ for (const kinds of [
   });
 }
 
+t.test("after a root is retired, neither side reuses an earlier connection", async (t) => {
+  const { a, b, sockets, download } = await startPair(t);
+  await download();
+  for (const { network } of [a, b]) {
+    const before = sockets("tls").length;
+    network.forgetCertificates();
+    t.ok(await download());
+    t.equal(sockets("tls").length, before + 1);
+  }
+});
+
 t.test("if dials hang in the direction of the shared connection, the other is used", async (t) => {
   const { a, b, relay } = await startPair(t);
   relay(a.id, b.id)?.filter();

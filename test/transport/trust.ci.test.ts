@@ -33,6 +33,7 @@ import { seal } from "../../src/transport/io/pki/seal.ts";
 import { sendUnaryRequest, serveUnaryRequest } from "../../src/transport/io/unary-request.ts";
 import { matchWhole } from "../match-whole.ts";
 import { issueCredentials, newIdentity, startJoinService } from "./real-nodes.ts";
+import { findSigner, issuePhases, newRoot, oldRoot, type Phase } from "./rotation-phases.ts";
 
 const never = new AbortController().signal;
 const soon = () => AbortSignal.timeout(20_000);
@@ -539,4 +540,72 @@ t.test("the cluster key is shared only with voters and is validated on receipt",
   t.throws(() => decodeClusterKey(encodeClusterKey(mixed), credentials), {
     message: /is invalid/,
   });
+});
+
+async function startInPhase(t: Test, phase: Phase) {
+  const identity = await newIdentity(t);
+  const phases = await issuePhases(identity.nodeId);
+  const node = await startNode(t, { identity, credentials: phases[phase] });
+  node.network.handle("/echo/1", async (_, body) => body);
+  const call = (other: typeof node) => {
+    node.addresses.set(other.network.self, other.address);
+    return node.network.request(other.network.self, "/echo/1", Buffer.of(1), { signal: soon() });
+  };
+  return { ...node, phases, call };
+}
+
+t.test("a member that missed a rotation connects with one that joined since", async (t) => {
+  const absent = await startInPhase(t, "before");
+  const newcomer = await startInPhase(t, "retired");
+  newcomer.addMember(absent);
+  await t.resolves(newcomer.call(absent));
+  await t.resolves(absent.call(newcomer));
+});
+
+t.test("a key that no trusted key has endorsed admits nobody", async (t) => {
+  const absent = await startInPhase(t, "before");
+  const other = await startInPhase(t, "retired");
+  const endorsements = [
+    `${oldRoot.clusterPublicKey}.${newRoot.clusterPublicKey}.${"A".repeat(86)}`,
+  ];
+  other.network.useCredentials({ ...other.phases.retired, endorsements });
+  await t.rejects(other.call(absent), /not issued by this cluster/);
+});
+
+t.test("a peer that only the old key vouches for is dropped when that is retired", async (t) => {
+  const member = await startInPhase(t, "switched");
+  const unlisted = await startInPhase(t, "trusting");
+  await unlisted.call(member);
+  member.network.useCredentials(member.phases.retired);
+  member.network.forgetCertificates();
+  await whenCell(unlisted.network.connected, ({ size }) => size === 0, { signal: soon() });
+  await t.rejects(unlisted.call(member), /cluster key has been rotated/);
+});
+
+t.test("join tokens of both roots work until the old one is retired", async (t) => {
+  const { network, identity, address, phases } = await startInPhase(t, "switched");
+  let current = phases.switched;
+  startJoinService(network, {
+    identity,
+    holds: current,
+    credentials: () => current,
+    findKey: findSigner,
+    admit: async () => [],
+  });
+  const join = (phase: Phase) =>
+    joinWith(t, { seeds: [address], token: tokenFor(phases[phase], {}) });
+  for (const [phase, own, other] of [
+    ["before", oldRoot, newRoot],
+    ["retired", newRoot, oldRoot],
+  ] as const) {
+    const { credentials } = await join(phase);
+    t.has(credentials, { ...own, keyringVersion: 2 });
+    t.strictSame(
+      credentials.otherRoots?.map(({ caPem }) => caPem),
+      [other.caPem],
+    );
+  }
+  current = phases.retired;
+  await t.rejects(join("before"), { code: "not_admitted", message: /has been rotated/ });
+  await t.resolves(join("retired"));
 });

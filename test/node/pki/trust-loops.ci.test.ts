@@ -1,18 +1,19 @@
 import t from "tap";
 import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../../src/lib/index.ts";
+import { type ClusterState, emptyClusterState } from "../../../src/model/state/index.ts";
+import type { Keyring } from "../../../src/model/state/keys/keyring.ts";
 import { startCertificateLoop } from "../../../src/node/pki/certificate-loop.ts";
 import { startClusterKeyLoop } from "../../../src/node/pki/cluster-key-loop.ts";
 import type { RaftStatus } from "../../../src/raft/index.ts";
+import { lacksHost } from "../../../src/transport/io/pki/certificate-hosts.ts";
 import type { ClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   createClusterCredentials,
-  generateTlsKey,
-  hasAnyNodeName,
   issueNodeCertificates,
   readCredentialValidity,
 } from "../../../src/transport/io/pki/credentials.ts";
-import { createAuthority, createNodeCertificate } from "../../../src/transport/io/pki/x509.ts";
+import { createTrustRoot, listRoots } from "../../../src/transport/io/pki/trust-roots.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -137,34 +138,47 @@ async function startCertificates(aheadMs = 0, overrides: Partial<Credentials> = 
   const cluster = await createClusterCredentials({
     clusterId: "c1",
     self: n1,
+    hosts: ["192.0.2.1"],
     nowMs: clock.now(),
     lifetimeMs,
   });
   const credentials = new Cell<Credentials>({ ...cluster, ...overrides });
   const voters = {
     isReachable: true,
+    isOfRelease03: false,
+    keys: [cluster],
     requests: 0,
     aheadMs: undefined as number | undefined,
     inFlight: Promise.resolve<unknown>(undefined),
   };
   const saved: Credentials[] = [];
   const inProxy: Credentials[] = [];
-  const proxy = { isAvailable: true };
+  const proxy = { isAvailable: true, retirements: 0 };
+  const state = new Cell(stateWithAddress("192.0.2.1:7946"));
   const loop = startCertificateLoop({
+    self: n1,
+    state,
+    listHosts: () => [],
+    onRootRetired: () => {
+      proxy.retirements += 1;
+    },
     credentials,
     joinService: {
-      renew: async (publicKeyPem) => {
+      renew: async ({ publicKeyPem, hosts, clusterPublicKey }) => {
         voters.requests += 1;
-        if (!voters.isReachable) throw new CodedError("no_quorum", "No voter answers.");
+        const signer = voters.keys.find((held) => held.clusterPublicKey === clusterPublicKey);
+        if (!voters.isReachable || !signer) throw new CodedError("no_quorum", "No voter answers.");
         const nowMs = real.now() + (voters.aheadMs ?? wall.aheadMs);
-        const issued = issueNodeCertificates(cluster, {
+        const issued = issueNodeCertificates(signer, {
+          hosts,
           nodeId: n1,
           publicKeyPem,
           nowMs,
           lifetimeMs,
         });
         voters.inFlight = issued;
-        return await issued;
+        const { membership, tlsCertificatePem } = await issued;
+        return voters.isOfRelease03 ? { membership, tlsCertificatePem } : await issued;
       },
     },
     save: (renewed) => saved.push(renewed),
@@ -189,25 +203,96 @@ async function startCertificates(aheadMs = 0, overrides: Partial<Credentials> = 
     await voters.inFlight;
     await clock.advance(0);
   };
-  return { clock, wall, credentials, voters, saved, inProxy, proxy, loop, hours, nextPoll };
+  return {
+    cluster,
+    state,
+    clock,
+    wall,
+    credentials,
+    voters,
+    saved,
+    inProxy,
+    proxy,
+    loop,
+    hours,
+    nextPoll,
+  };
 }
 
-t.test("a certificate without the name for Prometheus is renewed after a minute", async (t) => {
-  const { caPem, caKeyPem } = await createAuthority("CN=earlier");
-  const tlsCertificatePem = await createNodeCertificate({
-    ...{ caPem, caKeyPem, nodeId: n1, publicKeyPem: generateTlsKey().publicKeyPem },
-    hostName: "other.invalid",
-    untilMs: Date.UTC(2027, 0, 1),
+function stateWithAddress(address: string): ClusterState {
+  const node = { id: n1, name: "n1", address, labels: {}, admittedAtMs: 0 };
+  return { ...emptyClusterState, nodes: new Map([[n1, { ...node, eligibility: "active" }]]) };
+}
+
+t.test("a certificate of 0.3 is replaced as soon as the voters are upgraded", async (t) => {
+  const { state, credentials, voters, loop, hours, nextPoll } = await startCertificates(0, {
+    clientCaPem: undefined,
   });
-  const { credentials, voters, loop, hours, nextPoll } = await startCertificates(0, {
-    tlsCertificatePem,
-  });
+  voters.isOfRelease03 = true;
+  for (let poll = 0; poll < 3; poll += 1) await nextPoll();
+  t.equal(voters.requests, 1);
+  voters.isOfRelease03 = false;
+  state.set({ ...state.get(), rules: 8 });
   await nextPoll();
-  t.equal(voters.requests, 0);
-  for (let poll = 0; poll < 6; poll += 1) await nextPoll();
-  t.ok(hasAnyNodeName(credentials.get()));
+  t.ok(credentials.get().clientCaPem);
   await hours(2);
-  t.equal(voters.requests, 1, "once");
+  t.equal(voters.requests, 2);
+  await loop[Symbol.asyncDispose]();
+});
+
+t.test("a node whose address changes gets a certificate for it", async (t) => {
+  const { state, credentials, loop, nextPoll } = await startCertificates();
+  for (const host of ["192.0.2.2", "n1.example.com"]) {
+    state.set(stateWithAddress(`${host}:7946`));
+    await nextPoll();
+    t.notOk(lacksHost(credentials.get().tlsCertificatePem, host));
+  }
+  await loop[Symbol.asyncDispose]();
+});
+
+async function startRotation() {
+  const node = await startCertificates();
+  const { cluster, state, voters, inProxy, loop, nextPoll } = node;
+  const { root, key } = await createTrustRoot({ clusterId: "c1", generation: 1, signer: cluster });
+  const old = { generation: 0, clusterPublicKey: cluster.clusterPublicKey, caPem: cluster.caPem };
+  const keyrings = {
+    trusting: { version: 1, lastGeneration: 1, previous: [], active: old, next: root },
+    switched: { version: 2, lastGeneration: 1, previous: [old], active: root },
+    retired: { version: 3, lastGeneration: 1, previous: [], active: root },
+  } satisfies Record<string, Keyring>;
+  /** Returns what the proxy has afterwards, and the version that the node confirms. */
+  const enter = async (phase: keyof typeof keyrings) => {
+    state.set({ ...state.get(), keyring: keyrings[phase] });
+    await nextPoll();
+    await nextPoll();
+    const latest = inProxy.at(-1) ?? cluster;
+    const trusted = listRoots(latest).map(({ generation }) => generation);
+    return { trusted, issuer: latest.generation, confirmed: loop.rootsRevision.get() };
+  };
+  return { ...node, enter, shareKey: () => voters.keys.push({ ...cluster, ...root, ...key }) };
+}
+
+t.test("a node confirms each phase of a rotation once its proxy has it", async (t) => {
+  const { enter, shareKey, proxy, loop } = await startRotation();
+  t.strictSame(await enter("trusting"), { trusted: [0, 1], issuer: 0, confirmed: 0 });
+  shareKey();
+  t.strictSame(await enter("trusting"), { trusted: [0, 1], issuer: 0, confirmed: 1 });
+  proxy.isAvailable = false;
+  t.strictSame(await enter("switched"), { trusted: [0, 1], issuer: 0, confirmed: 1 });
+  proxy.isAvailable = true;
+  t.strictSame(await enter("switched"), { trusted: [0, 1], issuer: 1, confirmed: 2 });
+  t.equal(proxy.retirements, 0);
+  const retired = { trusted: [1], issuer: 1, confirmed: 3 };
+  t.strictSame(await enter("retired"), retired);
+  t.equal(proxy.retirements, 1);
+  t.strictSame(await enter("trusting"), retired, "replaying the log brings no root back");
+  await loop[Symbol.asyncDispose]();
+});
+
+t.test("a node that missed a rotation goes straight to the new root", async (t) => {
+  const { enter, shareKey, loop } = await startRotation();
+  shareKey();
+  t.strictSame(await enter("retired"), { trusted: [1], issuer: 1, confirmed: 3 });
   await loop[Symbol.asyncDispose]();
 });
 
