@@ -33,6 +33,7 @@ async function createReleasedAuthority() {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: "CN=skein cluster c1",
     notBefore: new Date(0),
+    notAfter: new Date(Date.UTC(9999, 0)),
     keys,
     signingAlgorithm,
     extensions: [

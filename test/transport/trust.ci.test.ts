@@ -250,7 +250,8 @@ t.test("a seed that presents another node's certificate does not receive the sec
   const port = /tcp\/(\d+)/.exec(String(address))?.[1];
   const token = tokenFor(seed.credentials, {});
   await t.rejects(joinWith(t, { seeds: [`127.0.0.1:${port}`], token }), { code: "not_admitted" });
-  t.same(requested, [{ kind: "who_are_you" }]);
+  const { clusterPublicKey } = seed.credentials;
+  t.same(requested, [{ kind: "who_are_you", clusterPublicKey }]);
 });
 
 t.test("an unauthenticated peer gets no access and is disconnected after a timeout", async (t) => {
