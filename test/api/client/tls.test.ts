@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
@@ -40,13 +41,10 @@ t.test(
       "a key is sent only as a proof",
     );
 
-    // Presents the pinned CA, but its certificate is not signed by it.
-    const { tlsKeyPem, tlsCertificatePem } = other;
-    const impostor = await startTlsListener(
-      t,
-      { ...own, tlsKeyPem, tlsCertificatePem },
-      socketPath,
-    );
+    // Presents the pinned CA and names it as its issuer, but the signature is not the CA's.
+    const der = Buffer.from(new X509Certificate(own.tlsCertificatePem).raw);
+    const tlsCertificatePem = new X509Certificate(der.fill(0, der.length - 8)).toString();
+    const impostor = await startTlsListener(t, { ...own, tlsCertificatePem }, socketPath);
     const foreign = await startTlsListener(t, other, socketPath);
     const before = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
     t.teardown(() => {
