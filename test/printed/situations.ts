@@ -103,7 +103,7 @@ const quorumSituations: readonly Situation[] = [
   },
   {
     pattern: /^skein scale /,
-    printedIn: /without-a-quorum/,
+    printedIn: /high-availability/,
     ...quorum,
     before: [steps.loseQuorum],
     status: 5,
