@@ -1,4 +1,4 @@
-// A route stays restricted until a change says otherwise, and that change is reported.
+// A route stays restricted until a change says that it is public.
 
 import { planRoutes } from "../../src/proxy/index.ts";
 import { AlertHarness } from "../features/alerts/alert-harness.ts";
@@ -6,9 +6,11 @@ import { ingress, service } from "../features/alerts/routes.ts";
 import { testParity } from "./table.ts";
 import { toServices, type Workload } from "./workload.ts";
 
+const everyone = "0.0.0.0/0";
+
 type Route = { readonly allow?: string; readonly authUrl?: string };
 
-/** Submits the workload and its route. Returns the warnings. */
+/** Submits the workload and its route. Returns the refusal or the warnings. */
 async function submit(web: Workload, { allow, authUrl }: Route, image = "web:1"): Promise<string> {
   const { api, cluster } = web;
   if (web.kind === "Compose") {
@@ -21,10 +23,12 @@ async function submit(web: Workload, { allow, authUrl }: Route, image = "web:1")
   const annotations = {
     "nginx.ingress.kubernetes.io/whitelist-source-range": allow,
     "nginx.ingress.kubernetes.io/auth-url": authUrl,
+    "skein.internal/public": allow === everyone ? "true" : undefined,
   };
   await web.submit({ image });
   await api.apply(service());
-  return (await api.tryApply({ ...ingress(), metadata: { name: "web", annotations } })).warnings;
+  const response = await api.tryApply({ ...ingress(), metadata: { name: "web", annotations } });
+  return response.body.message ?? response.warnings;
 }
 
 const allow = "10.0.0.0/8";
@@ -49,12 +53,17 @@ testParity([
     expected: { atOnce: [allow], afterRollback: [allow], images: { "web:1": 1 } },
   },
   {
-    situation: "an older manifest that opens a route gets a warning",
+    situation: "an older manifest cannot open a route until one has said that it is public",
     run: async (web) => {
-      const warnings = [await submit(web, { allow }), await submit(web, {})];
-      return warnings.map((text) => text.includes("is served to everyone"));
+      const isRefused = async (route: Route) =>
+        (await submit(web, route)).includes("would open it");
+      await submit(web, { allow });
+      const older = await isRefused({});
+      const kept = planRoutes(web.api.deps.facts()).hostRoutes[0]?.options?.allow;
+      const confirmed = await isRefused({ allow: everyone });
+      return { older, kept, confirmed, afterwards: await isRefused({}) };
     },
-    expected: [false, true],
+    expected: { older: true, kept: [allow], confirmed: false, afterwards: false },
   },
   {
     situation: "a missing authenticator gets a warning and an alert",

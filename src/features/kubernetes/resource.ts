@@ -53,6 +53,24 @@ export type Compiled<T> = {
   readonly document?: T;
 };
 
+export type ObjectCommand = Extract<Command, { readonly kind: "put_object" | "delete_object" }>;
+
+export type GuardContext = RequestContext & {
+  encode(document: KubeObject): string;
+  newUid(): string;
+};
+
+export type CleanUpScope = { readonly namespace: string; readonly isDeletion: boolean };
+
+/** Keeps a write, a deletion or a refusal from exposing what an object restricts. */
+type Guard<T> = {
+  /** An error in `findings` refuses the command. */
+  beforeCommit(command: ObjectCommand, object: T, context: GuardContext): Promise<void>;
+  afterRefusal?(object: T, context: GuardContext): Promise<void>;
+  /** Removes what the other two have stored, once it is obsolete. */
+  cleanUp?(scope: CleanUpScope, context: GuardContext): Promise<void>;
+};
+
 /** How clients' objects are stored. A write runs these steps in order, from `setDefaults`. */
 export type StoredKind<T> = {
   /** Defaults to `dnsSubdomain`. */
@@ -61,6 +79,7 @@ export type StoredKind<T> = {
   readonly hasGeneration?: boolean;
   /** Whether a PUT needs the current resource version, and creates a missing object. */
   readonly isLock?: boolean;
+  readonly guard?: Guard<T>;
   /** Fills in defaults, in place. They belong to the field manager of a create or update. */
   setDefaults?(object: T): void;
   /** Adds what no field manager owns, in place. Name, namespace and uid are set by now. */

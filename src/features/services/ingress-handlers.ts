@@ -37,8 +37,9 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
-import { describeObject } from "../../model/state/objects/stored-object.ts";
+import { describeObject, findObject } from "../../model/state/objects/stored-object.ts";
 import { activeRules } from "../../model/state/routes/active-rules.ts";
+import { isPlaceholder } from "../../model/state/routes/placeholders.ts";
 import { listWebhookRules } from "../../model/state/routes/webhook-rules.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteMiddleware } from "../../proxy/index.ts";
@@ -259,6 +260,11 @@ function explainListener(
 
 /** Returns undefined unless the route's restrictions deny every request. */
 function explainDenial(facts: ClusterFacts, route: HostRoute): Outcome | undefined {
+  const object = activeRules(facts.state).get(hostRouteName(route))?.object;
+  if (object && route.targetIndex !== undefined && isPlaceholder(findObject(facts.state, object)))
+    return refused(
+      `gets 503: its restricted route was refused or removed. Apply a valid one, or delete the ${describeObject(object)} to lift the restriction`,
+    );
   if (route.options?.allow?.length === 0) return refused("gets 403: no client address is allowed");
   const cluster = { ...facts, nowMs: facts.nowMs ?? 0 };
   const status = diagnoseAuthenticator(cluster, route.backend.service, route);

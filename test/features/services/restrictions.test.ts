@@ -6,6 +6,7 @@ import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 
 const open = { host: "a.test", port: 8000 };
+const everyone = { ...open, allow: ["0.0.0.0/0", "::/0"] };
 const restricted = { ...open, path: "/admin", allow: ["10.0.0.0/8"] };
 
 function put(routes: readonly object[], ports: readonly string[] = []) {
@@ -29,13 +30,22 @@ t.test(
   },
 );
 
-t.test("removing a restricted route warns only if an open one takes over its path", async (t) => {
+t.test(
+  "removing a restricted route is refused only if an open one takes over its path",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    api.cluster.submit(put([open, restricted]));
+    t.match((await preview(api, put([open]))).refusal?.message, "a.test/admin is restricted");
+    t.strictSame(await preview(api, put([])), { warnings: [], protection: [] });
+  },
+);
+
+t.test("removing basic authentication only warns, as earlier releases accept it", async (t) => {
   await using api = await KubeHarness.start();
-  api.cluster.submit(put([open, restricted]));
+  api.cluster.submit(put([{ ...open, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] }]));
   t.strictSame((await preview(api, put([open]))).warnings, [
-    "a.test/admin is no longer restricted by allow, and is served to everyone.",
+    "a.test/ is no longer restricted by basic_auth, and is served to everyone.",
   ]);
-  t.strictSame((await preview(api, put([]))).warnings, []);
 });
 
 t.test("a route is not opened to the version that an update is to replace", async (t) => {
@@ -48,7 +58,7 @@ t.test("a route is not opened to the version that an update is to replace", asyn
   api.cluster.submit(put([restricted]));
   api.run();
   const refusalOf = async (service: object) =>
-    (await preview(api, update(open, service))).refusal?.message;
+    (await preview(api, update(everyone, service))).refusal?.message;
   t.match(await refusalOf(withLogin), /would serve the old version/);
   t.equal(await refusalOf({ labels: { "traefik.enable": "false" } }), undefined);
   api.cluster.submit(update(restricted, withLogin));

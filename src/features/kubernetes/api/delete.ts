@@ -8,6 +8,7 @@ import type { DeleteOptions, View } from "../resource.ts";
 import { decodeBody } from "../schema/decode.ts";
 import { notFound } from "../status.ts";
 import { visibleTo } from "./authorize.ts";
+import { checkGuard, cleanUpGuard } from "./guard.ts";
 import { findEntry, listEntries } from "./read.ts";
 import {
   jsonReply,
@@ -38,6 +39,8 @@ export async function deleteObject(operation: Operation): Promise<Reply> {
   const { resource, name, caller } = operation;
   const options = await readOptions(operation);
   const deleted = await remove(operation, options);
+  // Also for a missing object, which may have been refused.
+  await cleanUpGuard(operation, options.dryRun);
   if (deleted === undefined) throw notFound(resource, name);
   const { entry, view } = await findEntry(operation);
   const remaining = entry?.object.metadata?.uid === deleted.metadata?.uid ? entry : undefined;
@@ -68,6 +71,7 @@ export async function deleteCollection(operation: Operation): Promise<Reply> {
   const items = entries.map(({ object }) => object);
   for (const item of items)
     await remove({ ...operation, name: nameOf(item) }, options, item.metadata?.uid);
+  await cleanUpGuard(operation, options.dryRun);
   const metadata = { resourceVersion: `${version}` };
   return jsonReply({
     kind: `${resource.kind}List`,
@@ -105,10 +109,12 @@ async function remove(
     const transaction = new Transaction(operation, view, options.dryRun);
     if (stored !== undefined) {
       resource.stored?.checkDelete?.(object, transaction);
-      await transaction.submit(
+      const command =
         resource.stored?.planDelete?.(object, options, transaction) ??
-          planDelete(operation, options, object, stored),
-      );
+        planDelete(operation, options, object, stored);
+      if (command.kind === "delete_object")
+        await checkGuard(operation, transaction, command, object);
+      await transaction.submit(command);
     } else if (resource.derived?.delete)
       await resource.derived.delete(object, options, transaction);
     else throw readOnlyError(operation);

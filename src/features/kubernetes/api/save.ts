@@ -5,11 +5,13 @@ import { sameValue } from "../../../model/state/same-value.ts";
 import { type KubeObject, withMetadata } from "../object.ts";
 import { type Entry, presentStored } from "../projection/kind-cache.ts";
 import { versionAt } from "../projection/versions.ts";
-import type { Compiled, StoredKind } from "../resource.ts";
+import type { Compiled, ObjectCommand, StoredKind } from "../resource.ts";
+import { checkStrayRestrictions } from "../routes/annotations.ts";
 import { objectError, type StatusError } from "../status.ts";
 import { checkSupport } from "../support/check-support.ts";
 import { parseTime } from "../time.ts";
 import { visibleTo } from "./authorize.ts";
+import { checkGuard, cleanUpGuard } from "./guard.ts";
 import { hasFinalizers, setServerFields, validateMetadata } from "./metadata.ts";
 import { auditRead, findEntry } from "./read.ts";
 import { isRenewingWrite, rememberAuthor } from "./renewals.ts";
@@ -62,11 +64,13 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   kind.validate?.(object, context);
   findings.throwIfInvalid(resource, name);
   checkSupport(resource, object, findings);
+  checkStrayRestrictions(findings, object, previous);
   findings.throwIfInvalid(resource, name);
   if (previous && sameValue(comparablePart(previous), comparablePart(object))) return previous;
   const compiled = (await kind.compile?.(object, context)) ?? {};
   findings.throwIfInvalid(resource, name);
   await commit(operation, transaction, write, compiled);
+  await cleanUpGuard(operation);
   return await readBack(operation, transaction, write);
 }
 
@@ -78,17 +82,18 @@ function comparablePart(object: KubeObject) {
 }
 
 async function commit(
-  { resource, namespace, name, backend, findings }: Operation,
+  operation: Operation,
   transaction: Transaction,
   write: Write,
   { record, service, document }: Compiled<KubeObject>,
 ) {
+  const { resource, namespace, name, backend, findings } = operation;
   const { object, current } = write;
   const { uid = "", labels = {}, ownerReferences = [] } = object.metadata ?? {};
   // A built-in object keeps its age when it is first stored.
   const builtInSince = current && !current.stored && object.metadata?.creationTimestamp;
   const isRenewal = current && isRenewingWrite(transaction.caller, current, { object, record });
-  await transaction.submit({
+  const command: ObjectCommand = {
     kind: "put_object",
     object: {
       kind: resource.kind,
@@ -107,7 +112,9 @@ async function commit(
     ...(isRenewal && { isRenewal }),
     ...(findings.warnings.size > 0 && { warnings: [...findings.warnings] }),
     nowMs: builtInSince ? parseTime(builtInSince) : transaction.nowMs,
-  });
+  };
+  await checkGuard(operation, transaction, command, object);
+  await transaction.submit(command);
 }
 
 function nextGeneration({ kind, object, current }: Write): number {

@@ -1,11 +1,14 @@
 // Serves create, update and patch.
 
+import { messageOf } from "../../../lib/index.ts";
 import { checkNamespaceExists } from "../cluster/namespace.ts";
+import { Findings } from "../findings.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import { mutate } from "../patch/mutate.ts";
-import { notFound, objectError } from "../status.ts";
+import { notFound, objectError, StatusError, type StatusReason } from "../status.ts";
 import { formatTime } from "../time.ts";
 import { requireAccess } from "./authorize.ts";
+import { guardContext } from "./guard.ts";
 import { identify } from "./metadata.ts";
 import { findEntry, withContent } from "./read.ts";
 import { jsonReply, mediaTypeOf, type Operation, type Reply, readFlag } from "./request.ts";
@@ -14,17 +17,18 @@ import { checkPreconditions, retryStale, Transaction } from "./transaction.ts";
 
 const maxManagerLength = 128;
 const validationModes = ["Ignore", "Strict", "Warn"] as const;
+const refusals: readonly StatusReason[] = ["BadRequest", "Conflict", "Invalid"];
 
 export async function createObject(operation: Operation): Promise<Reply> {
   if (operation.resource.stored === undefined) throw readOnlyError(operation);
-  return await retryStale(operation, () => create(operation));
+  return await runWrite(operation, () => create(operation));
 }
 
 export async function updateObject(operation: Operation): Promise<Reply> {
   const { resource, name } = operation;
   if (!resource.stored && !resource.derived?.update) throw readOnlyError(operation);
   await operation.body();
-  return await retryStale(operation, async () => {
+  return await runWrite(operation, async () => {
     const found = await findEntry(operation);
     const entry = found.entry && (await withContent(operation, found.entry));
     if (entry === undefined && (isApply(operation) || isPutOfLock(operation)))
@@ -39,6 +43,47 @@ export async function updateObject(operation: Operation): Promise<Reply> {
       await saveObject(operation, new Transaction(operation, found.view), object, entry),
     );
   });
+}
+
+async function runWrite(operation: Operation, attempt: () => Promise<Reply>): Promise<Reply> {
+  try {
+    return await retryStale(operation, attempt);
+  } catch (error) {
+    const { resource, query, findings } = operation;
+    const isRefusal = error instanceof StatusError && refusals.includes(error.reason);
+    if (isRefusal && resource.stored?.guard?.afterRefusal && !query.has("dryRun"))
+      await retryStale(operation, () => guardRefused(operation)).catch((cause: unknown) =>
+        findings.warn(
+          "",
+          `other routes may serve what this ${resource.kind} would restrict: ${messageOf(cause)}`,
+        ),
+      );
+    throw error;
+  }
+}
+
+/** Reads the object again, since an unknown field may have kept it from being decoded. */
+async function guardRefused(refused: Operation): Promise<void> {
+  const { resource, namespace, caller } = refused;
+  const query = new URLSearchParams(refused.query);
+  query.set("fieldValidation", "Ignore");
+  if (isApply(refused)) query.set("force", "true");
+  const operation = { ...refused, query, findings: new Findings() };
+  const { entry, view } = await findEntry(operation);
+  const object = await applyBody(operation, resource, entry?.object);
+  const name = identify(operation, object);
+  if (entry === undefined) requireAccess(caller, { ...operation, name, verb: "create" });
+  checkNamespaceExists(view.state, namespace);
+  const context = {
+    ...guardContext(operation, new Transaction(operation, view)),
+    findings: refused.findings,
+  };
+  resource.stored?.prepare?.(object, {
+    ...context,
+    previous: entry?.object,
+    stored: entry?.stored,
+  });
+  await resource.stored?.guard?.afterRefusal?.(object, context);
 }
 
 async function create(request: Operation): Promise<Reply> {

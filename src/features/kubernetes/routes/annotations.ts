@@ -3,9 +3,9 @@
 import { parseBytes } from "../../../lib/units.ts";
 import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Findings } from "../findings.ts";
-import type { ObjectMeta } from "../object.ts";
+import type { KubeObject, ObjectMeta } from "../object.ts";
 import { type AccessSettings, takeAccessSettings } from "./access-annotations.ts";
-import { namesClass } from "./read-classes.ts";
+import { namesClass, namesPrivateClass } from "./read-classes.ts";
 import { checkOptions } from "./route-support.ts";
 
 export type IngressSettings = ProxyOptions & {
@@ -146,6 +146,36 @@ function translate(findings: Findings, key: string, value: string): IngressSetti
     );
   else findings.warn(at, "has no effect: Skein's proxy serves this Ingress");
   return {};
+}
+
+export function asksForRestriction(kind: string, key: string, text: string): boolean {
+  const value = text.trim();
+  // The other kinds of routes have classes of their own.
+  if (kind === "HTTPRoute" && namesPrivateClass(key, value)) return true;
+  if (value === "" || !controllerKey.test(key) || /cert-?manager|external-dns/.test(key))
+    return false;
+  return protection.test(key) && !admitsEveryone(key, value);
+}
+
+/**
+ * Reports restrictions on a kind that does not read them. Only a new one on a route or gateway is
+ * refused: earlier releases stored them, and charts copy common annotations to all their objects.
+ */
+export function checkStrayRestrictions(
+  findings: Findings,
+  { kind, metadata }: KubeObject,
+  previous: KubeObject | undefined,
+): void {
+  if (kind === "Ingress") return;
+  const isRouting = kind === "HTTPRoute" || kind === "Gateway";
+  for (const [key, value] of Object.entries(metadata?.annotations ?? {})) {
+    if (!asksForRestriction(kind, key, value)) continue;
+    const at = `metadata.annotations[${key}]`;
+    const detail = `it keeps out no client on this ${kind}. Restrict an Ingress, or use a Gateway of a private class`;
+    const isNew = !asksForRestriction(kind, key, previous?.metadata?.annotations?.[key] ?? "");
+    if (isRouting && isNew) findings.forbidden(at, detail);
+    else findings.alert(at, detail);
+  }
 }
 
 function admitsEveryone(name: string, value: string): boolean {

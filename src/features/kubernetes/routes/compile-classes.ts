@@ -98,7 +98,7 @@ export function withParentClasses(
 }
 
 /** Whether a restricted gateway differs from the reference only in its name or its namespace. */
-function mayMeanRestrictedGateway(state: ClusterState, parent: RouteParent): boolean {
+export function mayMeanRestrictedGateway(state: ClusterState, parent: RouteParent): boolean {
   return recordsOf(state, "gateway")
     .values()
     .filter(({ namespace, name }) => namespace === parent.namespace || name === parent.name)

@@ -7,6 +7,7 @@ import { parseDuration } from "../../../lib/units.ts";
 import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
 import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import { findObject } from "../../../model/state/objects/stored-object.ts";
+import { hasPlaceholder } from "../../../model/state/routes/placeholders.ts";
 import type {
   RouteParent,
   RouteRecord,
@@ -64,7 +65,9 @@ export function compileParents(
       const at = `spec.parentRefs[${i}]`;
       checkName(findings, `${at}.name`, name || undefined, "dnsSubdomain");
       findings.oneOf(`${at}.kind`, kind, ["Gateway"]);
-      if (findObject(view.state, { kind, namespace, name }) === undefined)
+      if (hasPlaceholder(view.state, { kind, namespace, name }))
+        findings.warn(at, `the Gateway ${namespace}/${name} was refused, and admits nobody`);
+      else if (findObject(view.state, { kind, namespace, name }) === undefined)
         findings.warn(
           at,
           `until the Gateway ${namespace}/${name} exists, every node serves the route over plain HTTP`,

@@ -13,6 +13,7 @@ import type {
 import type { Findings } from "../findings.ts";
 import type { WriteContext } from "../resource.ts";
 import { type IngressSettings, selectOptions, translateAnnotations } from "./annotations.ts";
+import { reportPlaceholder, toClosedRule } from "./placeholders.ts";
 import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./route-support.ts";
 
 type Spec = NonNullable<IIngress["spec"]>;
@@ -36,6 +37,7 @@ export function compileRules(
       ...compilePath(findings, `spec.rules[${i}].http.paths[${j}].path`, path, settings),
     })),
   );
+  if (reportPlaceholder(findings, metadata)) return paths.map(toClosedRule);
   const plain = [
     ...compileAppRoot(findings, spec, settings),
     ...paths,
@@ -50,6 +52,15 @@ export function compileRules(
 const anyRest =
   /(?:\(\/\|\$\)|\(\$\|\/\)|\/\??)(?:\(\.[*+]\)|\.?\*)\$?$|\(\/\.\*\)\??$|\(\.\*\)$|\.\*$/;
 
+export function splitPattern(path: string): { readonly prefix: string; readonly rest: string } {
+  const rest = anyRest.exec(path)?.[0] ?? "";
+  return { prefix: path.slice(0, path.length - rest.length) || "/", rest };
+}
+
+export function isPattern(path: string): boolean {
+  return /[()[\]{}|*\\^]|\$$/.test(path);
+}
+
 function compilePath(
   findings: Findings,
   at: string,
@@ -57,9 +68,8 @@ function compilePath(
   settings: IngressSettings,
 ): Omit<RouteRule, "host"> {
   const isExact = pathType === "Exact";
-  const rest = isExact ? "" : (anyRest.exec(path)?.[0] ?? "");
-  const prefix = path.slice(0, path.length - rest.length) || "/";
-  if (!isExact && /[()[\]{}|*\\^]|\$$/.test(prefix))
+  const { prefix, rest } = isExact ? { prefix: path || "/", rest: "" } : splitPattern(path);
+  if (!isExact && isPattern(prefix))
     findings.forbidden(
       at,
       `the proxy does not match patterns such as ${path}. Use a prefix, which may end in (/|$)(.*)`,

@@ -14,8 +14,11 @@ import { namespaceOf } from "../object.ts";
 import type { InspectContext, Resource, View } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
+import { closeRefusedGateway } from "./close-refused.ts";
 import { withClasses } from "./compile-classes.ts";
 import { buildCondition } from "./conditions.ts";
+import { keepRestricted } from "./keep-restricted.ts";
+import { removeObsoletePlaceholders, reportPlaceholder } from "./placeholders.ts";
 import { checkHost } from "./route-support.ts";
 
 type Listener = IGateway["spec"]["listeners"][number];
@@ -38,6 +41,11 @@ export const gateways: Resource<IGateway> = {
   ],
   stored: {
     hasGeneration: true,
+    guard: {
+      beforeCommit: keepRestricted,
+      afterRefusal: closeRefusedGateway,
+      cleanUp: removeObsoletePlaceholders,
+    },
     setDefaults({ spec }) {
       for (const listener of spec.listeners ?? []) {
         const { allowedRoutes, tls } = listener;
@@ -73,6 +81,7 @@ export const gateways: Resource<IGateway> = {
 
 function validateGateway(gateway: IGateway, { findings }: InspectContext): void {
   const { gatewayClassName, listeners = [] } = gateway.spec;
+  reportPlaceholder(findings, gateway.metadata);
   if (!gatewayClassName) findings.required("spec.gatewayClassName");
   if (listeners.length === 0 || listeners.length > maxListeners)
     findings.invalid("spec.listeners", listeners.length, `list 1 to ${maxListeners} listeners`);

@@ -14,10 +14,13 @@ import { findServiceBackend } from "../../../model/state/routes/backends.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Resource, View } from "../resource.ts";
 import { controllerName } from "./classes.ts";
+import { closeRefusedRoute } from "./close-refused.ts";
 import { withParentClasses } from "./compile-classes.ts";
 import { compileHttpRoute, compileParents } from "./compile-http-route.ts";
 import { buildCondition } from "./conditions.ts";
 import { gatewayApi } from "./gateway.ts";
+import { keepRestricted } from "./keep-restricted.ts";
+import { removeObsoletePlaceholders } from "./placeholders.ts";
 
 export const httpRoutes: Resource<IHTTPRoute> = {
   ...gatewayApi,
@@ -34,6 +37,11 @@ export const httpRoutes: Resource<IHTTPRoute> = {
   ],
   stored: {
     hasGeneration: true,
+    guard: {
+      beforeCommit: keepRestricted,
+      afterRefusal: closeRefusedRoute,
+      cleanUp: removeObsoletePlaceholders,
+    },
     setDefaults,
     compile: (route, context) => ({
       record: withParentClasses(compileHttpRoute(route, context), context),

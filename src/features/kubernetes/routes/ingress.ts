@@ -14,8 +14,11 @@ import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource, WriteContext } from "../resource.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
+import { closeRefusedIngress } from "./close-refused.ts";
 import { withClasses } from "./compile-classes.ts";
 import { compileIngress, compileRules } from "./compile-ingress.ts";
+import { keepRestricted } from "./keep-restricted.ts";
+import { removeObsoletePlaceholders } from "./placeholders.ts";
 import { classAnnotation } from "./read-classes.ts";
 import { checkHost, checkLiteralPath } from "./route-support.ts";
 
@@ -45,6 +48,11 @@ export const ingresses: Resource<IIngress> = {
   ],
   stored: {
     hasGeneration: true,
+    guard: {
+      beforeCommit: keepRestricted,
+      afterRefusal: closeRefusedIngress,
+      cleanUp: removeObsoletePlaceholders,
+    },
     prepare: setDefaultClass,
     validate(ingress, { findings, previous }) {
       validateIngress(findings, ingress);

@@ -44,6 +44,10 @@ export function namesClass(key: string, value: string): boolean {
   return readAnnotation("", key, value).length > 0;
 }
 
+export function namesPrivateClass(key: string, value: string): boolean {
+  return readAnnotation("", key, value).some(({ isPrivate }) => isPrivate);
+}
+
 function listReferences(object: KubeObject): readonly ClassReference[] {
   const readOwn = () => readAnnotations("metadata.annotations", object.metadata?.annotations);
   switch (object.kind) {

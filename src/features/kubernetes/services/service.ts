@@ -8,6 +8,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import { nameOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { Resource, View } from "../resource.ts";
+import { keepRestricted } from "../routes/keep-restricted.ts";
 import { StatusError } from "../status.ts";
 import { compileService, inspectService } from "./compile-service.ts";
 import { prepareService, setServiceDefaults } from "./service-defaults.ts";
@@ -42,6 +43,7 @@ export const serviceResource: Resource<IService> = {
   ],
   stored: {
     nameRule: "serviceName",
+    guard: { beforeCommit: keepRestricted },
     setDefaults: setServiceDefaults,
     prepare: prepareService,
     validate: validateService,

@@ -18,6 +18,7 @@ import { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import { presentStored } from "../projection/kind-cache.ts";
 import type { Resource, View } from "../resource.ts";
+import { checkStrayRestrictions } from "../routes/annotations.ts";
 import { readClasses } from "../routes/read-classes.ts";
 import { checkSupport } from "./check-support.ts";
 
@@ -74,6 +75,7 @@ function inspect(resource: Resource, stored: StoredObject, view: View): Inspecti
   const findings = new Findings();
   const document = presentStored(resource, stored, view);
   checkSupport(resource, document, findings);
+  checkStrayRestrictions(findings, document, document);
   resource.stored?.inspect?.(document, { view, findings });
   const problems = [...findings.problems]
     .slice(0, maxProblems)

@@ -6,7 +6,11 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
+import {
+  hasNewerRestriction,
+  limitsClients,
+  listRestrictions,
+} from "../../../model/spec/network/restrictions.ts";
 import {
   allowedSourcesOf,
   findFrontend,
@@ -21,22 +25,11 @@ import {
 } from "../../../model/state/index.ts";
 import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
 import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
-import {
-  findServiceBackend,
-  listAllRules,
-  listRestrictedRules,
-} from "../../../model/state/routes/backends.ts";
-import { type HostRoute, HostRouter } from "../../../proxy/index.ts";
+import { findServiceBackend, listRestrictedRules } from "../../../model/state/routes/backends.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { type Finding, toWarnings } from "./finding.ts";
+import { createRouteFinder, isPlaceholderRoute, opensRoute, type Route } from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
-
-type Route = {
-  /** The service or frontend behind it. */
-  readonly key: ServiceKey;
-  /** Only a service's own rule has the container's port. */
-  readonly rule: Pick<HostRoute, "host" | "path" | "options"> & { readonly port?: number };
-};
 
 export function reviewRestrictions(
   change: ProposedChange,
@@ -61,9 +54,9 @@ export function reviewRestrictions(
 }
 
 function indexRoutes(change: ProposedChange, state: ClusterState): ReadonlyMap<string, Route> {
-  const visible = listRestrictedRules(state).filter(({ key }) =>
-    isVisible(change, splitServiceKey(key)),
-  );
+  const visible = listRestrictedRules(state)
+    .filter(({ key }) => isVisible(change, splitServiceKey(key)))
+    .filter((route) => !isPlaceholderRoute(state, route));
   return new Map(visible.map((route) => [`${route.key} ${hostRouteName(route.rule)}`, route]));
 }
 
@@ -80,25 +73,37 @@ function listDiffering(
 function reviewOpened(change: ProposedChange, replaced: readonly Route[]): readonly Finding[] {
   const { after } = change;
   if (replaced.length === 0) return [];
-  // Restricted rules come first, since the others of a weighted route inherit from them.
-  const routes = [...listRestrictedRules(after), ...listAllRules(after)];
-  const router = new HostRouter(routes.map((value) => ({ ...value.rule, value })));
-  return replaced.flatMap(({ key, rule }): Finding | [] => {
-    const next = router.match(rule.host, rule.path)?.value;
-    if (next === undefined) return [];
+  const findRoute = createRouteFinder(after);
+  return replaced.flatMap((old): Finding | [] => {
+    const { key, rule } = old;
+    const next = findRoute(rule);
+    if (next === undefined || isPlaceholderRoute(after, next)) return [];
     if (splitServiceKey(next.key).namespace !== splitServiceKey(key).namespace) return [];
+    const refusal = checkOpening(change, old, next);
+    if (refusal !== undefined) return { kind: "error", code: "conflict", message: refusal };
     const kept = listRestrictions(next.rule.options);
     const lost = listRestrictions(rule.options).filter((name) => !kept.includes(name));
     if (lost.length === 0) return [];
-    // Earlier releases accepted this for basic authentication.
-    if (kept.length === 0 && hasNewerRestriction(rule) && runsOtherVersion(change, next.key)) {
-      const message = `Without ${lost.join(" and ")}, ${hostRouteName(rule)} would serve the old version of ${next.key} to everyone, and keep doing so if the update fails. Deploy the new version with the restriction, and remove that once the rollout is complete.`;
-      return { kind: "error", code: "conflict", message };
-    }
     const effect = kept.length === 0 ? ", and is served to everyone" : "";
     const message = `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
     return { kind: "warning", message };
   });
+}
+
+/** Returns why a Compose service may not open its route. */
+function checkOpening(change: ProposedChange, old: Route, next: Route): string | undefined {
+  const { object, options = {} } = old.rule;
+  // The Kubernetes API has checked its objects, whose annotations only it can read.
+  if (object !== undefined) return undefined;
+  // Earlier releases accepted this for basic authentication.
+  if (!limitsClients(options.allow) && options.forwardAuth === undefined) return undefined;
+  if (!opensRoute(change.after, old, next)) return undefined;
+  const name = hostRouteName(old.rule);
+  if (next.rule.options?.allow === undefined)
+    return `${name} is restricted, and this change would open it to everyone. Keep the restriction, or confirm by giving the route \`allow: [0.0.0.0/0, "::/0"]\`, or those ranges in Traefik's ipAllowList.`;
+  if (runsOtherVersion(change, next.key))
+    return `Without its restriction, ${name} would serve the old version of ${next.key} to everyone, and keep doing so if the update fails. Deploy the new version with the restriction, and lift that once the rollout is complete.`;
+  return undefined;
 }
 
 /** Routes change at once, and containers later. Labels do not count, as they may be the route. */

@@ -14,6 +14,11 @@ export function listRestrictions(options: ProxyOptions = {}): readonly Restricti
   return found;
 }
 
+/** A list with `0.0.0.0/0` says that everyone is meant. */
+export function limitsClients(allow: readonly string[] | undefined): boolean {
+  return allow !== undefined && !allow.includes("0.0.0.0/0");
+}
+
 /** Whether a route has a restriction that release 0.3 does not know. */
 export function hasNewerRestriction({
   options,

@@ -14,6 +14,7 @@ import {
   type StoredObject,
 } from "../objects/stored-object.ts";
 import { judgeClassName, toClassName } from "./class-names.ts";
+import { hasPlaceholder } from "./placeholders.ts";
 import type { RouteParent } from "./route-record.ts";
 
 const classifiedTypes = ["route", "gateway", "frontend"] as const;
@@ -51,7 +52,9 @@ export function allowedByParents(
     .map((parent) => classesOfParent(state, parent))
     .filter((classes) => classes.length > 0)
     .map((classes) => allowedByClasses(state, classes));
-  if (lists.length === 0 || lists.includes(undefined)) return undefined;
+  const wasRefused = (parent: RouteParent) => hasPlaceholder(state, { ...parent, kind: "Gateway" });
+  if (lists.length === 0) return parents.some(wasRefused) ? [] : undefined;
+  if (lists.includes(undefined)) return undefined;
   return [...new Set(lists.flatMap((list) => list ?? []))];
 }
 

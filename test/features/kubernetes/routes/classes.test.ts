@@ -7,8 +7,9 @@ import {
   toRestoreCommand,
 } from "../../../../src/model/state/objects/object-backup.ts";
 import type { SavedObject } from "../../../../src/model/state/objects/object-commands.ts";
-import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
+import { findObject, recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
 import { activeRules } from "../../../../src/model/state/routes/active-rules.ts";
+import { isPlaceholder } from "../../../../src/model/state/routes/placeholders.ts";
 import {
   canHaveClasses,
   withClassNames,
@@ -52,6 +53,11 @@ function httpRoute(name: string, ...parents: readonly string[]) {
   });
 }
 
+function confirmPublic(object: ReturnType<typeof manifest>) {
+  const annotations = { "skein.internal/public": "true" };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
 function submit({ deps }: KubeHarness, command: Command, author = "local") {
   return deps.submit(command, { author, signal: deps.signal });
 }
@@ -70,6 +76,7 @@ function listAudiences({ cluster: { state } }: KubeHarness): readonly string[] {
   const lists = [
     ...activeRules(state)
       .values()
+      .filter(({ object }) => !isPlaceholder(findObject(state, object)))
       .flatMap(({ targets }) => targets.map(({ options }) => options?.allow)),
     ...recordsOf(state, "frontend")
       .values()
@@ -223,7 +230,10 @@ t.test("the routes of a private Gateway are not published before or after it", a
   await kube.delete("HTTPRoute", "early");
   await kube.apply(gateway("internal", "cilium"), httpRoute("app", "internal"));
   t.same(listAudiences(kube), office, "the Gateway's name counts");
-  await kube.apply(gateway("external", "cilium"), httpRoute("app", "internal", "external"));
+  await kube.apply(gateway("external", "cilium"));
+  const both = httpRoute("app", "internal", "external");
+  t.match((await kube.tryApply(both)).body.message, "would open it to everyone");
+  await kube.apply(confirmPublic(both));
   t.same(listAudiences(kube), ["everyone"]);
 });
 
@@ -314,19 +324,11 @@ t.test("a misspelled class or Gateway does not open a restricted object", async 
     t.same(refusedFields(await kube.tryApply(route)), ["spec.parentRefs[0]"]);
   t.same(listAudiences(kube), office);
 
-  for (const object of [site("nginx"), balancer({}), gateway("edge", "nginx")])
-    t.match((await kube.tryApply(object)).warnings, "is no longer restricted", object.kind);
+  for (const object of [site("nginx"), balancer({}), gateway("edge", "nginx")]) {
+    t.match((await kube.tryApply(object)).body.message, "would open it to everyone", object.kind);
+    t.match((await kube.tryApply(confirmPublic(object))).warnings, "is no longer restricted");
+  }
   t.same(listAudiences(kube), ["everyone"]);
-});
-
-t.test("deleting a restricted Ingress warns if an open one gets its path", async (t) => {
-  await using kube = await KubeHarness.start();
-  await decide(kube, "internal", office);
-  const rules = [rule("shop.test", "/admin", "a")];
-  const admin = ingress("admin", { ingressClassName: "internal", rules });
-  await kube.apply(site(), admin);
-  const { warnings } = await kube.request("DELETE", kube.pathOf(admin));
-  t.match(warnings, "shop.test/admin is no longer restricted");
 });
 
 t.test("an empty or miscapitalized restriction does not pass unnoticed", async (t) => {

@@ -1,0 +1,134 @@
+// Closes what a refused object was meant to restrict. Any of its fields may be missing or invalid.
+
+import type { IGateway } from "@kubernetes-models/gateway-api/gateway.networking.k8s.io/v1/Gateway";
+import type { IHTTPRoute } from "@kubernetes-models/gateway-api/gateway.networking.k8s.io/v1/HTTPRoute";
+import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
+import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import {
+  clusterVersionOf,
+  restrictionsMinVersion,
+} from "../../../model/state/fsm/cluster-version.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import { findObject, type ObjectName } from "../../../model/state/objects/stored-object.ts";
+import { maxRouteTargets, resolveRules } from "../../../model/state/routes/active-rules.ts";
+import { judgeClassName } from "../../../model/state/routes/class-names.ts";
+import {
+  allowedByClasses,
+  allowedByParents,
+  classesOfParent,
+  isClassDecided,
+} from "../../../model/state/routes/route-classes.ts";
+import type { RouteParent } from "../../../model/state/routes/route-record.ts";
+import { createRouteFinder, isPlaceholderRoute } from "../../services/review/opened-routes.ts";
+import { Findings } from "../findings.ts";
+import { isName } from "../names.ts";
+import { type KubeObject, nameOf, namespaceOf } from "../object.ts";
+import type { GuardContext } from "../resource.ts";
+import { asksForRestriction } from "./annotations.ts";
+import { mayMeanRestrictedGateway } from "./compile-classes.ts";
+import { compileParents } from "./compile-http-route.ts";
+import { isPattern, splitPattern } from "./compile-ingress.ts";
+import { closeGateway, closePaths, type PathMatch, toClosedRule } from "./placeholders.ts";
+import { readClasses } from "./read-classes.ts";
+import { checkHost, checkLiteralPath, compileMatch } from "./route-support.ts";
+
+export async function closeRefusedIngress(ingress: IIngress, context: GuardContext): Promise<void> {
+  if (!isMarkedRestricted(context.view.state, ingress)) return;
+  const matches = (ingress.spec?.rules ?? []).flatMap(({ host, http }) =>
+    (http?.paths ?? []).flatMap(({ path, pathType }) => readMatches(host, path, pathType)),
+  );
+  await closeUnrouted(ingress, matches, context);
+}
+
+export async function closeRefusedRoute(route: IHTTPRoute, context: GuardContext): Promise<void> {
+  const { view } = context;
+  const { hostnames = [], rules = [] } = route.spec;
+  const parents = compileParents(route, { view, findings: new Findings() });
+  const mayAuthenticate = rules
+    .flatMap((rule) => [rule, ...(rule.backendRefs ?? [])])
+    .flatMap(({ filters = [] }) => filters)
+    .some(({ extensionRef, externalAuth }) => extensionRef ?? externalAuth);
+  const hasPrivateParent = parents.some((parent) => isPrivateParent(view.state, parent));
+  if (!mayAuthenticate && !hasPrivateParent && !isMarkedRestricted(view.state, route)) return;
+  const paths = rules.flatMap(({ matches }) => (matches?.length ? matches : [{}]));
+  const hosts = hostnames.length > 0 ? hostnames : [undefined];
+  if (hosts.length * paths.length > maxRouteTargets) return;
+  const closed = hosts
+    .flatMap((host) => paths.flatMap(({ path }) => readMatches(host, path?.value, path?.type)))
+    .map(toClosedRule);
+  const record = { type: "route", rules: closed, parents } as const;
+  await closeUnrouted(route, resolveRules(view.state, { ...toOrigin(route), record }), context);
+}
+
+export async function closeRefusedGateway(gateway: IGateway, context: GuardContext): Promise<void> {
+  const { state } = context.view;
+  // Release 0.3 would ignore the placeholder.
+  if (clusterVersionOf(state) < restrictionsMinVersion) return;
+  // After a refused update, the stored Gateway still decides.
+  if (findObject(state, toOrigin(gateway))) return;
+  const checksClients = gateway.spec.tls?.frontend !== undefined;
+  if (checksClients || isMarkedRestricted(state, gateway))
+    await closeGateway(toOrigin(gateway), context);
+}
+
+/** A path that has its own route stays as it is. */
+async function closeUnrouted(
+  object: KubeObject,
+  matches: readonly PathMatch[],
+  context: GuardContext,
+): Promise<void> {
+  const { state } = context.view;
+  const findRoute = createRouteFinder(state);
+  const unrouted = matches.slice(0, maxRouteTargets).filter((match) => {
+    // No route is broader than this.
+    if (match.host === anyHost && match.path === "/") return false;
+    const route = findRoute(match);
+    if (route === undefined || isPlaceholderRoute(state, route)) return true;
+    return hostRouteName(route.rule) !== hostRouteName(match);
+  });
+  await closePaths(toOrigin(object), "refused", unrouted, context);
+}
+
+function toOrigin(object: KubeObject): ObjectName {
+  const name = isName("dnsSubdomain", nameOf(object)) ? nameOf(object) : "invalid-name";
+  return { kind: object.kind, namespace: namespaceOf(object), name };
+}
+
+function isMarkedRestricted(state: ClusterState, object: KubeObject): boolean {
+  const annotations = Object.entries(object.metadata?.annotations ?? {});
+  const classes = readClasses(object);
+  return (
+    annotations.some(([key, value]) => asksForRestriction(object.kind, key, value)) ||
+    classes.some(({ name, isPrivate }) => isPrivate && !isClassDecided(state, name)) ||
+    allowedByClasses(state, classes) !== undefined
+  );
+}
+
+function isPrivateParent(state: ClusterState, parent: RouteParent): boolean {
+  if (allowedByParents(state, [parent]) !== undefined) return true;
+  const classes = classesOfParent(state, parent);
+  if (classes.length === 0) return mayMeanRestrictedGateway(state, parent);
+  return classes.some(
+    ({ name }) => judgeClassName(name) === "private" && !isClassDecided(state, name),
+  );
+}
+
+/** Skips a pattern that is no list of prefixes, since a shorter prefix would close public paths. */
+function readMatches(host: string | undefined, path = "/", type = ""): readonly PathMatch[] {
+  const isExact = type === "Exact";
+  const prefixes = expandAlternatives(splitPattern(path.replace(/^\^/, "")).prefix);
+  const literals = isExact ? [path] : prefixes.filter((prefix) => !isPattern(prefix));
+  return literals.flatMap((literal) => {
+    const findings = new Findings();
+    checkHost(findings, "", host);
+    checkLiteralPath(findings, "", literal);
+    const match = { host: host ?? anyHost, ...compileMatch(findings, "", literal, isExact) };
+    return findings.errors.length === 0 ? match : [];
+  });
+}
+
+/** Turns `/(admin|metrics)` into `/admin` and `/metrics`. */
+function expandAlternatives(pattern: string): readonly string[] {
+  const [, head, group, tail] = /^([^(]{1,200})\(([\w|/-]{1,200})\)(.{0,200})$/.exec(pattern) ?? [];
+  return group?.split("|").map((choice) => `${head}${choice}${tail}`) ?? [pattern];
+}

@@ -1,0 +1,73 @@
+// Keeps a rollback or an older manifest from opening what is restricted.
+
+import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import { limitsClients } from "../../../model/spec/network/restrictions.ts";
+import { allowedSourcesOf, listPublishedPorts } from "../../../model/state/frontends/frontend.ts";
+import { apply, type ClusterState } from "../../../model/state/index.ts";
+import {
+  describeObject,
+  findObject,
+  hasRecord,
+  objectKey,
+  type StoredObject,
+} from "../../../model/state/objects/stored-object.ts";
+import { listRestrictedRules } from "../../../model/state/routes/backends.ts";
+import { isPlaceholder } from "../../../model/state/routes/placeholders.ts";
+import { allowedByClasses } from "../../../model/state/routes/route-classes.ts";
+import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
+import type { Findings } from "../findings.ts";
+import type { KubeObject } from "../object.ts";
+import type { GuardContext, ObjectCommand } from "../resource.ts";
+import { closePaths, type PathMatch } from "./placeholders.ts";
+
+const publicAnnotation = "skein.internal/public";
+
+export async function keepRestricted(
+  command: ObjectCommand,
+  object: KubeObject,
+  context: GuardContext,
+): Promise<void> {
+  const { state } = context.view;
+  const stored = findObject(state, command.object);
+  if (stored === undefined || isPlaceholder(stored)) return;
+  if (object.metadata?.annotations?.[publicAnnotation] === "true") return;
+  if (hasRecord(stored, "route")) return await keepRoutesRestricted(command, context);
+  if (!limitsClients(listAllowed(state, stored))) return;
+  const after = apply(state, state.index + 1, command).state;
+  const changed = findObject(after, stored);
+  if (changed === undefined || limitsClients(listAllowed(after, changed))) return;
+  if (hasRecord(changed, "frontend") && listPublishedPorts(changed.record).length === 0) return;
+  refuse(context.findings, `the ${describeObject(stored)}`);
+}
+
+/** A path that is left to a broader route is closed, as a refusal would break an uninstall. */
+async function keepRoutesRestricted(command: ObjectCommand, context: GuardContext): Promise<void> {
+  const { state } = context.view;
+  const isOwn = ({ rule }: Route) =>
+    rule.object !== undefined && objectKey(rule.object) === objectKey(command.object);
+  const restricted = [...listRestrictedRules(state).filter(isOwn)];
+  if (restricted.length === 0) return;
+  const after = apply(state, state.index + 1, command).state;
+  const findRoute = createRouteFinder(after);
+  const abandoned: PathMatch[] = [];
+  for (const old of restricted) {
+    const next = findRoute(old.rule);
+    if (next === undefined || !opensRoute(after, old, next)) continue;
+    const name = hostRouteName(old.rule);
+    if (isOwn(next) || hostRouteName(next.rule) === name) return refuse(context.findings, name);
+    abandoned.push(old.rule);
+  }
+  await closePaths(command.object, "removed", abandoned, context);
+}
+
+function listAllowed(state: ClusterState, object: StoredObject): readonly string[] | undefined {
+  if (hasRecord(object, "frontend")) return allowedSourcesOf(state, object);
+  return hasRecord(object, "gateway") ? allowedByClasses(state, object.record.classes) : undefined;
+}
+
+function refuse(findings: Findings, subject: string): void {
+  findings.forbidden(
+    "metadata.annotations",
+    `${subject} is restricted, and this change would open it to everyone. Keep the restriction, or confirm with the annotation ${publicAnnotation}: "true"`,
+  );
+}

@@ -1,0 +1,179 @@
+// Stores and removes placeholders. Clients send the objects of a manifest one by one, so without a
+// placeholder the paths of a refused or removed object would go to a broader route.
+
+import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
+import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import { withoutObject } from "../../../model/state/objects/edit-objects.ts";
+import type { ObjectRecord } from "../../../model/state/objects/records.ts";
+import {
+  describeObject,
+  findObject,
+  hasRecord,
+  type ObjectName,
+  recordsOf,
+  type StoredObject,
+} from "../../../model/state/objects/stored-object.ts";
+import { activeRules } from "../../../model/state/routes/active-rules.ts";
+import {
+  isPlaceholder,
+  type PlaceholderCause,
+  placeholderLabel,
+  placeholderNameOf,
+} from "../../../model/state/routes/placeholders.ts";
+import type { RouteRule } from "../../../model/state/routes/route-record.ts";
+import { createRouteFinder } from "../../services/review/opened-routes.ts";
+import type { Findings } from "../findings.ts";
+import type { KubeObject, ObjectMeta } from "../object.ts";
+import type { CleanUpScope, GuardContext } from "../resource.ts";
+import { StatusError } from "../status.ts";
+
+export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact">;
+
+const maxListedPaths = 3;
+
+/** Release 0.3 enforces these options too. `users` extends them to other spellings of the URL. */
+export function toClosedRule({ host, path, isExact }: PathMatch): RouteRule {
+  const targets: RouteRule["targets"] = [{ options: { isInMaintenance: true, users: [] } }];
+  return { host, path, ...(isExact && { isExact }), isFallback: true, targets };
+}
+
+/** Returns whether the object is a placeholder, which is an alert. */
+export function reportPlaceholder(findings: Findings, metadata: ObjectMeta | undefined): boolean {
+  const cause = metadata?.labels?.[placeholderLabel];
+  if (cause === undefined) return false;
+  findings.alert(
+    `metadata.labels[${placeholderLabel}]`,
+    `it serves nobody, in place of a restricted object that was ${cause}. Apply a valid one, or delete this one to lift the restriction`,
+  );
+  return true;
+}
+
+export async function closePaths(
+  origin: ObjectName,
+  cause: PlaceholderCause,
+  matches: readonly PathMatch[],
+  context: GuardContext,
+): Promise<void> {
+  if (matches.length === 0) return;
+  const name = placeholderNameOf(origin);
+  const existing = findObject(context.view.state, name);
+  const all = [...matches, ...(hasRecord(existing, "route") ? existing.record.rules : [])];
+  const byName = new Map(all.map((match) => [hostRouteName(match), toClosedRule(match)]));
+  const rules = [...byName.values()];
+  await store(
+    { name, cause, document: toIngress(rules), record: { type: "route", rules } },
+    context,
+  );
+  const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
+  context.findings.warn(
+    "",
+    `requests for ${listed}${rules.length > maxListedPaths ? " and more" : ""} get 503 until they have their own route, since a broader one would serve them to everyone. To allow that, delete the ${describeObject(name)}`,
+  );
+}
+
+export async function closeGateway(origin: ObjectName, context: GuardContext): Promise<void> {
+  const name = placeholderNameOf(origin);
+  const document = {
+    apiVersion: "gateway.networking.k8s.io/v1",
+    kind: "Gateway",
+    spec: {
+      gatewayClassName: "skein",
+      listeners: [{ name: "closed", port: 80, protocol: "HTTP" }],
+    },
+  };
+  const record: ObjectRecord = { type: "gateway", listeners: [] };
+  await store({ name, cause: "refused", document, record }, context);
+  context.findings.warn(
+    "",
+    `the routes of the ${describeObject(origin)} admit nobody until it exists. To serve them to everyone, delete the ${describeObject(name)}`,
+  );
+}
+
+function toIngress(matches: readonly PathMatch[]): IIngress {
+  const backend = { service: { name: "closed", port: { number: 80 } } };
+  const rules = matches.map(({ host, path, isExact }) => ({
+    ...(host !== anyHost && { host }),
+    http: { paths: [{ path, pathType: isExact ? "Exact" : "Prefix", backend } as const] },
+  }));
+  return { apiVersion: "networking.k8s.io/v1", kind: "Ingress", spec: { rules } };
+}
+
+type Placeholder = {
+  readonly name: ObjectName;
+  readonly cause: PlaceholderCause;
+  readonly document: KubeObject;
+  readonly record: ObjectRecord;
+};
+
+/** It passes the caller's admission, so it closes only what the caller could route. */
+async function store({ name, cause, document, record }: Placeholder, context: GuardContext) {
+  const existing = findObject(context.view.state, name);
+  if (existing && !isPlaceholder(existing))
+    throw new StatusError(
+      "Conflict",
+      `The ${describeObject(name)} has the name that a placeholder needs. Rename it.`,
+    );
+  await context.submit({
+    kind: "put_object",
+    object: {
+      ...name,
+      uid: existing?.uid ?? context.newUid(),
+      generation: (existing?.generation ?? 0) + 1,
+      labels: { [placeholderLabel]: cause },
+      owners: [],
+      hasFinalizers: false,
+      body: context.encode(document),
+    },
+    record,
+    basedOn: existing?.version ?? 0,
+    nowMs: context.nowMs,
+  });
+}
+
+export async function removeObsoletePlaceholders(
+  scope: CleanUpScope,
+  { view: { state }, submit, nowMs }: GuardContext,
+): Promise<void> {
+  const obsolete = [...listObsoleteRoutes(state, scope), ...listObsoleteGateways(state, scope)];
+  for (const { kind, namespace, name, version } of obsolete)
+    await submit({
+      kind: "delete_object",
+      object: { kind, namespace, name },
+      basedOn: version,
+      nowMs,
+    });
+}
+
+function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {
+  const placeholders = [...recordsOf(state, "route", scope.namespace).values()].filter(
+    isPlaceholder,
+  );
+  if (placeholders.length === 0) return [];
+  const without = placeholders.reduce(withoutObject, state);
+  const findRoute = createRouteFinder(without);
+  return placeholders.filter(({ record, labels, version }) => {
+    // After a refusal, the rest of the manifest may still bring the broader route.
+    const awaitsRoutes = labels[placeholderLabel] === "refused" && !scope.isDeletion;
+    return record.rules.every((rule) => {
+      if (findRoute(rule) === undefined) return !awaitsRoutes;
+      const own = activeRules(without).get(hostRouteName(rule));
+      const successor = own && !own.isFallback ? findObject(state, own.object) : undefined;
+      // An older object is the one whose removal is under way.
+      return successor !== undefined && successor.version > version;
+    });
+  });
+}
+
+function listObsoleteGateways(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {
+  const gateways = [...recordsOf(state, "gateway", scope.namespace).values()];
+  return gateways.filter(isPlaceholder).filter((placeholder) => {
+    const isOrigin = ({ namespace, name }: Omit<ObjectName, "kind">) =>
+      namespace === placeholder.namespace &&
+      placeholderNameOf({ kind: "Gateway", namespace, name }).name === placeholder.name;
+    const hasRoutes = recordsOf(state, "route")
+      .values()
+      .some(({ record }) => record.parents?.some(isOrigin));
+    return gateways.some(isOrigin) || (scope.isDeletion && !hasRoutes);
+  });
+}
