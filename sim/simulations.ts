@@ -15,6 +15,8 @@ import { plantedRaftBugs } from "./raft/planted-bugs.ts";
 import { runRaftWorld } from "./raft/world.ts";
 import { plantedReplicationBugs } from "./replication/planted-bugs.ts";
 import { runReplicationWorld } from "./replication/world.ts";
+import { plantedRotationBugs } from "./rotation/planted-bugs.ts";
+import { runRotationWorld } from "./rotation/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
 import { plantedShutdownBugs } from "./shutdown/planted-bugs.ts";
@@ -266,6 +268,23 @@ const failover: Simulation = {
   },
 };
 
+const rotationWorlds = new MutatedWorlds<typeof import("./rotation/world.ts")>({
+  url: new URL("./rotation/world.ts", import.meta.url),
+  bugs: plantedRotationBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const rotation: Simulation = {
+  name: "rotation",
+  summary: "whole nodes that rotate the cluster key, while voters change and secrets are written",
+  bugs: plantedRotationBugs,
+  prepare: (bug) => rotationWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runRotationWorld } : await rotationWorlds.load(bug);
+    return await world.runRotationWorld({ seed, ...(print && { print }) });
+  },
+};
+
 export const simulations: readonly Simulation[] = [
   raft,
   gossip,
@@ -277,6 +296,7 @@ export const simulations: readonly Simulation[] = [
   replication,
   shutdown,
   failover,
+  rotation,
 ];
 
 export function findByName<Value extends { readonly name: string }>(

@@ -27,6 +27,7 @@ import {
   formatAuthor,
   type Observations,
 } from "../../src/model/state/index.ts";
+import type { KeyReport } from "../../src/model/state/keys/keyring.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
 import { startAcks } from "../../src/node/acks/start-acks.ts";
 import { startClusterVersionLoop } from "../../src/node/consensus/cluster-version-loop.ts";
@@ -36,6 +37,7 @@ import { createLagCheck, trackLogHead } from "../../src/node/consensus/log-head.
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
+import type { NodeContext, Trust } from "../../src/node/context.ts";
 import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
@@ -67,6 +69,22 @@ export type StartStorage = (
   },
 ) => Promise<DaemonVolumes & { readonly replicator: Replicator }>;
 
+/** Adds the custody and rotation of the cluster key to a starting daemon. */
+export type StartKeys = (
+  node: Pick<
+    NodeContext,
+    | "self"
+    | "state"
+    | "observations"
+    | "isLeader"
+    | "network"
+    | "raft"
+    | "submit"
+    | "clock"
+    | "logger"
+  >,
+) => Pick<Trust, "mayVote"> & { readonly report: ReadableCell<KeyReport | undefined> };
+
 /** The parts of a host that its daemon uses. */
 type DaemonHost = {
   readonly id: NodeId;
@@ -77,6 +95,7 @@ type DaemonHost = {
   readonly watchdog: WatchdogClient;
   readonly maxClusterVersion: number;
   readonly startStorage: StartStorage | undefined;
+  readonly startKeys: StartKeys | undefined;
   /** Registers a callback for when this daemon process ends. */
   onEnd(run: () => void): void;
 };
@@ -174,7 +193,9 @@ export async function startSimDaemon(
     logger,
   });
   const digests = watchDigests({ self, store, observations, logger });
-  startVoterLoop({ self, raft, state, observations, mayVote: async () => true, clock, logger });
+  const keys = host.startKeys?.({ ...node, observations, raft, submit });
+  const mayVote = keys?.mayVote ?? (async () => true);
+  startVoterLoop({ self, raft, state, observations, mayVote, clock, logger });
   startClusterVersionLoop({ isLeader, state, observations, submit, clock, logger });
   const scheduler = await startSchedulerLoop({
     isLeader,
@@ -272,6 +293,7 @@ export async function startSimDaemon(
     },
     state,
     ...(storage && { replication: storage.replicator.report }),
+    ...(keys && { keys: keys.report }),
     statuses: agent.statuses,
     hasListed: agent.hasListed,
     routesIndex: routes.routesIndex,

@@ -7,7 +7,13 @@ import { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { startSimWatchdog } from "../watchdog.ts";
 import type { SimClusterContext } from "./context.ts";
-import { clusterId, type SimDaemon, type StartStorage, startSimDaemon } from "./daemon.ts";
+import {
+  clusterId,
+  type SimDaemon,
+  type StartKeys,
+  type StartStorage,
+  startSimDaemon,
+} from "./daemon.ts";
 import { noEngineFaults, SimEngine } from "./engine.ts";
 import { SimProxy } from "./sim-proxy.ts";
 
@@ -33,6 +39,7 @@ export class SimHost {
   process: SimProcess;
   daemon: SimDaemon | undefined;
   startStorage: StartStorage | undefined;
+  startKeys: StartKeys | undefined;
   state: "running" | "crashed" | "powered_off" = "crashed";
   /** The time of the last fault of any kind. */
   disturbedAtMs = 0;

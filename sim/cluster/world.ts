@@ -146,7 +146,7 @@ export async function formCluster(
     id: "t",
     role: "node",
     secretHash: "0".repeat(64),
-    expiresAtMs: Number.MAX_SAFE_INTEGER,
+    expiresAtMs: Date.UTC(2100, 0),
     createdAtMs: 0,
   } as const;
   await submitAndWait(cluster, first, { kind: "put_token", token });

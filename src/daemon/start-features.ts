@@ -13,6 +13,7 @@ import { startFileSync } from "../features/file-sync/io/start-file-sync.ts";
 import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
+import { startKeyRotation } from "../features/key-rotation/io/start-key-rotation.ts";
 import { startSavingLogs } from "../features/logs/saved/io/start-saving-logs.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
 import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
@@ -107,6 +108,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     workload,
     metrics,
     upgrades,
+    startKeyRotation(context),
     startShutdown(context, agent),
     watchDataDirectory(context),
     podRefusals,

@@ -16,12 +16,13 @@ import type {
   Outcome,
   SubmitOptions,
 } from "../model/state/index.ts";
+import type { TrustRoot } from "../model/state/keys/keyring.ts";
 import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { RaftRunner } from "../raft/index.ts";
 import type { ContentService } from "../transport/blobs/index.ts";
 import type { PeerNetwork } from "../transport/index.ts";
 import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
-import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
+import type { HeldKey } from "../transport/io/pki/cluster-key.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import type { Identity } from "../transport/io/pki/identity.ts";
 import type { DeliverAcks } from "./acks/ack.ts";
@@ -136,8 +137,12 @@ export type Trust = {
   readonly credentials: ReadableCell<Credentials>;
   /** The keyring version whose roots and certificates are on disk and in the proxy, or 0. */
   readonly rootsRevision: ReadableCell<number>;
-  /** Set while this node is a voter. */
-  readonly clusterKey: ReadableCell<ClusterKey | undefined>;
+  /** The root that new secrets are sealed to. */
+  readonly activeRoot: () => TrustRoot;
+  /** The private keys on this node's disk: none unless it is a voter, and several in a rotation. */
+  readonly clusterKeys: ReadableCell<readonly HeldKey[]>;
+  /** Stores a key that this node has generated. It is durable on return. */
+  readonly addKey: (key: HeldKey) => void;
   /** Whether these nodes hold the cluster key. At least one voter must hold it at all times. */
   readonly mayVote: (nodes: readonly NodeId[], options: Abortable) => Promise<boolean>;
 };

@@ -15,6 +15,7 @@ import { openNode } from "../../src/node/open-node.ts";
 import { readSettings } from "../../src/node/settings.ts";
 import { startBlobs } from "../../src/node/start-blobs.ts";
 import { createMemoryNetwork } from "../../src/transport/index.ts";
+import { listHeldKeys } from "../../src/transport/io/pki/cluster-key.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { shortDirectory } from "../e2e/directory.ts";
@@ -70,7 +71,8 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
       }),
       trust: {
         credentials: new Cell(local.credentials),
-        clusterKey: new Cell(local.membership.clusterKey),
+        activeRoot: () => ({ ...local.credentials, generation: 0 }),
+        clusterKeys: new Cell(listHeldKeys(local.membership.clusterKey)),
       },
     } as unknown as NodeContext;
     return { ...context, content: await startBlobs(context) };

@@ -6,6 +6,7 @@ import { plantedNotificationBugs } from "../../sim/cluster/planted-notification-
 import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
+import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
@@ -17,6 +18,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedObjectBugs,
     ...plantedNotificationBugs,
     ...plantedFailoverBugs,
+    ...plantedRotationBugs,
     ...plantedRunnerBugs,
     ...plantedStorageBugs,
     ...plantedReplicationBugs,

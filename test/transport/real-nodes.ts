@@ -64,10 +64,8 @@ export function startJoinService(
   return new JoinService({
     network,
     credentials: () => holds,
-    clusterKey: () => key,
     findKey: () => key,
     voters: () => [network.self],
-    keyHolders: () => [network.self],
     isMember: () => true,
     now: Date.now,
     lifetimeMs: 3_600_000,

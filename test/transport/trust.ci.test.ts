@@ -19,7 +19,6 @@ import type { NodeAdmission } from "../../src/transport/io/join/join-messages.ts
 import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
-import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   caFingerprint,
@@ -76,13 +75,11 @@ async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
   const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
   const seed = await startNode(t, { identity, credentials });
   const admissions: NodeAdmission[] = [];
-  const keyHolders = new Set<NodeId>();
   const formerMembers = new Set<NodeId>();
   const joinService = startJoinService(seed.network, {
     identity,
     holds: { ...credentials, ...damage },
     voters: () => [self],
-    keyHolders: () => [...keyHolders],
     isMember: (node) => !formerMembers.has(node),
     admit: async (admission) => {
       admissions.push(admission);
@@ -92,7 +89,7 @@ async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
       return [{ nodeId: self, address: seed.address }];
     },
   });
-  return { ...seed, credentials, admissions, keyHolders, formerMembers, joinService };
+  return { ...seed, credentials, admissions, formerMembers, joinService };
 }
 
 /** Two nodes of one cluster that know nothing of each other yet. */
@@ -505,41 +502,6 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   seed.formerMembers.add(network.self);
   await t.rejects(joinService.renew({ publicKeyPem }, { signal: soon() }), {
     code: "not_admitted",
-  });
-});
-
-t.test("the cluster key is shared only with voters and is validated on receipt", async (t) => {
-  const { seed, other } = await startTwo(t);
-  other.addMember(seed);
-  seed.addMember(other);
-  const { identity, credentials, network } = other;
-  const joinService = startJoinService(network, {
-    identity,
-    holds: credentials,
-    admit: () => Promise.reject(new Error("unexpected")),
-    voters: () => [seed.network.self],
-  });
-  await t.rejects(joinService.fetchClusterKey({ signal: soon() }), {
-    code: "not_admitted",
-    message: /Only voters/,
-  });
-  seed.keyHolders.add(network.self);
-  const { clusterKeyPem, caKeyPem } = seed.credentials;
-  t.same(await joinService.fetchClusterKey({ signal: soon() }), { clusterKeyPem, caKeyPem });
-  t.same(await joinService.findKeyHolders([seed.network.self, network.self], { signal: soon() }), [
-    seed.network.self,
-  ]);
-  const foreign = await createClusterCredentials({
-    clusterId: "c1",
-    self: network.self,
-    nowMs: Date.now(),
-  });
-  t.throws(() => decodeClusterKey(encodeClusterKey(foreign), credentials), {
-    message: /is invalid/,
-  });
-  const mixed = { clusterKeyPem, caKeyPem: foreign.caKeyPem };
-  t.throws(() => decodeClusterKey(encodeClusterKey(mixed), credentials), {
-    message: /is invalid/,
   });
 });
 

@@ -4,6 +4,7 @@ import type { routes as backup } from "./cluster/backup.ts";
 import type { routes as capacity } from "./cluster/capacity.ts";
 import type { routes as cluster } from "./cluster/cluster.ts";
 import type { routes as clusterBackup } from "./cluster/cluster-backup.ts";
+import type { routes as keyRotation } from "./cluster/key-rotation.ts";
 import type { routes as nodes } from "./cluster/nodes.ts";
 import type { routes as objectBackup } from "./cluster/object-backup.ts";
 import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
@@ -75,6 +76,7 @@ type Resources = {
   images: typeof images;
   ingress: typeof ingress;
   jobs: typeof jobs;
+  keyRotation: typeof keyRotation;
   logs: typeof logs;
   metrics: typeof metrics;
   namespaces: typeof namespaces;

@@ -9,6 +9,7 @@ const load = {
   hook: () => import("../commands/cluster/node-hook.ts"),
   rebalance: () => import("../commands/cluster/rebalance.ts"),
   reboot: () => import("../commands/cluster/reboot.ts"),
+  rotateKey: () => import("../commands/cluster/rotate-key.ts"),
   list: () => import("../commands/observe/list.ts"),
 };
 
@@ -73,6 +74,7 @@ export function addNodeCommands(program: Command): void {
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
   addRebootCommand(node);
+  addRotateKeyCommand(node);
   addAddressCommands(node);
   addHookCommands(node);
   addRebalanceCommand(program);
@@ -91,6 +93,17 @@ function addRebootCommand(node: Command): void {
       .option(...yesFlag),
     async (session, [names], options) =>
       (await load.reboot()).rebootNodes(session, stringList(names), options),
+  );
+}
+
+function addRotateKeyCommand(node: Command): void {
+  clientAction(
+    node
+      .command("rotate-key")
+      .description("replace the cluster key and CA on all nodes, or continue doing so")
+      .option("--status", "only show the rotation, and what earlier keys could decrypt")
+      .option("-y, --yes", "revoke all older tokens and skip nodes that are down, without asking"),
+    async (session, _, options) => (await load.rotateKey()).rotateKey(session, options),
   );
 }
 

@@ -4,6 +4,7 @@ import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { drainNode, StuckDrainError } from "../commands/cluster/node.ts";
+import { formatKeyHolderNotice } from "../output/key-holder-notice.ts";
 import { formatStrandedData } from "../output/stranded-data.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -81,10 +82,10 @@ async function remove(options: LeaveOptions, { signal, note }: Session): Promise
   const deadlineMs = clock.monotonic() + timeoutMs;
   while (!isRemoved()) {
     try {
-      const left = formatStrandedData(
-        await client.call("removeNode", { params: { node: name }, query, signal }),
-      );
+      const removal = await client.call("removeNode", { params: { node: name }, query, signal });
+      const left = formatStrandedData(removal);
       if (left !== "") note(left);
+      if (removal.heldKey) note(formatKeyHolderNotice(name));
       return;
     } catch (error) {
       const isFinal = codeOf(error) === "conflict" || clock.monotonic() > deadlineMs;

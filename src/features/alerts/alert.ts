@@ -24,6 +24,7 @@ export const alertReasons = {
   address_hook_failed: "The hook that directs clients to the ready nodes fails.",
   address_suspended: "A restored public address stays unused until it is set again.",
   keepalived_missing: "A node lacks keepalived, so it cannot hold the floating address.",
+  key_rotation_stuck: "A rotation of the cluster key has not ended after 15 minutes.",
   node_hook_failed: "The node hook fails, or its last host did not join or took no waiting task.",
   data_lost: "A service's data has disappeared, or its node was removed.",
   primary_down: "A volume's primary has failed, and no standby has taken over yet.",

@@ -24,6 +24,7 @@ import {
 } from "./context.ts";
 import { detectImageAlerts } from "./image-alerts.ts";
 import { detectExpiredJobs, detectFailedRun, detectOverdueRun } from "./job-alerts.ts";
+import { detectKeyRotationAlerts } from "./key-rotation-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
 import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
@@ -156,6 +157,7 @@ export class AlertEvaluator {
       ...detectClassAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
+      ...detectKeyRotationAlerts(context),
       ...detectNodeHookAlerts(context),
       ...detectTokenAlerts(context),
       ...detectAddressAlerts(context),

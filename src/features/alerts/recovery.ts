@@ -50,6 +50,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   address_hook_failed: durable,
   address_suspended: durable,
   keepalived_missing: nodeHasRechecked,
+  key_rotation_stuck: ({ state }) => state.keyring?.rotation === undefined,
   node_hook_failed: durable,
   data_lost: durable,
   primary_down: hasVolumeRecovered,

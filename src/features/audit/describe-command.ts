@@ -153,6 +153,11 @@ function describeClusterCommand(
         ]),
       ];
     }
+    case "rotate_key": {
+      const { step } = command;
+      const ids = step.kind === "consent" ? step.ids : [];
+      return [createRecord("rotate-key", clusterObject, [step.kind, ...ids])];
+    }
     case "put_token":
       return [createRecord("create", tokenObject(command.token.id), describeToken(command.token))];
     case "revoke_token": {
@@ -195,6 +200,7 @@ function describeClusterCommand(
     case "recover":
     case "note_deed":
     case "record_alerts":
+    case "record_key_holders":
     case "record_inspections":
     case "announce_shutdown":
     case "end_shutdown":

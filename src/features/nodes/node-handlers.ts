@@ -19,6 +19,7 @@ import {
   neededVolumesOn,
   storageLeftOn,
 } from "../../model/state/index.ts";
+import { activeGeneration, isKeyHolder } from "../../model/state/keys/keyring.ts";
 import { schedulabilityCommands } from "../../model/state/scheduling/schedulability.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -96,7 +97,15 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
         { kind: "remove_node", nodeId: id, onlyIfUnused: !isForced },
         request,
       );
-      return { index, name, volumes, storage, ...copiesField({ state, observations }, id) };
+      const heldKey = isKeyHolder(state, id, activeGeneration(state));
+      return {
+        index,
+        name,
+        volumes,
+        storage,
+        heldKey,
+        ...copiesField({ state, observations }, id),
+      };
     },
   },
 };

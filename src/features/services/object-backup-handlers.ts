@@ -7,6 +7,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { awaitsErasure } from "../../model/state/claims/claims.ts";
 import { clusterVersionOf, restrictionsMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import { parseSealedKey } from "../../model/state/keys/sealed-key.ts";
 import { exportObjects, toRestoreCommand } from "../../model/state/objects/object-backup.ts";
 import type { SavedObject } from "../../model/state/objects/object-commands.ts";
 import {
@@ -24,7 +25,7 @@ import { exportStorage } from "./storage-backup.ts";
 type Deps = PreviewDeps &
   Pick<NodeContext, "clock" | "state" | "submit"> & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
-    readonly credentials: { readonly clusterPublicKey: string };
+    readonly trust: Pick<NodeContext["trust"], "activeRoot">;
     /** Seals the data key of a Secret for another public key. */
     readonly resealSecret: (secret: ObjectName, key: string, publicKey: string) => string;
     readonly addSavedClasses: (saved: SavedObject) => Promise<SavedObject>;
@@ -62,9 +63,11 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
     permission: { role: "admin" },
     audit: "raft-log",
     handle: async (request, deps) => {
-      const { state, submit, raft, clock, credentials } = deps;
+      const { state, submit, raft, clock, trust } = deps;
       await raft.barrier(request);
       const missing = request.body.objects.filter((saved) => isMissing(state.get(), saved));
+      const { generation, clusterPublicKey } = trust.activeRoot();
+      if (!request.body.dryRun) for (const saved of missing) assertSealedTo(generation, saved);
       const storesClasses = clusterVersionOf(state.get()) >= restrictionsMinVersion;
       for (const saved of missing) {
         const complete = storesClasses ? await deps.addSavedClasses(saved) : saved;
@@ -74,11 +77,20 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
       }
       return {
         created: missing.map(({ object }) => describeObject(object)),
-        publicKey: credentials.clusterPublicKey,
+        publicKey: clusterPublicKey,
+        keyGeneration: generation,
       };
     },
   },
 };
+
+/** A CLI before 0.4 names no generation, so voters would try the wrong key on its Secrets. */
+function assertSealedTo(generation: number, { object, record }: SavedObject): void {
+  if (record?.type !== "values" || record.sealedKey === undefined) return;
+  if (parseSealedKey(record.sealedKey).generation === generation) return;
+  const message = `Cannot restore ${describeObject(object)}: the cluster key was rotated. Restore again, with a CLI as new as the cluster.`;
+  throw new ApiError("conflict", message);
+}
 
 function toLegacyObject(saved: SavedObject): SavedObject {
   return saved.spec ? { ...saved, spec: withoutNewerContainerSettings(saved.spec) } : saved;

@@ -10,6 +10,7 @@ import { encodeStoredFailure } from "../reasons/legacy/state.ts";
 import { parseLegacyWarning, upgradePortProblem } from "../reasons/legacy/warnings.ts";
 import { failureSchema, nodeWarningSchema, pendingReasonSchema } from "../reasons/schemas.ts";
 import { vrrpReportSchema } from "./automation/public-address.ts";
+import { keyReportSchema } from "./keys/keyring.ts";
 import {
   maxAwaitedTasks,
   maxImagePrefetches,
@@ -194,6 +195,7 @@ const reportSchema = z.object({
     .max(maxProbes)
     .optional(),
   replication: replicationReportSchema.exactOptional(),
+  keys: keyReportSchema.exactOptional(),
   vrrp: vrrpReportSchema.exactOptional(),
   tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),

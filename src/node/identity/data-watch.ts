@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { startController } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import { isSegmentName } from "../../raft/io/segment-files.ts";
-import { clusterKeyFileName, saveClusterKey } from "../../transport/io/pki/cluster-key.ts";
+import { clusterKeyFileName, saveHeldKeys } from "../../transport/io/pki/cluster-key.ts";
 import { credentialsFileName, saveCredentials } from "../../transport/io/pki/credentials.ts";
 import { identityFileName, saveIdentity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext, Trust } from "../context.ts";
@@ -15,7 +15,7 @@ type Context = Pick<
   NodeContext,
   "paths" | "identity" | "hasStarted" | "removedBy" | "clock" | "logger" | "resources"
 > & {
-  readonly trust: Pick<Trust, "credentials" | "clusterKey">;
+  readonly trust: Pick<Trust, "credentials" | "clusterKeys">;
 };
 
 /**
@@ -67,8 +67,8 @@ function restoreKeys({ paths: { data }, identity, trust, logger }: Context): voi
   };
   restore(identityFileName, () => saveIdentity(data, identity.privateKey));
   restore(credentialsFileName, () => saveCredentials(data, trust.credentials.get()));
-  const clusterKey = trust.clusterKey.get();
-  if (clusterKey !== undefined) restore(clusterKeyFileName, () => saveClusterKey(data, clusterKey));
+  const keys = trust.clusterKeys.get();
+  if (keys.length > 0) restore(clusterKeyFileName, () => saveHeldKeys(data, keys));
 }
 
 function logWarning(directory: string) {

@@ -21,7 +21,7 @@ import { decodeToken } from "../../transport/index.ts";
 import { joinCluster } from "../../transport/io/join/join.ts";
 import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import {
-  type ClusterKey,
+  type KeyFile,
   loadClusterKey,
   saveClusterKey,
 } from "../../transport/io/pki/cluster-key.ts";
@@ -51,7 +51,7 @@ export type ClusterMembership = {
   readonly isFounder: boolean;
   readonly credentials: Credentials;
   /** The key that admits nodes. Only voters hold it. */
-  readonly clusterKey: ClusterKey | undefined;
+  readonly clusterKey: KeyFile | undefined;
   /** The advertised address, as determined at the first start. */
   readonly address: string | undefined;
 };

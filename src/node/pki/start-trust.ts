@@ -1,11 +1,6 @@
 import { Cell } from "../../lib/index.ts";
-import { timeoutSignal } from "../../lib/io/system.ts";
 import { JoinService } from "../../transport/io/join/join-service.ts";
-import {
-  type ClusterKey,
-  dropClusterKey,
-  saveClusterKey,
-} from "../../transport/io/pki/cluster-key.ts";
+import { listHeldKeys, saveHeldKeys } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { LocalContext, NodeContext, Trust } from "../context.ts";
 import { listListeningHosts } from "../identity/advertise-address.ts";
@@ -14,8 +9,8 @@ import { proxyConfiguration } from "../start-proxy.ts";
 import { createNodeAdmitter } from "./admit.ts";
 import { startCertificateLoop } from "./certificate-loop.ts";
 import { startClusterKeyLoop } from "./cluster-key-loop.ts";
-
-const keyCheckTimeoutMs = 2_000;
+import { createKeyCipher } from "./key-cipher.ts";
+import { KeyExchange } from "./key-exchange.ts";
 
 /** Starts the node's PKI: the join service, certificate renewal and cluster key distribution. */
 export function startTrust(
@@ -24,7 +19,11 @@ export function startTrust(
   const { self, settings, paths, membership, identity, state, clock, logger, resources } = context;
   const { libp2p: network, raft, proxy, submit, tokenClock } = context;
   const credentials = new Cell(context.credentials);
-  const clusterKey = new Cell<ClusterKey | undefined>(membership.clusterKey);
+  const clusterKeys = new Cell(listHeldKeys(membership.clusterKey));
+  const activeRoot = () => {
+    const { generation = 0, clusterPublicKey, caPem } = credentials.get();
+    return state.get().keyring?.active ?? { generation, clusterPublicKey, caPem };
+  };
   resources.defer(credentials.subscribe(() => network.useCredentials(credentials.get())));
   const duplicates = new DuplicateNodeTracker(clock, state);
   const joinService = new JoinService({
@@ -32,24 +31,22 @@ export function startTrust(
     network,
     identity,
     credentials: () => credentials.get(),
-    clusterKey: () => clusterKey.get(),
-    findKey: () => clusterKey.get(),
+    findKey: (publicKey) => clusterKeys.get().find((key) => key.clusterPublicKey === publicKey),
     voters: () => raft.status.get().voters,
-    keyHolders: () => [...raft.status.get().voters, ...raft.status.get().learners],
     isMember: (node) => state.get().nodes.has(node),
     admit: createNodeAdmitter({ state, submit, now: (tokenId) => tokenClock.now(tokenId) }),
     now: () => clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });
+  const custody = { self, state, status: raft.status, keys: clusterKeys, clock };
+  const cipher = createKeyCipher(identity, context.credentials.clusterId);
   const keyLoop = resources.use(
     startClusterKeyLoop({
-      self,
-      status: raft.status,
-      clusterKey,
-      joinService,
-      save: (key) => saveClusterKey(paths.data, key),
-      drop: () => dropClusterKey(paths.data),
-      clock,
+      ...custody,
+      exchange: new KeyExchange({ ...custody, network, cipher }),
+      firstRoot: activeRoot,
+      save: (keys) => saveHeldKeys(paths.data, keys),
+      saveState: () => raft.saveApplied(),
       logger: logger.child({ part: "trust" }),
     }),
   );
@@ -76,12 +73,9 @@ export function startTrust(
     ],
     credentials,
     rootsRevision: certificateLoop.rootsRevision,
-    clusterKey,
-    mayVote: async (nodes, { signal }) => {
-      // A leader that has lost the key itself must not block promotions.
-      if (clusterKey.get() === undefined) return true;
-      const timeout = timeoutSignal(keyCheckTimeoutMs, signal);
-      return (await joinService.findKeyHolders(nodes, { signal: timeout })).length === nodes.length;
-    },
+    activeRoot,
+    clusterKeys,
+    addKey: keyLoop.addKey,
+    mayVote: keyLoop.mayVote,
   };
 }

@@ -78,6 +78,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly replication?: ReadableCell<NodeReport["replication"]>;
+  readonly keys?: ReadableCell<NodeReport["keys"]>;
   readonly vrrp?: ReadableCell<NodeReport["vrrp"]>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
@@ -144,6 +145,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     const addresses = portAddresses.get();
     const used = usage.get();
     const replication = options.replication?.get();
+    const keys = options.keys?.get();
     const vrrp = options.vrrp?.get();
     const { appliedIndex, feeder } = log.get();
     return {
@@ -167,6 +169,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
       ...omitIfEmpty("volumes", selectGossipedProbes(state.get(), options.volumes?.get() ?? [])),
       ...(replication && { replication }),
+      ...(keys && { keys }),
       ...(vrrp && { vrrp }),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
@@ -205,6 +208,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     ...[
       options.volumes,
       options.replication,
+      options.keys,
       options.vrrp,
       options.upgrade,
       options.discovery,

@@ -18,6 +18,7 @@ import { blobWarnings } from "./blob-warning.ts";
 import { clockWarnings } from "./clock-warning.ts";
 import { diskWarnings } from "./disk-warning.ts";
 import { type HostMeter, watchUsage } from "./host-usage.ts";
+import { reportKeys } from "./key-report.ts";
 import { linkWarnings } from "./link-warning.ts";
 import { createEcho } from "./mtu-probe.ts";
 import { watchPathMtu } from "./mtu-watch.ts";
@@ -114,6 +115,7 @@ export async function startReporting(
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
       replication: sources.replication,
+      keys: reportKeys(context.trust),
       vrrp: sources.vrrp,
       upgrade: sources.upgrade,
       images,

@@ -41,6 +41,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !sameValue(report.images, last.images) ||
     !sameValue(report.volumes, last.volumes) ||
     !sameValue(selectPoolFacts(report), selectPoolFacts(last)) ||
+    !sameValue(report.keys, last.keys) ||
     !sameValue(report.vrrp, last.vrrp) ||
     report.isDialOutOnly !== last.isDialOutOnly ||
     report.lacksPodFilter !== last.lacksPodFilter ||

@@ -1,12 +1,19 @@
 import { generateKeyPairSync } from "node:crypto";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
+import {
+  openEnvelope,
+  resealKey,
+  sealEnvelope,
+} from "../../../src/features/secrets/io/envelope.ts";
 import { GrantedKeys } from "../../../src/features/secrets/io/granted-keys.ts";
 import { KeyService } from "../../../src/features/secrets/io/key-service.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";
+import { activeGeneration } from "../../../src/model/state/keys/keyring.ts";
+import { dataKeyId, formatResealedKey } from "../../../src/model/state/keys/sealed-key.ts";
+import { replaceSealedKeys } from "../../../src/model/state/keys/sealed-state.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
@@ -20,7 +27,11 @@ function keyPair() {
   const { d = "", x = "" } = generateKeyPairSync("ed25519").privateKey.export({ format: "jwk" });
   return { seed: Buffer.from(d, "base64url"), publicKey: Buffer.from(x, "base64url") };
 }
+function rootOf(generation: number, { publicKey }: ReturnType<typeof keyPair>) {
+  return { generation, clusterPublicKey: publicKey.toString("base64url"), caPem: "" };
+}
 const cluster = keyPair();
+const rotated = keyPair();
 const keys = { n1: keyPair(), n2: keyPair(), n3: keyPair() };
 const envelope = sealEnvelope(db, plain, cluster.publicKey);
 
@@ -49,8 +60,11 @@ function members(t: Test, directory = shortDirectory(t)) {
       grants,
       ownSeed: keys[name].seed,
       publicKeyOf: (node) => keys[node as string as typeof name].publicKey,
-      clusterPublicKey: cluster.publicKey,
-      clusterSeed: () => (name === "n1" ? cluster.seed : undefined),
+      activeRoot: () => state.get().keyring?.active ?? rootOf(0, cluster),
+      clusterSeed: (generation) => {
+        const isHeld = name === "n1" && generation === activeGeneration(state.get());
+        return isHeld ? [cluster, rotated][generation]?.seed : undefined;
+      },
     });
     return { state, grants, keyService, open: () => keyService.open(db, envelope, options) };
   };
@@ -92,4 +106,37 @@ t.test("a node keeps a granted key across restarts, until its task is stopped", 
   t.same(await alone().open(), plain);
   alone().grants.prune(stateWithTask("stopped"), nodeId("n2"));
   await t.rejects(alone().open(), { code: "no_quorum" });
+});
+
+const resealed = resealKey(db, envelope.key, { seed: cluster.seed, publicKey: rotated.publicKey });
+const resealedEnvelope = {
+  ...envelope,
+  key: formatResealedKey(resealed, 1, dataKeyId(envelope.key)),
+};
+const afterRotation = {
+  ...replaceSealedKeys(stateWithTask("running"), () => resealedEnvelope.key),
+  keyring: { active: rootOf(1, rotated), previous: [], lastGeneration: 1, version: 1 },
+};
+
+t.test("a granted key outlasts a rotation, so a reboot still needs no voter", async (t) => {
+  const directory = shortDirectory(t);
+  const start = members(t, directory);
+  start("n1");
+  const user = start("n2");
+  await user.open();
+  user.grants.prune(afterRotation, nodeId("n2"));
+  const rebooted = members(t, directory)("n2");
+  t.same(await rebooted.keyService.open(db, resealedEnvelope, options), plain);
+});
+
+t.test("an envelope that was read before a rotation opens after it", async (t) => {
+  const start = members(t);
+  const voter = start("n1");
+  voter.state.set(afterRotation);
+  t.same(voter.keyService.openAsVoter(db, envelope), plain);
+  t.same(await start("n2").open(), plain, "on a node that lags");
+  await t.rejects(start("n3").open(), { message: /No task on n3 uses it/ });
+  const fresh = voter.keyService.seal(db, plain);
+  t.same(voter.keyService.openAsVoter(db, fresh), plain);
+  t.throws(() => openEnvelope(db, fresh, cluster.seed), "the old key opens no new value");
 });

@@ -42,7 +42,10 @@ export function createValueSetNodes(
       grants: new GrantedKeys(join(directory, `${name}.keys`), silentLogger),
       ownSeed: seedOf(name),
       publicKeyOf,
-      clusterPublicKey: publicKeyOf("cluster"),
+      activeRoot: () => ({
+        generation: 0,
+        clusterPublicKey: Buffer.from(publicKeyOf("cluster")).toString("base64url"),
+      }),
       clusterSeed: () => (name === voter ? seedOf("cluster") : undefined),
       mayRead: (reader, secret) =>
         mayReadSecret({ state: state.get(), signer: signerOf(name), now: () => 0 }, reader, secret),

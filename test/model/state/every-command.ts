@@ -63,7 +63,8 @@ export function specsIn(namespace: string): readonly ServiceSpec[] {
 type Script = {
   readonly [Kind in Command["kind"]]: (
     state: ClusterState,
-  ) => readonly Omit<CommandOf<Kind>, "kind">[];
+    latest: () => ClusterState,
+  ) => Iterable<Omit<CommandOf<Kind>, "kind">>;
 };
 
 /**
@@ -164,6 +165,23 @@ const script: Script = {
   put_value: () => [
     { value, version: 1, body: { kind: "sealed", key: "a2V5", box: "Ym94" }, nowMs },
   ],
+  record_key_holders: () => [{ nodes: [first, second] }],
+  // No retirement, which revokes the tokens of bystanders.
+  *rotate_key(_state, latest) {
+    const root = (generation: number) => ({
+      generation,
+      clusterPublicKey: `key${generation}`,
+      caPem: "ca",
+    });
+    const version = () => ({ basedOn: latest().keyring?.version ?? 0 });
+    yield { step: { kind: "start", first: root(0), nowMs } };
+    yield { step: { kind: "add", ...version(), root: root(1), holder: first } };
+    yield { step: { kind: "consent", ids: [idle] } };
+    yield { step: { kind: "activate", ...version() } };
+    yield {
+      step: { kind: "reseal", ...version(), keys: [{ ...value, key: "a2V5", resealed: "bmV3" }] },
+    };
+  },
   put_object: () => [
     { object: objectFields(staging), record: { type: "namespace" }, basedOn: 0, nowMs },
     {
@@ -421,6 +439,6 @@ export const commandKinds = Object.keys(script);
 /** The caller applies each command before it takes the next. */
 export function* everyCommand(state: () => ClusterState): Iterable<Command> {
   for (const [kind, make] of Object.entries(script)) {
-    for (const fields of make(state())) yield { kind, ...fields } as Command;
+    for (const fields of make(state(), state)) yield { kind, ...fields } as Command;
   }
 }

@@ -1,12 +1,9 @@
 import t from "tap";
-import { Cell, CodedError, type NodeId, nodeId, silentLogger } from "../../../src/lib/index.ts";
+import { Cell, CodedError, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../../../src/model/state/index.ts";
 import type { Keyring } from "../../../src/model/state/keys/keyring.ts";
 import { startCertificateLoop } from "../../../src/node/pki/certificate-loop.ts";
-import { startClusterKeyLoop } from "../../../src/node/pki/cluster-key-loop.ts";
-import type { RaftStatus } from "../../../src/raft/index.ts";
 import { lacksHost } from "../../../src/transport/io/pki/certificate-hosts.ts";
-import type { ClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import {
   type Credentials,
   createClusterCredentials,
@@ -17,111 +14,7 @@ import { createTrustRoot, listRoots } from "../../../src/transport/io/pki/trust-
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { matchWhole } from "../../match-whole.ts";
 
-const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
-const key: ClusterKey = { clusterKeyPem: "a", caKeyPem: "b" };
-
-function statusOf(voters: readonly NodeId[], learners: readonly NodeId[] = []): RaftStatus {
-  return {
-    ...{ leader: n2, term: 1, commitIndex: 1, appliedIndex: 1, voters },
-    ...{ votersOutgoing: [], learners },
-    ...{ hasQuorum: true, feeder: undefined, isSettled: true, slowWriteMs: 0 },
-  };
-}
-
-function startKeyLoop(options: {
-  readonly holds?: ClusterKey;
-  readonly status: RaftStatus;
-  readonly isKeyAvailable?: boolean;
-}) {
-  const clock = new VirtualClock();
-  const status = new Cell(options.status);
-  const clusterKey = new Cell(options.holds);
-  const events: string[] = [];
-  const others = { isKeyAvailable: options.isKeyAvailable ?? true, holders: [n2, n3] };
-  const loop = startClusterKeyLoop({
-    self: n1,
-    status,
-    clusterKey,
-    joinService: {
-      fetchClusterKey: async () => {
-        if (!others.isKeyAvailable) throw new CodedError("no_quorum", "No voter has the key.");
-        return key;
-      },
-      findKeyHolders: async (nodes) => others.holders.filter((node) => nodes.includes(node)),
-    },
-    save: () => events.push("saved"),
-    drop: () => events.push("dropped"),
-    clock,
-    logger: silentLogger,
-  });
-  return { clock, status, clusterKey, events, others, loop };
-}
-
-t.test("a learner fetches the cluster key and saves it", async (t) => {
-  const { clock, status, clusterKey, events, others, loop } = startKeyLoop({
-    status: statusOf([n2]),
-  });
-  await clock.advance(20_000);
-  t.strictSame(events, [], "a follower does not fetch it");
-  others.isKeyAvailable = false;
-  status.set(statusOf([n2], [n1]));
-  await clock.advance(5_000);
-  t.strictSame(events, []);
-  others.isKeyAvailable = true;
-  await clock.advance(10_000);
-  t.strictSame(events, ["saved"]);
-  t.equal(clusterKey.get(), key);
-  await loop[Symbol.asyncDispose]();
-});
-
-t.test("a voter that cannot get the key raises a warning", async (t) => {
-  const { clock, others, loop } = startKeyLoop({
-    status: statusOf([n1, n2, n3]),
-    isKeyAvailable: false,
-  });
-  t.strictSame(loop.warnings(), []);
-  await clock.advance(5_000);
-  t.strictSame(loop.warnings(), [], "not in the first seconds");
-  // Long enough for a new voter to have fetched it.
-  await clock.advance(60_000);
-  matchWhole(t, loop.warnings(), [{ message: /gives it the cluster key/ }]);
-  others.isKeyAvailable = true;
-  await clock.advance(10_000);
-  t.strictSame(loop.warnings(), []);
-  await loop[Symbol.asyncDispose]();
-});
-
-t.test("a demoted voter deletes the key once a majority of the voters hold it", async (t) => {
-  const { clock, status, clusterKey, events, others, loop } = startKeyLoop({
-    holds: key,
-    status: statusOf([n1, n2, n3]),
-  });
-  others.holders = [];
-  status.set(statusOf([n2, n3, nodeId("n4")]));
-  await clock.advance(120_000);
-  t.strictSame(events, [], "no voter holds it yet");
-  others.holders = [n2];
-  await clock.advance(20_000);
-  t.strictSame(events, [], "one of three is too few");
-  others.holders = [n2, n3];
-  await clock.advance(20_000);
-  t.strictSame(events, ["dropped"]);
-  t.equal(clusterKey.get(), undefined);
-  await loop[Symbol.asyncDispose]();
-});
-
-t.test("a briefly demoted voter keeps the key", async (t) => {
-  const { clock, status, events, loop } = startKeyLoop({ holds: key, status: statusOf([n1, n2]) });
-  for (let round = 0; round < 5; round += 1) {
-    status.set(statusOf([n2]));
-    await clock.advance(20_000);
-    status.set(statusOf([n1, n2]));
-    await clock.advance(20_000);
-  }
-  t.strictSame(events, []);
-  await loop[Symbol.asyncDispose]();
-});
-
+const n1 = nodeId("n1");
 const hourMs = 3_600_000;
 const lifetimeMs = 90 * hourMs;
 

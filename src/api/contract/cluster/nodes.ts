@@ -116,6 +116,8 @@ export const removedNodeSchema = z.object({
   storage: abandonedStorageSchema,
   /** Describes its copies of volumes with snapshots. */
   copies: z.array(z.string()).optional(),
+  /** It has held the cluster key that is in use. */
+  heldKey: z.boolean().optional(),
 });
 
 /** A node's name or full id. */

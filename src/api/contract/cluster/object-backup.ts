@@ -36,6 +36,8 @@ export const routes = {
       created: z.array(z.string()),
       /** The key for which Secrets must be sealed. */
       publicKey,
+      /** Unless it is 0, a sealed key must end with a colon and this number. */
+      keyGeneration: z.int().optional(),
     }),
   },
 } as const satisfies RouteContracts;

@@ -4,6 +4,7 @@ import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/format-changes.ts";
+import { formatKeyHolderNotice } from "../../output/key-holder-notice.ts";
 import { formatStrandedData } from "../../output/stranded-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
@@ -314,6 +315,7 @@ export async function removeNodes(
       continue;
     }
     session.print(`removed ${name}\n${formatStrandedData(removal)}`);
+    if (removal.heldKey) session.note(formatKeyHolderNotice(name));
     const unlisted = copies.filter((copy) => copy.node === name).map((copy) => copy.name);
     if (unlisted.length > 0) {
       session.note(

@@ -51,7 +51,7 @@ export function startRegistries(
   const pinWithLogins: Registries["pin"] = async (image, options) => {
     const { namespace, isFresh, signal } = options;
     const pinned = await access.pin(image, options);
-    if (pinned !== undefined || trust.clusterKey.get() !== undefined) return pinned;
+    if (pinned !== undefined || trust.clusterKeys.get().length > 0) return pinned;
     const { leader } = raft.status.get();
     if (leader === undefined || namespace === undefined) return undefined;
     // A local copy takes precedence.

@@ -49,9 +49,10 @@ export function sendTest(context: Context, receiver: Receiver, options: Abortabl
 
 function createSend({ sealed, trust, clock }: Context): NotifierDeps["send"] {
   return async (receiver, notification, { signal }) => {
-    const credentials = trust.clusterKey.get()
-      ? sealed.open(receiver)
-      : await sealed.openShared(receiver, { signal });
+    const credentials =
+      trust.clusterKeys.get().length > 0
+        ? sealed.open(receiver)
+        : await sealed.openShared(receiver, { signal });
     await sendNotification(receiver.spec, credentials, notification, { clock, signal });
   };
 }

@@ -6,7 +6,7 @@ import { formatBytes } from "../../../lib/units.ts";
 import type { Automation, AutomationName } from "../../../model/state/automation/automation.ts";
 import { describeAutomation } from "../../../model/state/automation/records.ts";
 import type { Envelope } from "../../../model/state/index.ts";
-import { automationKey } from "../sealed-name.ts";
+import { automationKey } from "../../../model/state/keys/sealed-name.ts";
 import type { KeyService } from "./key-service.ts";
 
 type Credentials = Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,8 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import type { Envelope } from "../../../model/state/index.ts";
+import { parseSealedKey } from "../../../model/state/keys/sealed-key.ts";
+import type { SealedName } from "../../../model/state/keys/sealed-name.ts";
 import { seal, unseal } from "../../../transport/io/pki/seal.ts";
-import type { SealedName } from "../sealed-name.ts";
 
 /**
  * Envelope encryption: a secret is encrypted once with a random data key, and only that key is
@@ -51,7 +52,7 @@ function sealKey(name: SealedName, key: Uint8Array, publicKey: Uint8Array): stri
 }
 
 function unsealKey(name: SealedName, key: string, seed: Uint8Array): Uint8Array {
-  return unseal(seed, Buffer.from(key, "base64"), purposeOf(name));
+  return unseal(seed, Buffer.from(parseSealedKey(key).base64, "base64"), purposeOf(name));
 }
 
 function purposeOf({ kind, name }: SealedName): string {

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
 import { removeFileSync, writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
+import { dataKeyId } from "../../../model/state/keys/sealed-key.ts";
 import { keysNeededOn } from "../index.ts";
 
 const grantSchema = z.object({
@@ -22,7 +23,8 @@ type Grant = z.infer<typeof grantSchema>;
 export class GrantedKeys {
   readonly #file: string;
   readonly #logger: Logger;
-  readonly #grants = new Map<string, Grant>();
+  /** By the id of the data key, so that a grant outlasts a rotation of the cluster key. */
+  readonly #grants = new Map<string, Grant & { readonly committedKey: string }>();
 
   constructor(file: string, logger: Logger) {
     this.#file = file;
@@ -31,7 +33,8 @@ export class GrantedKeys {
       const stored = z
         .record(z.string(), grantSchema)
         .parse(JSON.parse(readFileSync(file, "utf8")));
-      this.#grants = new Map(Object.entries(stored));
+      for (const [key, grant] of Object.entries(stored))
+        this.add(key, grant, { isSavedLater: true });
     } catch (error) {
       if (codeOf(error) !== "ENOENT")
         logger.warn({ file }, "key cache unreadable; keys will be requested from voters");
@@ -39,20 +42,20 @@ export class GrantedKeys {
   }
 
   get(committedKey: string): string | undefined {
-    return this.#grants.get(committedKey)?.key;
+    return this.#grants.get(dataKeyId(committedKey))?.key;
   }
 
   add(committedKey: string, grant: Grant, { isSavedLater = false } = {}): void {
-    this.#grants.set(committedKey, grant);
+    this.#grants.set(dataKeyId(committedKey), { ...grant, committedKey });
     if (!isSavedLater) this.save();
   }
 
   prune(state: ClusterState, self: NodeId): void {
     const { size } = this.#grants;
     if (size === 0) return;
-    const needed = keysNeededOn(state, self);
-    for (const [key, { index }] of this.#grants) {
-      if (index <= state.index && !needed.has(key)) this.#grants.delete(key);
+    const needed = new Set(keysNeededOn(state, self).values().map(dataKeyId));
+    for (const [id, { index }] of this.#grants) {
+      if (index <= state.index && !needed.has(id)) this.#grants.delete(id);
     }
     if (this.#grants.size < size) this.save();
   }
@@ -64,9 +67,12 @@ export class GrantedKeys {
 
   /** Only logs failures: a full disk must not prevent a container from starting. */
   save(): void {
+    const entries = this.#grants
+      .values()
+      .map(({ committedKey, ...grant }) => [committedKey, grant]);
     try {
       if (this.#grants.size === 0) removeFileSync(this.#file);
-      else writeFileAtomicSync(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
+      else writeFileAtomicSync(this.#file, JSON.stringify(Object.fromEntries(entries)));
     } catch (error) {
       this.#logger.warn(
         { error: messageOf(error) },

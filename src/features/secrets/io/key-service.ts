@@ -5,9 +5,17 @@ import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { constantTimeEqual } from "../../../lib/io/constant-time.ts";
 import { type Envelope, nodeName, storedValueKey } from "../../../model/state/index.ts";
+import { isRetired, type TrustRoot } from "../../../model/state/keys/keyring.ts";
+import {
+  dataKeyId,
+  formatSealedKey,
+  parseSealedKey,
+} from "../../../model/state/keys/sealed-key.ts";
+import { listSealedKeys } from "../../../model/state/keys/sealed-state.ts";
 import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
+import { findSecretObject } from "../find-envelopes.ts";
 import {
   findShareableEnvelopes,
   keysNeededOn,
@@ -15,7 +23,6 @@ import {
   SecretsError,
   sealedKinds,
 } from "../index.ts";
-import { findSecretObject } from "../sealed-name.ts";
 import { openEnvelope, resealKey, sealEnvelope } from "./envelope.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
 import type { Reader } from "./reader-access.ts";
@@ -48,9 +55,9 @@ type KeyServiceOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
   readonly grants: GrantedKeys;
   readonly ownSeed: Uint8Array;
   readonly publicKeyOf: (node: NodeId) => Uint8Array;
-  readonly clusterPublicKey: Uint8Array;
-  /** Returns undefined unless this node holds the cluster key. */
-  readonly clusterSeed: () => Uint8Array | undefined;
+  readonly activeRoot: () => Pick<TrustRoot, "generation" | "clusterPublicKey">;
+  /** Returns undefined unless this node holds that generation of the cluster key. */
+  readonly clusterSeed: (generation: number) => Uint8Array | undefined;
   readonly mayRead?: (reader: Reader, secret: ObjectName) => boolean;
 };
 
@@ -73,7 +80,9 @@ export class KeyService {
   }
 
   seal(value: SealedName, plain: Uint8Array): Envelope {
-    return sealEnvelope(value, plain, this.#options.clusterPublicKey);
+    const { generation, clusterPublicKey } = this.#options.activeRoot();
+    const { key, box } = sealEnvelope(value, plain, Buffer.from(clusterPublicKey, "base64url"));
+    return { key: formatSealedKey(key, generation), box };
   }
 
   async open(
@@ -97,9 +106,9 @@ export class KeyService {
     { key, box }: Envelope,
     { proof, signal }: Abortable & { readonly proof?: string | undefined },
   ): Promise<Uint8Array> {
-    const { grants, ownSeed, state, clusterSeed } = this.#options;
+    const { grants, ownSeed, state } = this.#options;
     const known = grants.get(key);
-    if (clusterSeed() !== undefined || (known ?? proof) === undefined)
+    if (this.#findSeed(key) !== undefined || (known ?? proof) === undefined)
       return this.openAsVoter(value, { key, box });
     const request = { value, key, index: state.get().index, proof };
     const own = known ?? z.string().parse(await this.#queryVoters(request, { signal }));
@@ -121,7 +130,8 @@ export class KeyService {
    * cluster key.
    */
   openAsVoter(value: SealedName, envelope: Envelope): Buffer {
-    return openEnvelope(value, envelope, this.#clusterSeed());
+    const { key, seed } = this.#requireSeed(envelope.key);
+    return openEnvelope(value, { key, box: envelope.box }, seed);
   }
 
   /**
@@ -143,14 +153,29 @@ export class KeyService {
   /**
    * Reseals an envelope for a backup. Not offered to other nodes, which could supply their own key.
    */
-  sealFor(publicKey: Uint8Array, value: SealedName, { key, box }: Envelope): Envelope {
-    return { key: resealKey(value, key, { seed: this.#clusterSeed(), publicKey }), box };
+  sealFor(publicKey: Uint8Array, value: SealedName, envelope: Envelope): Envelope {
+    const { key, seed } = this.#requireSeed(envelope.key);
+    return { key: resealKey(value, key, { seed, publicKey }), box: envelope.box };
   }
 
-  #clusterSeed(): Uint8Array {
-    const { clusterSeed, voters, state, network } = this.#options;
-    const seed = clusterSeed();
-    if (seed !== undefined) return seed;
+  /** A caller may have read its envelope before a rotation. The state has the same data key resealed. */
+  #toCurrentKey(key: string): string {
+    const state = this.#options.state.get();
+    const { generation, id } = parseSealedKey(key);
+    if (!isRetired(state, generation)) return key;
+    return listSealedKeys(state).find((entry) => dataKeyId(entry.key) === id)?.key ?? key;
+  }
+
+  #findSeed(sealedKey: string) {
+    const key = this.#toCurrentKey(sealedKey);
+    const seed = this.#options.clusterSeed(parseSealedKey(key).generation);
+    return seed && { key, seed };
+  }
+
+  #requireSeed(sealedKey: string) {
+    const { voters, state, network } = this.#options;
+    const found = this.#findSeed(sealedKey);
+    if (found !== undefined) return found;
     const others = voters().filter((node) => node !== network.self);
     const names = others.map((node) => nodeName(state.get(), node)).join(", ");
     const remedy = names === "" ? "See: skein status" : `Use a voter: ${names}.`;
@@ -160,8 +185,9 @@ export class KeyService {
   #handle(from: NodeId, { value, key, other, proof }: KeyRequest): string | boolean {
     const { network, publicKeyOf, mayRead } = this.#options;
     const state = this.#options.state.get();
-    const seed = this.#clusterSeed();
-    const envelope = findShareableEnvelopes(state, value).find((each) => each.key === key);
+    const envelope = findShareableEnvelopes(state, value).find(
+      (stored) => dataKeyId(stored.key) === dataKeyId(key),
+    );
     if (envelope === undefined) {
       throw new SecretsError(
         "not_found",
@@ -169,10 +195,7 @@ export class KeyService {
       );
     }
     if (other !== undefined) {
-      return constantTimeEqual(
-        openEnvelope(value, envelope, seed),
-        openEnvelope(value, other, seed),
-      );
+      return constantTimeEqual(this.openAsVoter(value, envelope), this.openAsVoter(value, other));
     }
     if (proof !== undefined) {
       const secret = findSecretObject(state, value);
@@ -181,21 +204,21 @@ export class KeyService {
           "forbidden",
           "The client's token may not read it. Ask an admin for another token.",
         );
-    } else if (from !== network.self && !keysNeededOn(state, from).has(key)) {
+    } else if (from !== network.self && !keysNeededOn(state, from).has(envelope.key)) {
       throw new SecretsError(
         "forbidden",
         `No task on ${nodeName(state, from)} uses it. A task that was just placed there retries automatically.`,
       );
     }
-    return resealKey(value, key, { seed, publicKey: publicKeyOf(from) });
+    return this.sealFor(publicKeyOf(from), value, envelope).key;
   }
 
   /**
    * Queries all voters in parallel and takes the first response, so a failed voter causes no delay.
    */
   async #queryVoters(request: KeyRequest, { signal }: Abortable): Promise<unknown> {
-    const { network, voters, clusterSeed, state } = this.#options;
-    if (clusterSeed() !== undefined) return this.#handle(network.self, request);
+    const { network, voters, state } = this.#options;
+    if (this.#findSeed(request.key) !== undefined) return this.#handle(network.self, request);
     const { kind, name } = request.value;
     const payload = { ...request, value: { kind, name } };
     const failures: string[] = [];

@@ -15,6 +15,7 @@ import {
   taskTemplateContext,
   type ValueReference,
 } from "../../../model/state/index.ts";
+import { secretObjectKey } from "../../../model/state/keys/sealed-name.ts";
 import { type ObjectName } from "../../../model/state/objects/stored-object.ts";
 import { valueSetsInBlobs } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -28,7 +29,6 @@ import {
   withMountedFiles,
   withRewrittenPaths,
 } from "../index.ts";
-import { secretObjectKey } from "../sealed-name.ts";
 import { sealedSettingsTarget, unsealSettings } from "../sealed-settings.ts";
 import { createAutomationCredentials } from "./automation-credentials.ts";
 import { GrantedKeys } from "./granted-keys.ts";
@@ -153,11 +153,11 @@ function startKeyService(context: NodeContext, grants: GrantedKeys) {
       assert(publicKey?.type === "Ed25519", "node ids are Ed25519 keys");
       return publicKey.raw;
     },
-    clusterPublicKey: Buffer.from(context.credentials.clusterPublicKey, "base64url"),
+    activeRoot: () => trust.activeRoot(),
     mayRead: (reader, secret) =>
       mayReadSecret({ ...verifier, state: context.state.get() }, reader, secret),
-    clusterSeed: () => {
-      const key = trust.clusterKey.get();
+    clusterSeed: (generation) => {
+      const key = trust.clusterKeys.get().find((held) => held.generation === generation);
       return key && clusterKeySeed(key);
     },
   });

@@ -5,12 +5,12 @@ import { buffer } from "node:stream/consumers";
 import { pack, unpack } from "msgpackr";
 import { z } from "zod";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { secretObjectKey } from "../../../model/state/keys/sealed-name.ts";
 import { describeObject, type ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { ValueSetRecord } from "../../../model/state/secrets/value-set-record.ts";
 import type { ValueSet } from "../../../model/state/secrets/value-sets.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { SecretsError } from "../errors.ts";
-import { secretObjectKey } from "../sealed-name.ts";
 import type { ValueSetContent, ValueSets } from "../value-sets.ts";
 import type { KeyService } from "./key-service.ts";
 

@@ -24,6 +24,7 @@ import { withoutStorageOn } from "../volumes/storage-changes.ts";
 import { recordEligibility, recordJoin, recordRelease } from "./apply-added-nodes.ts";
 import { recordPlainHosts } from "./apply-https.ts";
 import { countInterruptions } from "./apply-jobs.ts";
+import { withoutKeyHolders } from "./apply-keys.ts";
 import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
 
 export function bootstrap(
@@ -275,7 +276,14 @@ function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterS
     [...new Set(nodeIds)].flatMap((node) => tasksOnNode(state, node)),
   );
   return withoutStorageOn(
-    { ...state, services, nodes: nodes.finish(), tasks: tasks.finish(), removedNodes, volumeHomes },
+    {
+      ...withoutKeyHolders(state, nodeIds),
+      services,
+      nodes: nodes.finish(),
+      tasks: tasks.finish(),
+      removedNodes,
+      volumeHomes,
+    },
     nodeIds,
   );
 }

@@ -19,6 +19,7 @@ import { markVolume, reconcileClaims } from "./apply-claims.ts";
 import { updateClusterBackup } from "./apply-cluster-backup.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
+import { recordKeyHolders, rotateKey, usesRetiredKey } from "./apply-keys.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
   admitNode,
@@ -72,6 +73,10 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
     clusterVersionOf(before) >= reservedPortsMinVersion &&
     checkReservedPorts(command, { state: before });
   if (portRefusal) return { state: { ...before, index }, outcome: portRefusal };
+  if (usesRetiredKey(before, command)) {
+    const message = "The cluster key was rotated while this change was on its way. Try again.";
+    return rejected({ ...before, index }, "stale", message);
+  }
   const result = reconcileGroups(before, command, applyCommand({ ...before, index }, command));
   const applied = reconcileAlerts(before, command, reconcileObjects(before, result));
   const cause = toServiceCommand(command);
@@ -156,6 +161,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return updateVolumeGroup(state, command);
     case "mark_volume":
       return markVolume(state, command);
+    case "rotate_key":
+      return rotateKey(state, command);
+    case "record_key_holders":
+      return recordKeyHolders(state, command);
     case "put_token":
       return putToken(state, command);
     case "revoke_token":

@@ -83,6 +83,8 @@ export const affinityTimeoutMinVersion = 8;
 export const shutdownMinVersion = 8;
 /** A node can extend its leases for a restart of its daemon. */
 export const leaseExtensionMinVersion = 8;
+/** The cluster key can be rotated, and its holders are recorded. */
+export const keyRotationMinVersion = 8;
 /** The cluster can have a public address. */
 const publicAddressMinVersion = 8;
 /** Routes and ports can have allow-lists, and routes forward authentication. */
@@ -411,6 +413,11 @@ const versionGates: readonly {
     rules: shutdownMinVersion,
     name: "A planned shutdown",
     appliesTo: ({ kind }) => kind === "announce_shutdown" || kind === "end_shutdown",
+  },
+  {
+    rules: keyRotationMinVersion,
+    name: "Rotating the cluster key",
+    appliesTo: ({ kind }) => kind === "rotate_key" || kind === "record_key_holders",
   },
   {
     rules: leaseExtensionMinVersion,

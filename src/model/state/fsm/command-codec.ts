@@ -10,6 +10,7 @@ import type { Authority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
+import { keyCommandSchemas } from "../keys/key-commands.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
 import { groupCommandSchemas } from "../replication/group-commands.ts";
@@ -47,6 +48,7 @@ const tokenSchema = z.object({
   publicKey: z.string().length(43).optional(),
   expiresAtMs: z.number(),
   usesLeft: z.number().int().optional(),
+  keyGeneration: z.int().positive().optional(),
   createdAtMs: z.number(),
 });
 
@@ -273,6 +275,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...schedulingCommandSchemas,
   ...storageCommandSchemas,
   clusterBackupCommandSchema,
+  ...keyCommandSchemas,
   ...automationCommandSchemas,
   recordAlertsSchema,
   ...groupCommandSchemas,

@@ -17,6 +17,7 @@ import type {
 } from "../cluster-state.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
+import type { KeyCommand } from "../keys/key-commands.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
@@ -169,6 +170,7 @@ export type Command =
   | RecordAlertsCommand
   | ClusterBackupCommand
   | GroupCommand
+  | KeyCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
   /** The scheduler's plan. It is rejected as stale if a service in `basedOn` has changed. */

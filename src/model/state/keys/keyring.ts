@@ -9,8 +9,8 @@ export const trustRootSchema = z.object({
   /** Ed25519, raw, base64url. */
   clusterPublicKey: z.string().max(64),
   caPem: z.string().max(4_096),
-  /** This CA, signed by the one that was active when it was created. */
-  crossSignedPem: z.string().max(4_096).optional(),
+  /** Signatures of earlier keys that lead to this one, for a node that has missed rotations. */
+  endorsements: z.array(z.string().max(256)).max(8).optional(),
 });
 
 /** One generation of the cluster key and the CA. */
@@ -42,21 +42,41 @@ export type Keyring = {
 /** A member that may have received the private keys up to a generation. */
 export type KeyHolder = { readonly nodeId: NodeId; readonly generation: number };
 
-/** What a node has stored durably and passed to its proxy, as generations. */
-export type TrustReport = {
-  readonly trusted: readonly number[];
-  /** The root that signed the node's certificates. */
-  readonly issuer: number;
-};
+export const keyReportSchema = z.object({
+  /** The version of the keyring whose roots and certificates are on its disk and in its proxy. */
+  version: z.int(),
+  /** The generations whose private keys are on its disk. */
+  held: z.array(z.int()).readonly(),
+});
 
-/** `held` lists the private keys on the node's disk. */
-export type KeyReport = TrustReport & { readonly held: readonly number[] };
+export type KeyReport = Readonly<z.infer<typeof keyReportSchema>>;
+
+type WithKeys = { readonly keyring?: Keyring; readonly keyHolders?: readonly KeyHolder[] };
 
 /** Oldest first. */
 export function trustedRoots({ previous, active, next }: Keyring): readonly TrustRoot[] {
   return next === undefined ? [...previous, active] : [...previous, active, next];
 }
 
-export function activeGeneration({ keyring }: { readonly keyring?: Keyring }): number {
+export function activeGeneration({ keyring }: WithKeys): number {
   return keyring?.active.generation ?? 0;
+}
+
+/** Whether a key was retired or discarded. False for one that this state is too old to know. */
+export function isRetired({ keyring }: WithKeys, generation: number): boolean {
+  if (keyring === undefined || generation > keyring.lastGeneration) return false;
+  return !trustedRoots(keyring).some((root) => root.generation === generation);
+}
+
+/** Such a token is revoked when its root is retired. */
+export function pinsOldRoot(state: WithKeys, token: { readonly keyGeneration?: number }): boolean {
+  return (token.keyGeneration ?? 0) < activeGeneration(state);
+}
+
+export function isKeyHolder(
+  { keyHolders = [] }: WithKeys,
+  node: NodeId,
+  generation: number,
+): boolean {
+  return keyHolders.some((holder) => holder.nodeId === node && holder.generation >= generation);
 }

@@ -1,8 +1,6 @@
-// The server side of joining: admits nodes, renews their certificates and shares the cluster key
-// among voters.
+// The server side of joining: admits nodes and renews their certificates.
 
 import type { Connection, Stream } from "@libp2p/interface";
-import { peerIdFromString } from "@libp2p/peer-id";
 import { z } from "zod";
 import {
   type Abortable,
@@ -18,12 +16,7 @@ import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import type { Libp2pNetwork } from "../libp2p-network.ts";
 import { hostsSchema } from "../pki/certificate-hosts.ts";
-import {
-  type ClusterKey,
-  clusterKeySeed,
-  decodeClusterKey,
-  encodeClusterKey,
-} from "../pki/cluster-key.ts";
+import { type ClusterKey, clusterKeySeed } from "../pki/cluster-key.ts";
 import {
   type Credentials,
   checkTlsKey,
@@ -35,7 +28,7 @@ import {
 } from "../pki/credentials.ts";
 import type { Identity } from "../pki/identity.ts";
 import { createNodeSigner } from "../pki/node-signer.ts";
-import { seal, unseal } from "../pki/seal.ts";
+import { unseal } from "../pki/seal.ts";
 import { listRoots } from "../pki/trust-roots.ts";
 import { serveUnaryRequest } from "../unary-request.ts";
 import { joinProtocol, unauthenticatedLimits } from "../unauthenticated-peers.ts";
@@ -52,7 +45,6 @@ import {
 /** Forwards a join request from a non-voter to a voter. */
 const admitProtocol = "/skein/admit/1";
 const renewProtocol = "/skein/renew/1";
-const clusterKeyProtocol = "/skein/cluster-key/1";
 
 /** Timeout for one voter, including the Raft commit. */
 const voterTimeoutMs = 10_000;
@@ -75,11 +67,6 @@ const renewSchema = z.object({
   hosts: hostsSchema.optional(),
   ...rootSelector,
 });
-const keyRequestSchema = z.object({ kind: z.enum(["get", "has"]) });
-const keyResponseSchema = z.object({
-  hasKey: z.boolean(),
-  sealed: z.instanceof(Uint8Array).optional(),
-});
 
 type ForwardedJoin = z.infer<typeof forwardedJoinSchema>;
 type CertificateRequest = z.infer<typeof renewSchema>;
@@ -95,14 +82,10 @@ export type JoinServiceOptions = {
   readonly network: Libp2pNetwork;
   readonly identity: Identity;
   readonly credentials: () => Credentials;
-  /** Returns the cluster key if this node holds it, as voters do. */
-  readonly clusterKey: () => ClusterKey | undefined;
   /** Returns the private keys of a root if this node holds them, as voters do. */
   readonly findKey: (clusterPublicKey: string) => ClusterKey | undefined;
   /** Returns the voters known to this node. */
   readonly voters: () => readonly NodeId[];
-  /** Returns the nodes that may receive the cluster key: voters and those about to be promoted. */
-  readonly keyHolders: () => readonly NodeId[];
   readonly isMember: (node: NodeId) => boolean;
   /**
    * Commits the admission and returns the members. Rejects with a CodedError such as
@@ -141,7 +124,6 @@ export class JoinService {
         );
       return packr.pack(await this.#issue(from, renewSchema.parse(packr.unpack(body))));
     });
-    network.handle(clusterKeyProtocol, async (from, body) => this.#handleKeyRequest(from, body));
     this.#serveJoinProtocol();
   }
 
@@ -151,34 +133,6 @@ export class JoinService {
       return await this.#issue(this.#options.identity.nodeId, request);
     const body = packr.pack(request);
     return await this.#requestFromVoters(renewProtocol, body, { signal, schema: issuedSchema });
-  }
-
-  /** Fetches the cluster key from a voter. @throws CodedError `no_quorum` */
-  async fetchClusterKey({ signal }: Abortable): Promise<ClusterKey> {
-    const { identity, credentials } = this.#options;
-    const schema = keyResponseSchema.required({ sealed: true });
-    const body = packr.pack({ kind: "get" });
-    const { sealed } = await this.#requestFromVoters(clusterKeyProtocol, body, { signal, schema });
-    const seed = identity.privateKey.raw.subarray(0, 32);
-    const { clusterId } = credentials();
-    return decodeClusterKey(unseal(seed, sealed, keyPurpose(clusterId)), credentials());
-  }
-
-  /** Returns the nodes that report holding the cluster key. */
-  async findKeyHolders(
-    nodes: readonly NodeId[],
-    { signal }: Abortable,
-  ): Promise<readonly NodeId[]> {
-    const bounded = timeoutSignal(voterTimeoutMs, signal);
-    const requests = nodes.map(async (node): Promise<NodeId | undefined> => {
-      const body = packr.pack({ kind: "has" });
-      const reply = await this.#options.network.request(node, clusterKeyProtocol, body, {
-        signal: bounded,
-      });
-      return keyResponseSchema.parse(packr.unpack(reply)).hasKey ? node : undefined;
-    });
-    const responses = await Promise.all(requests.map((each) => each.catch(() => undefined)));
-    return responses.filter((node) => node !== undefined);
   }
 
   #serveJoinProtocol(): void {
@@ -298,27 +252,6 @@ export class JoinService {
     });
   }
 
-  #handleKeyRequest(from: NodeId, body: Uint8Array): Uint8Array {
-    const { clusterKey, keyHolders, credentials } = this.#options;
-    const { kind } = keyRequestSchema.parse(packr.unpack(body));
-    const key = clusterKey();
-    if (kind === "has") return packr.pack({ hasKey: key !== undefined });
-    if (!keyHolders().includes(from)) {
-      throw new CodedError(
-        "not_admitted",
-        "Only voters hold the cluster key. A node receives it when it becomes a voter.",
-      );
-    }
-    if (key === undefined) throw noKeyError();
-    const { publicKey } = peerIdFromString(from);
-    if (publicKey?.type !== "Ed25519") throw new Error(`node ${from} has no Ed25519 identity`);
-    const purpose = keyPurpose(credentials().clusterId);
-    return packr.pack({
-      hasKey: true,
-      sealed: seal(publicKey.raw, encodeClusterKey(key), purpose),
-    });
-  }
-
   /** Tries the voters in turn. The first success or definitive rejection is final. */
   async #requestFromVoters<T>(
     protocol: string,
@@ -362,8 +295,4 @@ function noKeyError(): CodedError<string> {
     "no_cluster_key",
     "This node does not hold the cluster key. Try another voter.",
   );
-}
-
-function keyPurpose(clusterId: string): string {
-  return `cluster key of ${clusterId}`;
 }

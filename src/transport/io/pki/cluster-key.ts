@@ -20,6 +20,20 @@ const clusterKeySchema = z.object({
 
 export type ClusterKey = Readonly<z.infer<typeof clusterKeySchema>>;
 
+/** One generation of the keys. A voter has several during a rotation. */
+export type HeldKey = ClusterKey & {
+  readonly generation: number;
+  readonly clusterPublicKey: string;
+};
+
+/** One key is at the top level, where releases without rotation expect it. */
+const keyFileSchema = clusterKeySchema.extend({
+  generation: z.int().optional(),
+  others: z.array(clusterKeySchema.extend({ generation: z.int() })).optional(),
+});
+
+export type KeyFile = Readonly<z.infer<typeof keyFileSchema>>;
+
 export const clusterKeyFileName = "cluster-key.json";
 const remedy =
   "If the cluster has other voters, delete the file and restart the node, which fetches the key from them. Otherwise restore the file.";
@@ -27,12 +41,12 @@ const remedy =
 const legacyFileName = "credentials.json";
 
 /** Loads the key from a data directory, if it has one. */
-export function loadClusterKey(directory: string): ClusterKey | undefined {
+export function loadClusterKey(directory: string): KeyFile | undefined {
   const file = join(directory, clusterKeyFileName);
   if (existsSync(file)) {
     return readStateFile(
       file,
-      (content) => clusterKeySchema.parse(JSON.parse(content.toString("utf8"))),
+      (content) => keyFileSchema.parse(JSON.parse(content.toString("utf8"))),
       remedy,
     );
   }
@@ -42,7 +56,7 @@ export function loadClusterKey(directory: string): ClusterKey | undefined {
   return parsed.success ? parsed.data : undefined;
 }
 
-export function saveClusterKey(directory: string, key: ClusterKey): void {
+export function saveClusterKey(directory: string, key: KeyFile): void {
   writeFileAtomicSync(join(directory, clusterKeyFileName), JSON.stringify(key, undefined, 2));
 }
 
@@ -50,8 +64,28 @@ export function dropClusterKey(directory: string): void {
   removeFileSync(join(directory, clusterKeyFileName));
 }
 
-export function encodeClusterKey(key: ClusterKey): Uint8Array {
-  return packr.pack(key);
+export function listHeldKeys(file: KeyFile | undefined): readonly HeldKey[] {
+  if (file === undefined) return [];
+  return [file, ...(file.others ?? [])].map(({ clusterKeyPem, caKeyPem, generation = 0 }) => ({
+    clusterKeyPem,
+    caKeyPem,
+    generation,
+    clusterPublicKey: derivePublicKey(clusterKeyPem),
+  }));
+}
+
+/** Replaces all keys on disk in one atomic step. */
+export function saveHeldKeys(directory: string, [first, ...others]: readonly HeldKey[]): void {
+  if (first === undefined) dropClusterKey(directory);
+  else saveClusterKey(directory, keyFileSchema.parse({ ...first, others }));
+}
+
+function derivePublicKey(privateKeyPem: string): string {
+  return createPublicKey(createPrivateKey(privateKeyPem)).export({ format: "jwk" }).x ?? "";
+}
+
+export function encodeClusterKey({ clusterKeyPem, caKeyPem }: ClusterKey): Uint8Array {
+  return packr.pack({ clusterKeyPem, caKeyPem });
 }
 
 /** @throws NetworkError `refused` if the bytes are not this cluster's key. */
@@ -61,9 +95,7 @@ export function decodeClusterKey(
 ): ClusterKey {
   try {
     const key = clusterKeySchema.parse(packr.unpack(bytes));
-    const publicKey = createPublicKey(createPrivateKey(key.clusterKeyPem)).export({
-      format: "jwk",
-    }).x;
+    const publicKey = derivePublicKey(key.clusterKeyPem);
     if (publicKey !== clusterPublicKey) throw new Error("it signs for another cluster");
     if (!new X509Certificate(caPem).checkPrivateKey(createPrivateKey(key.caKeyPem))) {
       throw new Error("its CA key does not match");

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { inflateRawSync } from "node:zlib";
 import t from "tap";
-import { secretObjectKey } from "../../../../src/features/secrets/sealed-name.ts";
+import { secretObjectKey } from "../../../../src/model/state/keys/sealed-name.ts";
 import { signPodToken } from "../../../../src/node/pki/pod-tokens.ts";
 import { signerOf } from "../../secrets/value-set-nodes.ts";
 import { type Document, KubeHarness } from "../harness.ts";

@@ -3,10 +3,10 @@
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { AutomationContent } from "../../../../model/state/automation/automation.ts";
 import { describeAutomation } from "../../../../model/state/automation/records.ts";
+import { automationKey } from "../../../../model/state/keys/sealed-name.ts";
 import { decodeCredentials } from "../../../secrets/io/automation-credentials.ts";
 import { openEnvelope } from "../../../secrets/io/envelope.ts";
 import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
-import { automationKey } from "../../../secrets/sealed-name.ts";
 import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
 import type { BackupContext, RestoreContext } from "./context.ts";
 

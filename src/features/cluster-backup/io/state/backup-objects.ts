@@ -4,6 +4,8 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { BlobRef } from "../../../../lib/blob-ref.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { formatSealedKey } from "../../../../model/state/keys/sealed-key.ts";
+import { secretObjectKey } from "../../../../model/state/keys/sealed-name.ts";
 import {
   type SavedObject,
   savedObjectSchema,
@@ -11,7 +13,6 @@ import {
 import { describeObject } from "../../../../model/state/objects/stored-object.ts";
 import { resealKey } from "../../../secrets/io/envelope.ts";
 import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
-import { secretObjectKey } from "../../../secrets/sealed-name.ts";
 import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
 import { restoreBlobs } from "./backup-synced-files.ts";
 import { splitIntoBatches } from "./batches.ts";
@@ -79,8 +80,11 @@ export async function prepareObjectRestore(
       batchLength,
     ),
     async (batch) => {
-      const publicKey = Buffer.from((await send(batch, true)).publicKey, "base64url");
-      return seed ? batch.map((each) => reseal(each, { seed, publicKey })) : batch;
+      const target = await send(batch, true);
+      const publicKey = Buffer.from(target.publicKey, "base64url");
+      return seed
+        ? batch.map((each) => reseal(each, { seed, publicKey }, target.keyGeneration))
+        : batch;
     },
   );
   const store = async () => {
@@ -93,13 +97,15 @@ export async function prepareObjectRestore(
   return { store };
 }
 
-function reseal(saved: SavedObject, keys: Parameters<typeof resealKey>[2]): SavedObject {
+function reseal(
+  saved: SavedObject,
+  keys: Parameters<typeof resealKey>[2],
+  generation = 0,
+): SavedObject {
   const { object, record } = saved;
   if (record?.type !== "values" || record.sealedKey === undefined) return saved;
-  return {
-    ...saved,
-    record: { ...record, sealedKey: resealKey(secretObjectKey(object), record.sealedKey, keys) },
-  };
+  const resealed = resealKey(secretObjectKey(object), record.sealedKey, keys);
+  return { ...saved, record: { ...record, sealedKey: formatSealedKey(resealed, generation) } };
 }
 
 function blobsOf({ record }: SavedObject): BlobRef[] {

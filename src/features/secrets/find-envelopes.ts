@@ -1,41 +1,11 @@
-// The names to which encrypted data in the replicated state is bound.
+// Finds what is sealed under a name.
 
-import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
-import type { AutomationName } from "../../model/state/automation/automation.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";
 import { type ClusterState, type Envelope, findStoredValue } from "../../model/state/index.ts";
-import type { ObjectName } from "../../model/state/objects/stored-object.ts";
+import { automationKey, type SealedName } from "../../model/state/keys/sealed-name.ts";
 import { findValueSet, type ValueSet } from "../../model/state/secrets/value-sets.ts";
 
-/**
- * `certificate` is the private key of a host name, and `https` covers the cluster-wide TLS keys.
- * `Secret` is an API object: the only kind that clients can read back.
- */
-export const sealedKinds = [
-  ...storedValueKinds,
-  "certificate",
-  "https",
-  "Secret",
-  "automation",
-] as const;
-
-/** An envelope opens only under the name that it was sealed with. */
-export type SealedName = { readonly kind: (typeof sealedKinds)[number]; readonly name: string };
-
-export const certificateKey = (host: string): SealedName => ({ kind: "certificate", name: host });
-export const authorityKey: SealedName = { kind: "https", name: "authority" };
-export const accountKey: SealedName = { kind: "https", name: "account" };
-export const ticketKey: SealedName = { kind: "https", name: "tickets" };
-
-export function automationKey({ kind, name }: AutomationName): SealedName {
-  return { kind: "automation", name: `${kind}/${name}` };
-}
-
-export function secretObjectKey({ namespace, name }: ObjectName): SealedName {
-  return { kind: "Secret", name: `${namespace}/${name}` };
-}
-
-/** The inverse of {@link secretObjectKey}. */
+/** The inverse of `secretObjectKey`. */
 export function findSecretObject(state: ClusterState, sealed: SealedName): ValueSet | undefined {
   const [namespace = "", name = ""] = sealed.name.split("/");
   return sealed.kind === "Secret"
