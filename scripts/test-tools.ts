@@ -16,6 +16,8 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     nftables: "nft",
     tcpdump: "/usr/bin/tcpdump",
     gcc: "/usr/bin/gcc",
+    "binutils-x86-64-linux-gnu": "x86_64-linux-gnu-as",
+    "binutils-aarch64-linux-gnu": "aarch64-linux-gnu-as",
     "libc6-dev": "/usr/include/netdb.h",
     "musl-tools": "/usr/bin/musl-gcc",
     "btrfs-progs": "mkfs.btrfs",

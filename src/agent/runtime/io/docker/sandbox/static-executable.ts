@@ -1,5 +1,5 @@
-/** Machine code in hexadecimal, as bytes or as instruction words, with comments after `;`. */
-type Listings = { readonly amd64: string; readonly arm64: string };
+/** In hexadecimal, as `scripts/assemble.ts` writes it. */
+type MachineCode = { readonly amd64: string; readonly arm64: string };
 
 const machines = { amd64: 62, arm64: 183 };
 const loadAddress = 0x400000;
@@ -9,14 +9,13 @@ const programHeaderBytes = 56;
 /** Returns a static ELF file, or undefined for another architecture. */
 export function buildExecutable(
   architecture: string,
-  listings: Listings,
+  machineCode: MachineCode,
   data = "",
 ): Buffer | undefined {
   if (architecture !== "amd64" && architecture !== "arm64") return undefined;
-  const words = listings[architecture].replaceAll(/;.*/g, "").trim().split(/\s+/);
-  const code = words.map((word) => Buffer.from(word, "hex").reverse());
+  const code = Buffer.from(machineCode[architecture], "hex");
   const codeOffset = fileHeaderBytes + programHeaderBytes;
-  const file = Buffer.concat([Buffer.alloc(codeOffset), ...code, Buffer.from(data)]);
+  const file = Buffer.concat([Buffer.alloc(codeOffset), code, Buffer.from(data)]);
   file.write("\x7fELF\x02\x01\x01", "latin1"); // 64 bits, little-endian, version 1
   file.writeUInt16LE(2, 16); // e_type: executable
   file.writeUInt16LE(machines[architecture], 18); // e_machine
