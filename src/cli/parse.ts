@@ -96,8 +96,7 @@ function isJobFile(argv: readonly string[]): boolean {
 
 function mayBeNative(program: Command, argv: readonly string[]): boolean {
   const [first = "help"] = argv;
-  const isKnown =
-    first === "help" || first.startsWith("-") || findSubcommand(program, first) !== undefined;
+  const isKnown = first.startsWith("-") || findSubcommand(program, first) !== undefined;
   return isKnown && !argv.some((word) => nomadArgumentPattern.test(word));
 }
 

@@ -37,7 +37,7 @@ import { addTokenCommands } from "./groups/tokens.ts";
 import { addUiCommand } from "./groups/ui.ts";
 import { addUpgradeCommand } from "./groups/upgrade.ts";
 import { addVolumeCommands } from "./groups/volumes.ts";
-import { groupedHelp } from "./help.ts";
+import { addHelpCommand, groupedHelp } from "./help.ts";
 import { isHelpOrVersionExit, parseAndRun } from "./parse.ts";
 import { type GlobalOptions, parseOutputFormat } from "./project/process-session.ts";
 import { handleBrokenPipes } from "./session/broken-pipe.ts";
@@ -92,6 +92,7 @@ export function makeProgram(version: string): Command {
   addDebugCommands(program, version);
   addCompletionCommands(program);
   addVersionCommand(program, version);
+  addHelpCommand(program);
   return program;
 }
 

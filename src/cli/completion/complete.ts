@@ -119,8 +119,9 @@ function findCompletionPosition(program: Command, words: readonly string[]): Com
       given.set(pendingOption.long, [...(given.get(pendingOption.long) ?? []), word]);
       pendingOption = undefined;
     } else if (word.startsWith("-")) pendingOption = findOption(command, word);
+    else if (command === program && ["help", "compose"].includes(word)) continue;
     else if (subcommand !== undefined) command = subcommand;
-    else if (command !== program || !["help", "compose"].includes(word)) operands.push(word);
+    else operands.push(word);
   }
   const all = command.registeredArguments;
   const argument = all[operands.length] ?? all.find(({ variadic }) => variadic);

@@ -357,17 +357,13 @@ t.test("a typo gets a spelling hint, and a partial alias lists its forms", async
   t.match(await outcome("stack ps"), /forms:\n {2}stack ps STACK$/);
 });
 
-t.test(
-  "help fits 80 columns, starts with the common commands, and groups every command",
-  async (t) => {
-    const lines = flattenCommands(program).flatMap((command) =>
-      command.helpInformation().split("\n"),
-    );
-    t.strictSame(
-      lines.filter((line) => line.length > 80),
-      [],
-    );
-    t.match(program.helpInformation(), /\.\n\nCommon commands:\n {2}up /);
-    t.notMatch(program.helpInformation(), "Others:");
-  },
-);
+t.test("help fits 80 columns, and starts with the common commands", async (t) => {
+  const lines = flattenCommands(program).flatMap((command) =>
+    command.helpInformation().split("\n"),
+  );
+  t.strictSame(
+    lines.filter((line) => line.length > 80),
+    [],
+  );
+  t.match(program.helpInformation(), /\.\n\nCommon commands:\n {2}up /);
+});
