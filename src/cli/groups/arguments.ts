@@ -9,6 +9,9 @@ export const noQueueFlag = [
 
 export const yesFlag = ["-y, --yes", "do not ask for confirmation"] as const;
 
+/** For the help of every flag that takes a time. */
+export const timeForms = '2h, 14:05, "yesterday 18:00" or RFC 3339';
+
 /** Adds the flags of commands that read manifests. */
 export function addManifestFlags(command: Command): Command {
   return addProjectFlags(command).option(

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { clientAction, resolveOptions } from "../command-action.ts";
 import { CliError } from "../session/cli-error.ts";
-import { collect, optionalString, yesFlag } from "./arguments.ts";
+import { collect, optionalString, timeForms, yesFlag } from "./arguments.ts";
 
 const load = {
   backup: () => import("../commands/cluster/backup.ts"),
@@ -103,7 +103,7 @@ function addRestore(program: Command): void {
       )
       .option("--list", "only list what the repository has")
       .option("--secret-file <FILE>", "the repository's secret; - for standard input")
-      .option("--at <TIME>", "use the last backups until this time")
+      .option("--at <TIME>", `use the last backups until this time: ${timeForms}`)
       .option("--cluster <ID>", "the id or name of the cluster, if the repository has several")
       .option("--dry-run", "only check, and show the backups that --from would use")
       .option("--force", "continue although some services or backups cannot be restored")

@@ -7,6 +7,7 @@ import {
   inPlaceFlag,
   noQueueFlag,
   syncFlag,
+  timeForms,
 } from "./arguments.ts";
 import { addRouteClassCommands } from "./route-classes.ts";
 
@@ -34,7 +35,7 @@ export function addExplainCommands(program: Command): void {
         "explain why tasks are placed or pending, whether they reach a service, or how a URL is routed",
       )
       .argument("<SERVICE[.SLOT]|URL>")
-      .option("--at <TIME>", "at a past time: RFC 3339, 14:05, or -10m")
+      .option("--at <TIME>", `at a past time: ${timeForms}`)
       .addOption(
         new Option(
           "--to <NAME[:PORT]>",

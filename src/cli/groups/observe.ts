@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { clientAction } from "../command-action.ts";
-import { collect, stringList } from "./arguments.ts";
+import { collect, stringList, timeForms } from "./arguments.ts";
 
 const load = {
   doctor: () => import("../commands/observe/doctor.ts"),
@@ -56,7 +56,7 @@ export function addObserveCommands(program: Command): void {
       .description("list cluster events")
       .argument("[OBJECT...]", "a service, a task such as web.2, or node/NAME")
       .option("-f, --follow", "stream new events")
-      .option("--since <TIME>", "not older than this: 2h, 14:05, or RFC 3339")
+      .option("--since <TIME>", `not older than this: ${timeForms}`)
       .option("--reason <REASON>", "only events with this reason; repeatable", collect)
       .option("--type <TYPE>", "only Normal or only Warning")
       .option("--tail <N>", "only the newest N")
@@ -79,11 +79,8 @@ function addLogs(program: Command): void {
       .option(...here)
       .option("-t, --timestamps", "prefix each line with its time")
       .option("--no-log-prefix", "omit the task and node names")
-      .option(
-        "--since <TIME>",
-        "not older than this, also of removed containers: 10m, 14:05, or RFC 3339",
-      )
-      .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
+      .option("--since <TIME>", `not older than this, also of removed containers: ${timeForms}`)
+      .option("--until <TIME>", `not newer than this: ${timeForms}`)
       .option("--grep <TEXT>", "only lines that contain this text, ignoring case; not a pattern")
       .option("--tail <N>", "only the last N matching lines of each task")
       .addOption(

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
-import { collect, stringList } from "./arguments.ts";
+import { collect, stringList, timeForms } from "./arguments.ts";
 
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
@@ -84,8 +84,8 @@ export function addTokenCommands(program: Command): void {
       .command("audit")
       .description("show the audit log: who changed what, when and from where")
       .argument("[OBJECT...]", "web, shop/web, node/n1, secret/shop_db")
-      .option("--since <TIME>", "not older than this: 30d, 14:05, or RFC 3339")
-      .option("--until <TIME>", "not newer than this")
+      .option("--since <TIME>", `not older than this: ${timeForms}`)
+      .option("--until <TIME>", `not newer than this: ${timeForms}`)
       .option("--by <WHO>", "a token's name or id, a client's address, source or local", collect)
       .option("--action <ACTION>", "only this action, such as up, scale or exec", collect)
       .option("--tail <N>", "only the newest N; default: 1000")

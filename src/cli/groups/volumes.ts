@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
-import { yesFlag } from "./arguments.ts";
+import { timeForms, yesFlag } from "./arguments.ts";
 
 const load = {
   volume: () => import("../commands/storage/volume.ts"),
@@ -193,10 +193,7 @@ function addSnapshotCommands(volume: Command): void {
       .command("restore")
       .description("return a volume to an earlier state, or copy that into a new volume")
       .argument("<VOLUME>")
-      .option(
-        "--at <TIME>",
-        'the last state until then: 14:05, 2h, "yesterday 18:00" or a date and time',
-      )
+      .option("--at <TIME>", `the last state until then: ${timeForms}`)
       .option("--snapshot <SNAPSHOT>", "an id from volume snapshots, or diverged")
       .option("--as <NAME>", "fill this new volume, and leave the original as it is")
       .option(...from)

@@ -12,7 +12,7 @@ import { formatBytes } from "../../../lib/units.ts";
 import { wasReadInUse } from "../../backup/format-restore.ts";
 import type { RestoreFlags } from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
-import { parseRestoreTime } from "../../output/parse-time.ts";
+import { parseAtFlag } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -30,7 +30,7 @@ export async function listRepository(
   { namespace, cluster = "", at, ...flags }: RestoreFlags & { readonly namespace?: string },
 ): Promise<void> {
   const { signal } = session;
-  const untilMs = at === undefined ? Infinity : parseRestoreTime(at, session.now());
+  const untilMs = at === undefined ? Infinity : parseAtFlag(at, session.now());
   const { repository } = await openGivenRepository(session, flags);
   await repository.open({ signal });
   const { snapshots, unreadable } = await repository.list({}, { signal });

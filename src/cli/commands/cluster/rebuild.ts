@@ -12,7 +12,7 @@ import {
   showDryRun,
 } from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
-import { parseRestoreTime } from "../../output/parse-time.ts";
+import { parseAtFlag } from "../../output/parse-time.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -56,7 +56,7 @@ export async function rebuild(session: Session, flags: RestoreFlags): Promise<vo
 
 /** A repeated restore keeps to its first choice, even if the original cluster has written more. */
 async function selectBackup({ client, signal, note, now }: Session, { at, cluster }: RestoreFlags) {
-  const untilMs = at === undefined ? undefined : parseRestoreTime(at, now());
+  const untilMs = at === undefined ? undefined : parseAtFlag(at, now());
   const { restoredFrom, isPaused } = await client.call("getClusterBackup", { signal });
   if (restoredFrom === undefined) return { cluster, untilMs };
   if (untilMs !== undefined && untilMs !== restoredFrom.untilMs)

@@ -21,7 +21,7 @@ import {
   showDryRun,
 } from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
-import { parseRestoreTime } from "../../output/parse-time.ts";
+import { parseAtFlag } from "../../output/parse-time.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -31,7 +31,7 @@ export async function restoreNamespace(
   flags: RestoreFlags,
 ): Promise<void> {
   const { client, signal } = session;
-  const untilMs = flags.at === undefined ? undefined : parseRestoreTime(flags.at, session.now());
+  const untilMs = flags.at === undefined ? undefined : parseAtFlag(flags.at, session.now());
   const { clusterId } = await client.call("status", { signal });
   const settings = await client.call("getClusterBackup", { signal });
   const { given, repository } = await openGivenRepository(session, flags);

@@ -2,7 +2,7 @@
 
 import { type LogEntry, lineMatcher, maxMatchLength } from "../../../api/contract/index.ts";
 import { shellQuoteIfNeeded } from "../../../lib/index.ts";
-import { parseSinceFlag } from "../../output/parse-time.ts";
+import { parseTimeFlag } from "../../output/parse-time.ts";
 import { findInteractiveProject } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
@@ -55,7 +55,7 @@ export async function logs(
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c selects a container of one service: name exactly one service");
   }
-  const sinceMs = since === undefined ? undefined : parseSinceFlag("--since", since, session.now());
+  const sinceMs = since === undefined ? undefined : parseTimeFlag("--since", since, session.now());
   await rejectMisreadFlags(session, texts, options);
   const isUnscoped = texts.length === 0 && !options.allNamespaces;
   const namespace =
@@ -229,7 +229,7 @@ function parseSearch({ grep = "", until, follow }: LogsOptions, nowMs: number): 
       `--grep takes ${maxMatchLength} characters at most, not ${grep.length}: search for a part`,
     );
   }
-  const untilMs = until === undefined ? undefined : parseSinceFlag("--until", until, nowMs);
+  const untilMs = until === undefined ? undefined : parseTimeFlag("--until", until, nowMs);
   if (follow && untilMs !== undefined && untilMs > nowMs) {
     throw new CliError("usage", `-f cannot end at ${until}: leave out -f or --until`);
   }

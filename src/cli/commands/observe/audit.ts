@@ -3,7 +3,7 @@
 import type { AuditRecordView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatActor } from "../../output/format-actor.ts";
-import { parseSinceFlag } from "../../output/parse-time.ts";
+import { parseTimeFlag } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
@@ -38,7 +38,7 @@ export async function audit(
   const parseTime = (flag: string, text: string | undefined) =>
     text === undefined
       ? undefined
-      : new Date(parseSinceFlag(flag, text, session.now())).toISOString();
+      : new Date(parseTimeFlag(flag, text, session.now())).toISOString();
   const query = {
     namespace,
     object: objects.join(","),

@@ -4,7 +4,7 @@ import type { EventsView, EventView } from "../../../api/contract/index.ts";
 import { findEventRemedy } from "../../../features/events/reasons.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatActor } from "../../output/format-actor.ts";
-import { parseSinceFlag } from "../../output/parse-time.ts";
+import { parseTimeFlag } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
@@ -90,7 +90,7 @@ function buildQuery(session: Session, objects: readonly string[], options: Event
     limit,
     ...(since === undefined
       ? {}
-      : { since: new Date(parseSinceFlag("--since", since, session.now())).toISOString() }),
+      : { since: new Date(parseTimeFlag("--since", since, session.now())).toISOString() }),
   };
 }
 

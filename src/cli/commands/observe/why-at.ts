@@ -1,20 +1,13 @@
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
-import { parseTimeFlag } from "../../output/parse-time.ts";
+import { parseAtFlag } from "../../output/parse-time.ts";
 import { formatAge } from "../../output/table.ts";
-import { CliError } from "../../session/cli-error.ts";
 import { qualifyEventObject } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein why NAME[.SLOT] --at TIME`: reconstructs a past state from the event history. */
 export async function whyAt(session: Session, name: string, at: string): Promise<void> {
-  const atMs = parseTimeFlag("--at", at, session.now());
-  if (atMs > session.now()) {
-    throw new CliError(
-      "usage",
-      `"${at}" is in the future. --at takes a time in the past: write for example -10m`,
-    );
-  }
+  const atMs = parseAtFlag(at, session.now());
   // `NAMESPACE/NAME` overrides `-n` and SKEIN_NAMESPACE.
   const namespace = name.includes("/") ? undefined : session.namespace;
   const view = await session.client.call("whyThen", {

@@ -6,7 +6,7 @@ import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { wasReadInUse } from "../../backup/format-restore.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
-import { parseRestoreTime } from "../../output/parse-time.ts";
+import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { qualifyDataName } from "../../session/qualify-names.ts";
@@ -79,7 +79,7 @@ export async function restoreFromBackup(
   const { at, snapshot: id, as, node, replica } = flags;
   if (at !== undefined && id !== undefined)
     throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
-  const atMs = at === undefined ? undefined : parseRestoreTime(at, session.now());
+  const atMs = at === undefined ? undefined : parseAtFlag(at, session.now());
   const body = { ...(await readBackupSource(session, flags)), id, atMs, as, node, replica };
   const request = { params: { volume }, signal };
   const [plan] = await Array.fromAsync(

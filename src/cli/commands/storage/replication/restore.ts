@@ -4,7 +4,7 @@ import type {
   ProtectedVolumeView,
   SnapshotView,
 } from "../../../../api/contract/storage/replication.ts";
-import { parseRestoreTime } from "../../../output/parse-time.ts";
+import { parseAtFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
@@ -39,7 +39,7 @@ export async function restoreVolume(
   const snapshot =
     flags.at === undefined
       ? chooseSnapshotById(choices, flags.snapshot ?? "")
-      : chooseSnapshotByTime(choices, parseRestoreTime(flags.at, nowMs));
+      : chooseSnapshotByTime(choices, parseAtFlag(flags.at, nowMs));
   if (flags.as !== undefined) return await copySnapshot(session, volume, snapshot, flags.as);
   if (view === undefined) throw new CliError("conflict", `${volume} has just changed. Try again.`);
   await restoreInPlace(session, view, { snapshot, known: choices.snapshots }, flags);
