@@ -8,6 +8,7 @@ import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-too
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
 import { findMissingKubePackages, helm3Prefix, installCondaPackages } from "./kubernetes/tools.ts";
+import { findMissingReleasePackages, releaseToolsPrefix } from "./release/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
@@ -68,7 +69,8 @@ try {
   const delivery = isFull ? findMissingDeliveryPackages() : [];
   const helm3 = isFull && !existsSync(`${helm3Prefix}/bin/helm`) ? ["kubernetes-helm=3"] : [];
   const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
-  const conda = [...kubernetes, ...helm3, ...backups, ...delivery, ...authenticator];
+  const release = isFull ? findMissingReleasePackages() : [];
+  const conda = [...kubernetes, ...helm3, ...backups, ...delivery, ...authenticator, ...release];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   const lacksVmImage = tier === "long" && canBuildVmImage && !existsSync(vmImageDirectory);
@@ -81,6 +83,7 @@ try {
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
     if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
+    if (release.length > 0) await installCondaPackages(release, releaseToolsPrefix);
     if (lacksVmImage) await buildVmImage();
   } else if (lacksVmImage || missing.length + engines.length + conda.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");

@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "nod
 import { dirname, join } from "node:path";
 import { bundle } from "../../../scripts/bundle.ts";
 import { programs } from "../../../scripts/package.ts";
+import { writeInventory } from "../../../scripts/release/inventory.ts";
 import { root } from "../../../scripts/run.ts";
 import { checkOutRelease } from "../../released/release.ts";
 
@@ -47,11 +48,12 @@ export async function buildOlder(
 }
 
 async function buildFrom(sources: string, entries: Record<string, string>, directory: string) {
-  await bundle({
+  const { modules } = await bundle({
     programs: entries,
     directory: join(directory, "dist"),
     isEarlier: sources !== root,
   });
+  if (sources === root) writeInventory(join(directory, "dist"), modules);
   for (const part of ["bin", "package.json", "deploy/skein.service"]) {
     cpSync(join(sources, part), join(directory, part), { recursive: true });
   }
