@@ -13,6 +13,8 @@ import {
 } from "../../spec/index.ts";
 import { type ClusterState, compareText, templateOf } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
+import { activeGeneration } from "../keys/keyring.ts";
+import { formatSealedKey } from "../keys/sealed-key.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { tasksByService } from "../task-indexes.ts";
 import { protectedRecords } from "../volumes/declared-protection.ts";
@@ -130,7 +132,7 @@ export function placeholderValueCommands(
     kind: "put_value",
     value,
     version,
-    body: { kind: "sealed", key: "", box: "" },
+    body: { kind: "sealed", key: formatSealedKey("", activeGeneration(state)), box: "" },
     isStaged: true,
     nowMs: 0,
   }));
