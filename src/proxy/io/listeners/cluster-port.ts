@@ -224,7 +224,6 @@ export class ClusterPort {
     if (!socket.authorized) return undefined;
     const certificate = socket.getPeerCertificate();
     const nodes = listCertificateNodes(certificate);
-    // Node.js can report a resumed session as authorized although it has no certificate.
     if (nodes.length === 0) return undefined;
     const issuer = certificate.issuer.CN;
     const isTrusted = () => this.#certificates.trustedIssuers.has(issuer);
