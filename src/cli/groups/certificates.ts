@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
+import { yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/network/certificate.ts");
 
@@ -23,7 +24,9 @@ export function addCertificateCommands(program: Command): void {
     program
       .command("ca")
       .description("show how to trust the cluster's local CA")
-      .option("--pem", "print only the CA certificate"),
+      .option("--pem", "print only the CA certificate")
+      .option("--rotate", "replace the CA first; hosts get its certificates as they are renewed")
+      .option(...yesFlag),
     async (session, _, options) => (await load()).showAuthority(session, options),
   );
 }

@@ -4,5 +4,5 @@
 
 export { selectChallengeTypes, withoutDnsChallenge } from "./challenge-types.ts";
 export { startIssuing } from "./issuing-loop.ts";
-export { ensureAuthority } from "./obtain.ts";
+export { ensureAuthority, replaceAuthority } from "./obtain.ts";
 export type { Challenge, IssuingDeps } from "./types.ts";

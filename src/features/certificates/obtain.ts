@@ -99,6 +99,16 @@ export async function ensureAuthority(deps: IssuingDeps, options: Abortable) {
   return committed;
 }
 
+/** Hosts keep their certificates until they are renewed, so that clients can trust both CAs first. */
+export async function replaceAuthority(deps: IssuingDeps, options: Abortable) {
+  const { clusterId, index } = deps.state.get();
+  // People and trust stores tell CAs apart by name.
+  const { rootPem, keyPem } = await deps.crypto.newAuthority(`${clusterId} ${index}`);
+  const shared = { authority: { rootPem, key: deps.seal(authorityKey, keyPem) } };
+  await commitHttpsCommand(deps, { kind: "put_https", shared, replacesAuthority: true }, options);
+  return shared.authority;
+}
+
 function sealCertificate(
   { seal, clock }: IssuingDeps,
   { host, source }: DesiredCertificate,

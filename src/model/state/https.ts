@@ -55,7 +55,7 @@ const shared = z.object({
   issuer: text.optional(),
   /** The ACME profile, or empty. It determines whether IP addresses are ordered. */
   profile: text.optional(),
-  /** The cluster's local CA. Like the ACME account key, it is never replaced. */
+  /** The cluster's local CA. Like the ACME account key, the first one committed wins. */
   authority: z.object({ rootPem: text, key: envelope }).optional(),
   account: envelope.optional(),
   tickets: z.object({ sinceMs: z.number(), key: envelope }).optional(),
@@ -67,7 +67,7 @@ const shared = z.object({
 
 /** The certificate commands as stored in the Raft log. */
 export const httpsCommandSchemas = [
-  z.object({ kind: z.literal("put_https"), shared }),
+  z.object({ kind: z.literal("put_https"), shared, replacesAuthority: z.literal(true).optional() }),
   z.object({
     kind: z.literal("put_hosts"),
     /**

@@ -310,6 +310,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   backupValue: "admin",
   listCertificates: list,
   renewCertificate: { role: "deploy", scoped: ({ host }) => ({ body: { host } }) },
+  rotateLocalAuthority: "admin",
   localAuthority: { role: "deploy", unscoped: { body: {} } },
   backupHttps: "admin",
   restoreHttps: "admin",

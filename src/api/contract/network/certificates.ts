@@ -16,6 +16,8 @@ export const certificateViewSchema = z.object({
   problem: z.object({ cause: text, remedy: text, retryAt: text.optional() }).optional(),
 });
 
+const authoritySchema = z.object({ rootPem: z.string(), fingerprint: z.string() });
+
 export const routes = {
   listCertificates: {
     method: "GET",
@@ -35,6 +37,13 @@ export const routes = {
     path: "/v1/certificates/authority",
     summary: "Get the root certificate of the cluster's CA, creating it if necessary",
     body: z.strictObject({}),
-    response: z.object({ rootPem: z.string(), fingerprint: z.string() }),
+    response: authoritySchema,
+  },
+  rotateLocalAuthority: {
+    method: "POST",
+    path: "/v1/certificates/authority/rotate",
+    summary: "Replace the local CA; hosts keep their certificates until they are renewed",
+    body: z.strictObject({}),
+    response: authoritySchema,
   },
 } as const satisfies RouteContracts;

@@ -1,6 +1,8 @@
 // Implements `skein certificate` and `skein ca`, for the TLS certificates of ingress hosts.
 
 import { formatTable, formatTimeLeft } from "../../output/table.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein certificate ls` */
@@ -36,12 +38,36 @@ export async function renewCertificate(session: Session, host: string): Promise<
 }
 
 /** `skein ca` */
-export async function showAuthority(session: Session, flags: { readonly pem?: boolean }) {
+export async function showAuthority(
+  session: Session,
+  flags: YesFlag & { readonly pem?: boolean; readonly rotate?: boolean },
+) {
   const { client, signal } = session;
-  const authority = await client.call("localAuthority", { body: {}, signal });
+  const authority = flags.rotate
+    ? await rotateAuthority(session, flags)
+    : await client.call("localAuthority", { body: {}, signal });
   show(session, authority, ({ rootPem, fingerprint }) =>
     flags.pem ? rootPem : formatTrustInstructions(fingerprint),
   );
+}
+
+async function rotateAuthority(session: Session, { yes }: YesFlag) {
+  const { client, signal } = session;
+  const effect =
+    "Clients that trust only the present CA will refuse every new or renewed certificate.";
+  await confirm(session, {
+    yes,
+    preview: `${effect}\n`,
+    question: "Replace the local CA?",
+    refusal: `${effect} To replace it, add --yes.`,
+  });
+  const authority = await client
+    .call("rotateLocalAuthority", { body: {}, signal })
+    .catch(rethrowAsOldDaemon);
+  session.note(
+    "Add the new CA to your clients, renew each host that has the issuer local, and then remove the old CA from them. For the hosts and their next automatic renewal, see: skein certificate ls\n",
+  );
+  return authority;
 }
 
 function formatTrustInstructions(fingerprint: string): string {

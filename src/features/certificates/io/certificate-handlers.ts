@@ -1,4 +1,4 @@
-// API handlers that list and renew certificates, and return the local CA's root.
+// API handlers that list and renew certificates, and return or replace the local CA.
 
 import { X509Certificate } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
@@ -21,7 +21,7 @@ import {
   type HttpsCommand,
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
-import { ensureAuthority, type IssuingDeps } from "../index.ts";
+import { ensureAuthority, type IssuingDeps, replaceAuthority } from "../index.ts";
 
 type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingDeps };
 
@@ -59,11 +59,22 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     audit: "raft-log",
     handle: async (request, { issuing, submit }) => {
       const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
-      const { rootPem } = await ensureAuthority(deps, request);
-      return { rootPem, fingerprint: new X509Certificate(rootPem).fingerprint256 };
+      return authorityView(await ensureAuthority(deps, request));
+    },
+  },
+  rotateLocalAuthority: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { issuing, submit }) => {
+      const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
+      return authorityView(await replaceAuthority(deps, request));
     },
   },
 };
+
+function authorityView({ rootPem }: { readonly rootPem: string }) {
+  return { rootPem, fingerprint: new X509Certificate(rootPem).fingerprint256 };
+}
 
 /**
  * Returns a function that submits on behalf of the API caller and throws a rejection as an API

@@ -4,13 +4,16 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import type { ClusterState } from "../cluster-state.ts";
 import { getStoredHost, type HttpsState } from "../https.ts";
 
-export function putHttps(state: ClusterState, { shared }: CommandOf<"put_https">): ApplyResult {
+export function putHttps(
+  state: ClusterState,
+  { shared, replacesAuthority }: CommandOf<"put_https">,
+): ApplyResult {
   const before: HttpsState = state.https ?? { hosts: new Map() };
   const { authority, account, plainHosts = [] } = before;
   const https = {
     ...before,
     ...shared,
-    ...(authority && { authority }),
+    ...(authority && !replacesAuthority && { authority }),
     ...(account && { account }),
     ...(shared.plainHosts && { plainHosts: [...new Set([...plainHosts, ...shared.plainHosts])] }),
   };

@@ -191,6 +191,11 @@ const versionGates: readonly {
     appliesTo: ({ kind }) => kind === "put_https" || kind === "put_hosts",
   },
   {
+    rules: keyRotationMinVersion,
+    name: "Replacing the local CA",
+    appliesTo: (command) => command.kind === "put_https" && command.replacesAuthority === true,
+  },
+  {
     rules: acmeExtensionsMinVersion,
     name: "An ACME profile",
     appliesTo: (command) => command.kind === "put_https" && command.shared.profile !== undefined,
