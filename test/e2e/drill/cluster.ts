@@ -1,6 +1,6 @@
 // Three Docker nodes, with an S3 server, a Git server, kubectl and Helm on a host outside the cluster.
 
-import { writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
 import { isInstalled } from "../../../scripts/test-tools.ts";
@@ -38,6 +38,7 @@ export class DrillCluster {
   readonly storage: StorageCluster;
   readonly #kube: KubeCluster;
   readonly #bucket: string;
+  readonly #runningClients = new Set<Promise<unknown>>();
   #upgrades = 0;
 
   constructor(
@@ -131,6 +132,18 @@ export class DrillCluster {
     );
   }
 
+  /** The rotation pauses for the old kubeconfig, which is replaced as a pipeline's would be. */
+  async rotateKey(): Promise<void> {
+    const { kubeconfig } = this.#kube;
+    const { stdout, stderr } = await this.storage.trySkein("node rotate-key");
+    if (!(stdout + stderr).includes("kubeconfig"))
+      throw new Error(`the rotation has not named the kubeconfig: ${stdout}${stderr}`);
+    writeFileSync(`${kubeconfig}.new`, await this.storage.skein("kubeconfig"), { mode: 0o600 });
+    renameSync(`${kubeconfig}.new`, kubeconfig);
+    await Promise.all(this.#runningClients);
+    await this.storage.skein("node rotate-key --yes");
+  }
+
   /** `words` is split at spaces. */
   kubectl(words: string): Promise<string> {
     return this.#run("kubectl", `--context=${this.#context}`, ...words.split(" "));
@@ -145,6 +158,8 @@ export class DrillCluster {
   }
 
   async #run(...argv: readonly string[]): Promise<string> {
-    return outputOf(argv, await collect(this.#kube.open(...argv)));
+    const result = collect(this.#kube.open(...argv));
+    this.#runningClients.add(result);
+    return outputOf(argv, await result.finally(() => this.#runningClients.delete(result)));
   }
 }

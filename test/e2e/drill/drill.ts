@@ -156,6 +156,8 @@ class Drill {
         return await this.#nodes.cutPower(step, operation.node);
       case "upgrade":
         return await this.#nodes.upgrade(step);
+      case "key rotation":
+        return await this.#cluster.rotateKey();
     }
   }
 

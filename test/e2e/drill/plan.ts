@@ -24,7 +24,7 @@ export type Operation =
   | { kind: "rollback" | "down and up" | "namespace restore"; format: Format }
   | { kind: "scale"; format: Format; replicas: number }
   | { kind: (typeof nodeOperations)[number]; node: number }
-  | { kind: "upgrade" };
+  | { kind: "upgrade" | "key rotation" };
 
 /** The operations of a step overlap. Each starts `delayMs` after the step. */
 export type Step = readonly (Operation & { delayMs?: number })[];
@@ -40,8 +40,8 @@ export type Plan = {
 
 /** The runs of each tier. */
 export const standardRuns = {
-  full: { seeds: [1], operations: 10 },
-  long: { seeds: [1, 2, 3, 4, 11], operations: 25 },
+  full: { seeds: [16], operations: 10 },
+  long: { seeds: [1, 2, 3, 4, 16], operations: 25 },
 };
 
 const overlapChance = 0.5;
@@ -49,7 +49,7 @@ const maxDelayMs = 4_000;
 
 /** A plan draws from these without replacement, so that a few seeds cover all of them. */
 export function listOperations(): Operation[] {
-  const operations: Operation[] = [{ kind: "upgrade" }];
+  const operations: Operation[] = [{ kind: "upgrade" }, { kind: "key rotation" }];
   for (const format of formats) {
     for (const component of ["web", "db"] as const) {
       operations.push({ kind: "update", format, component });
@@ -72,7 +72,8 @@ export function listOperations(): Operation[] {
 /** Operations on the same subject do not overlap: Helm refuses that, and three nodes spare one. */
 function subjectOf(operation: Operation): string {
   if ("format" in operation) return operation.format;
-  return operation.kind === "daemon restart" ? "daemons" : "drains";
+  const needsDaemons = operation.kind === "daemon restart" || operation.kind === "key rotation";
+  return needsDaemons ? "daemons" : "drains";
 }
 
 function mayOverlap(a: Operation, b: Operation): boolean {
@@ -82,6 +83,8 @@ function mayOverlap(a: Operation, b: Operation): boolean {
   if (kinds.has("namespace restore") && ("node" in a || "node" in b)) return false;
   // Two of three daemons would be down.
   if (kinds.has("reboot") && kinds.has("daemon restart")) return false;
+  // The rotation would stop, and ask whether to go on without that node.
+  if (kinds.has("reboot") && kinds.has("key rotation")) return false;
   return subjectOf(a) !== subjectOf(b);
 }
 
@@ -134,7 +137,8 @@ export function describeOperation(operation: Operation): string {
     case "scale":
       return `scale ${operation.format}/web to ${operation.replicas}`;
     case "upgrade":
-      return "upgrade";
+    case "key rotation":
+      return operation.kind;
     default:
       return `${operation.kind} m${operation.node}`;
   }
