@@ -2,6 +2,7 @@
 
 import { contextNamePattern, contextNameRule } from "../model/spec/service-name.ts";
 import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
+import { createTemplateBudget } from "../model/spec/templates/expand-template.ts";
 import { assembleServices, findAwaitedServices } from "./compile/assemble-services.ts";
 import { checkUnique } from "./compile/check-unique.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
@@ -24,6 +25,11 @@ import { resolveVolumesFrom } from "./compile/storage/volumes-from.ts";
 import { Diagnostics } from "./load/diagnostics.ts";
 import { interpolate } from "./load/interpolate.ts";
 import { loadManifest } from "./load/load-manifest.ts";
+import {
+  createProjectBudget,
+  type ProjectBudget,
+  reportIfTooLarge,
+} from "./load/project-budget.ts";
 import type { ListFiles, ReadFile } from "./load/referenced-file.ts";
 import { openSection, type Section } from "./load/section.ts";
 import type { ManifestFile } from "./load/tree-builder.ts";
@@ -112,7 +118,8 @@ function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   if (files.length === 0)
     diagnostics.problem(start, "no Compose file was given", "name at least one");
   const environment = { COMPOSE_PROJECT_NAME: guessProjectName(options), ...options.environment };
-  const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
+  const budget = createProjectBudget();
+  const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics, budget });
   if (loaded === undefined) return undefined;
   const top = openSection(loaded.tree, {
     section: "top",
@@ -120,7 +127,7 @@ function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
     prefix: "",
     diagnostics,
   });
-  return top && { top, loaded, environment };
+  return top && { top, loaded, environment, budget };
 }
 
 /** A manifest whose services still have their source positions. */
@@ -134,10 +141,24 @@ export function compileManifest(
   options: ParseManifestOptions,
   diagnostics: Diagnostics,
 ): CompiledManifest | undefined {
-  const { readFile, projectPath = "" } = options;
   const opened = openFiles(options, diagnostics);
   if (opened === undefined) return undefined;
-  const { top, loaded, environment } = opened;
+  return reportIfTooLarge(diagnostics, () => {
+    const compiled = compileProject(opened, options);
+    // Builds, networks and configs repeat what they refer to, outside the count of any one service.
+    const specs = compiled?.services.map(({ spec }) => spec);
+    createProjectBudget().spendJson({ ...compiled, services: specs }, opened.top.position);
+    return compiled;
+  });
+}
+
+function compileProject(
+  { top, loaded, environment, budget }: NonNullable<ReturnType<typeof openFiles>>,
+  options: ParseManifestOptions,
+): CompiledManifest | undefined {
+  const { readFile, projectPath = "" } = options;
+  const { diagnostics } = top;
+  const templateBudget = createTemplateBudget();
   const namespace = chooseNamespace(top, options);
   const declaredFiles = compileFiles(top, namespace, loaded.environments);
   const volumes = compileVolumes(top, namespace, declaredFiles.secrets);
@@ -166,6 +187,8 @@ export function compileManifest(
       isAwaited,
       readFile,
       projectPath,
+      budget,
+      templateBudget,
       declaredFiles: service.diagnostics === inactive ? undefined : declaredFiles,
       networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,
@@ -176,7 +199,7 @@ export function compileManifest(
   // Services of inactive profiles are only validated.
   for (const service of related) if (service.diagnostics === inactive) compile(service);
   const project = { ...options, ...declaredFiles };
-  const members = compileMembers(active, compile, { top, groups, project });
+  const members = compileMembers(active, compile, { top, groups, project, budget });
   const addressed = checkNetworkKeys(
     networks,
     members.map((each) => each.compiled),
@@ -335,6 +358,7 @@ function compileMembers<Service extends RelatedService & { readonly section: Sec
   file: {
     readonly top: Section;
     readonly groups: readonly PodGroup[];
+    readonly budget: ProjectBudget;
     readonly project: ProjectFiles & { readonly withoutLabelRoutes?: boolean };
   },
 ) {
@@ -349,7 +373,7 @@ function compileMembers<Service extends RelatedService & { readonly section: Sec
     const section = sections?.get(service.name);
     return section ? { ...service, section, compiled: compile({ ...service, section }) } : service;
   });
-  const members = resolveVolumesFrom(groups, routed);
+  const members = resolveVolumesFrom(groups, routed, file.budget);
   for (const { compiled, diagnostics } of members) {
     reportHostPrivileges(compiled, diagnostics);
     reportEngineSocket(compiled);

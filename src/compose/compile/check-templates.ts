@@ -1,10 +1,13 @@
+import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import type { ServiceSpec } from "../../model/spec/service-spec.ts";
+import { describeTemplateLimits } from "../../model/spec/templates/expand-template.ts";
 import {
   hasSwarmTemplate,
   mapStrings,
   tryExpand,
 } from "../../model/spec/templates/swarm-templates.ts";
 import { buildTemplateContext } from "../../model/spec/templates/template-context.ts";
+import { ManifestTooLargeError } from "../load/project-budget.ts";
 import type { Section } from "../load/section.ts";
 
 const sampleTask = {
@@ -15,10 +18,15 @@ const sampleTask = {
 };
 
 /** Validates Swarm template expressions against a sample task, so that they cannot fail later. */
-export function checkTemplates(spec: ServiceSpec, section: Section): void {
+export function checkTemplates(spec: ServiceSpec, section: Section, budget: ExpansionBudget): void {
   const { diagnostics } = section;
   const { environment, hostname, mounts } = spec.template;
-  const fill = (text: string) => tryExpand(text, () => buildTemplateContext(spec, sampleTask));
+  const fill = (text: string) => {
+    const filled = tryExpand(text, () => buildTemplateContext(spec, sampleTask), budget);
+    if (!budget.isExceeded) return filled;
+    const message = `evaluating the project's templates exceeds ${describeTemplateLimits()}`;
+    throw new ManifestTooLargeError(section.position, message);
+  };
   const mustFill = (key: string, text: string) => {
     const filled = fill(text);
     if (typeof filled === "string") return filled;

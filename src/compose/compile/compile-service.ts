@@ -1,5 +1,6 @@
 // Compiles one Compose service into a service spec.
 
+import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { neverPulls, refreshAfterMs } from "../../model/spec/images/pull-policy.ts";
@@ -52,6 +53,7 @@ const maxPathLength = 1_024;
 export type ServiceContext = EnvironmentContext & {
   readonly namespace: string;
   readonly volumes: Volumes;
+  readonly templateBudget: ExpansionBudget;
   /** Undefined for a service of an inactive profile, whose files may be declared elsewhere. */
   readonly declaredFiles: DeclaredFiles | undefined;
   /** Whether other services wait for this one to complete. */
@@ -136,7 +138,8 @@ export function compileService(
     ...compileStorage(section, template.mounts, context.volumes),
     ...(Object.keys(extensions).length > 0 && { extensions }),
   };
-  checkTemplates(spec, section);
+  context.budget.spendJson(spec, position);
+  checkTemplates(spec, section, context.templateBudget);
   return { spec, ports, rules, section, position };
 }
 

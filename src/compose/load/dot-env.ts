@@ -3,6 +3,7 @@
 import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { readDotEnv } from "./env-file.ts";
+import { createProjectBudget, reportIfTooLarge } from "./project-budget.ts";
 
 export type DotEnvResult =
   | {
@@ -19,8 +20,9 @@ export function readDotEnvFiles(
   environment: Readonly<Record<string, string>>,
 ): DotEnvResult {
   const diagnostics = new Diagnostics({ allowIgnored: false });
-  const values = readDotEnv(files, { environment, diagnostics });
+  const options = { environment, diagnostics, budget: createProjectBudget() };
+  const values = reportIfTooLarge(diagnostics, () => readDotEnv(files, options));
   const problems = diagnostics.problems();
-  if (problems.length > 0) return { kind: "invalid", problems };
+  if (problems.length > 0 || values === undefined) return { kind: "invalid", problems };
   return { kind: "valid", values, notices: diagnostics.notices() };
 }

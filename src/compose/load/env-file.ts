@@ -4,6 +4,7 @@ import type { Position } from "../../model/spec/service-spec.ts";
 import { containsNul } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { describeMissingVariable, interpolate } from "./interpolate.ts";
+import type { ProjectBudget } from "./project-budget.ts";
 
 const maxEnvFileLength = 2 ** 20;
 /** Enough for certificates. Limited because each additional line rescans the value. */
@@ -25,6 +26,7 @@ export function readEnvFile(
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
+    readonly budget: ProjectBudget;
     /**
      * The variables of earlier files, which this one may use and override. Included in the result.
      */
@@ -34,7 +36,7 @@ export function readEnvFile(
   },
 ): ReadonlyMap<string, string> {
   const values = new Map(options.before);
-  const { environment, diagnostics } = options;
+  const { environment, diagnostics, budget } = options;
   if (file.text.length > maxEnvFileLength) {
     diagnostics.problem(
       { file: file.name, line: 1, column: 1 },
@@ -62,6 +64,8 @@ export function readEnvFile(
   );
   const lineEnd = file.text.includes("\n") ? /\r?\n/ : "\r";
   const lines = file.text.replace(/^\uFEFF/, "").split(lineEnd);
+  const start = { file: file.name, line: 1, column: 1 };
+  budget.spend({ values: Object.keys(known).length + lines.length }, start);
   for (let index = 0; index < lines.length; index += 1) {
     const position: Position = { file: file.name, line: index + 1, column: 1 };
     const parts = (options.isRaw ? rawAssignment : assignment).exec(lines[index] ?? "");
@@ -92,6 +96,7 @@ export function readEnvFile(
       raw += `\n${lines[index] ?? ""}`;
     }
     const value = readValue(raw, { environment: known, diagnostics, position });
+    budget.spend({ length: Math.max(0, value.length - raw.length) }, position);
     values.set(key, value);
     if (!Object.hasOwn(environment, key)) known[key] = value;
   }
@@ -104,6 +109,7 @@ export function readDotEnv(
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
+    readonly budget: ProjectBudget;
   },
 ): Readonly<Record<string, string>> {
   let values: ReadonlyMap<string, string> = new Map();

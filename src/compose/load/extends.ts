@@ -4,14 +4,15 @@ import { didYouMean } from "../../lib/did-you-mean.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
 import { excerpt, type MapEntry, type MapTree, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
-import { type MergeBudget, mergeTrees } from "./merge-trees.ts";
+import { mergeTrees } from "./merge-trees.ts";
+import { measureTree, type ProjectBudget } from "./project-budget.ts";
 import { Section } from "./section.ts";
 
 const maxChain = 50;
 
 export type ExtendsContext = {
   readonly diagnostics: Diagnostics;
-  readonly budget: MergeBudget;
+  readonly budget: ProjectBudget;
   /** Loads a manifest. If it cannot be read, reports that and returns `undefined`. */
   readonly load: (path: string, position: Position) => MapTree | undefined;
 };
@@ -57,6 +58,8 @@ export class ExtendsResolver {
     entries.delete("extends");
     const rest: MapTree = { ...own, entries };
     const base = this.#resolveBase(entry, { service, chain: [...chain, id] });
+    if (base !== undefined)
+      this.#context.budget.spend({ length: measureTree(base).length }, entry.keyPosition);
     const type = { kind: "section", section: "service" } as const;
     const result = base === undefined ? rest : mergeTrees(base, rest, type, this.#context.budget);
     // Do not cache a result that lacks its base. The problem has been reported.

@@ -82,7 +82,9 @@ class Interpolator {
 
   /** `isUsed` is false inside an unused default, which only has to be well-formed. */
   #readUntilEnd(context: { readonly nesting: number; readonly isUsed: boolean }): string {
-    let result = "";
+    // Appending to a string would keep 32 bytes for each character.
+    const parts: string[] = [];
+    let length = 0;
     // Balanced braces, as in `{"a": 1}`, are part of the text.
     let openBraces = 0;
     while (this.#offset < this.#text.length) {
@@ -90,13 +92,12 @@ class Interpolator {
       if (character === "}" && openBraces === 0 && context.nesting > 0) break;
       if (character === "{") openBraces += 1;
       if (character === "}") openBraces -= 1;
-      if (character === "$") {
-        result += this.#readDollar(context);
-      } else {
-        result += character;
-        this.#offset += 1;
-      }
-      if (result.length > maxResultLength) {
+      let part = character;
+      if (character === "$") part = this.#readDollar(context);
+      else this.#offset += 1;
+      parts.push(part);
+      length += part.length;
+      if (length > maxResultLength) {
         throw new InterpolationError(
           this.#dollars - 1,
           "the value is longer than 1 MiB after interpolation",
@@ -104,7 +105,7 @@ class Interpolator {
         );
       }
     }
-    return result;
+    return parts.join("");
   }
 
   #readDollar(context: { readonly nesting: number; readonly isUsed: boolean }): string {

@@ -6,16 +6,17 @@ import { type MapEntry, type MapTree, pairsAsMap, type Tree } from "../schema/tr
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
 import { toComparable } from "./item-identity.ts";
-import { MergeBudget, mergeTrees, withoutResets } from "./merge-trees.ts";
+import { mergeTrees, withoutResets } from "./merge-trees.ts";
 import { rebasePaths } from "./paths.ts";
+import {
+  createProjectBudget,
+  ManifestTooLargeError,
+  measureTree,
+  reportIfTooLarge,
+} from "./project-budget.ts";
 import { type FileContext, readReferencedFile } from "./referenced-file.ts";
 import { Section } from "./section.ts";
-import {
-  type ManifestFile,
-  ManifestTooLargeError,
-  maxValues,
-  tooManyValues,
-} from "./tree-builder.ts";
+import { checkValueCount, type ManifestFile, maxValues } from "./tree-builder.ts";
 import { readYaml } from "./yaml-tree.ts";
 
 /** Maximum number of files in a project, including extended and included ones. */
@@ -47,24 +48,22 @@ export function loadManifest(
   files: readonly ManifestFile[],
   context: LoadContext,
 ): LoadedManifest | undefined {
-  try {
+  return reportIfTooLarge(context.diagnostics, () => {
     const scope = { environment: context.environment, directory: "", chain: [] };
     const loader = new Loader(context);
     const tree = loader.load(files, scope);
     if (tree === undefined) return undefined;
-    checkSize(tree);
+    // Values inherited through `extends` count once for each service.
+    checkValueCount(tree);
     return { tree, environments: loader.environments };
-  } catch (error) {
-    if (!(error instanceof ManifestTooLargeError)) throw error;
-    context.diagnostics.problem(error.position, error.message, error.hint);
-    return undefined;
-  }
+  });
 }
 
 class Loader {
   readonly environments = new Map<string, Environment>();
   readonly #context: LoadContext;
-  readonly #budget = new MergeBudget();
+  /** Parsing a value takes far longer than merging it, and a file is parsed for each `include`. */
+  readonly #parsed = createProjectBudget({ values: 3 * maxValues });
   #filesRead = 0;
 
   constructor(context: LoadContext) {
@@ -78,7 +77,7 @@ class Loader {
     const [first, ...others] = trees;
     if (first === undefined) return undefined;
     const merged = others.reduce<Tree>(
-      (base, over) => mergeTrees(base, over, top, this.#budget),
+      (base, over) => mergeTrees(base, over, top, this.#context.budget),
       first,
     );
     return merged.kind === "map" ? withoutResets(merged) : undefined;
@@ -90,7 +89,7 @@ class Loader {
     if (own === undefined) return undefined;
     const resolver = new ExtendsResolver({
       diagnostics,
-      budget: this.#budget,
+      budget: this.#context.budget,
       load: (path, position) => this.#loadExtended(path, position, scope),
     });
     const extended = resolver.resolve(file.name, own);
@@ -100,7 +99,7 @@ class Loader {
   #read(file: ManifestFile, scope: Pick<IncludeScope, "environment" | "directory">) {
     this.#filesRead += 1;
     const { environment, directory } = scope;
-    const tree = readYaml(file, { environment, diagnostics: this.#context.diagnostics });
+    const tree = readYaml(file, { ...this.#context, environment });
     if (this.#filesRead > maxFiles) {
       const start: Position = { file: file.name, line: 1, column: 1 };
       throw new ManifestTooLargeError(
@@ -108,8 +107,13 @@ class Loader {
         `the manifest consists of more than ${maxFiles} files`,
       );
     }
-    const rebased = tree && rebasePaths(tree, top, directory);
-    return rebased?.kind === "map" ? rebased : undefined;
+    if (tree === undefined) return undefined;
+    const { values } = measureTree(tree);
+    this.#parsed.spend({ values }, tree.position);
+    // Any value may be a path, which gets the directory as a prefix.
+    this.#context.budget.spend({ length: values * directory.length }, tree.position);
+    const rebased = rebasePaths(tree, top, directory);
+    return rebased.kind === "map" ? rebased : undefined;
   }
 
   /** Loads a file referenced by `extends`. */
@@ -201,8 +205,7 @@ class Loader {
     const candidates = named.length > 0 || directory === "" ? named : [defaultFile];
     const files = candidates.flatMap((file) => readReferencedFile(file, this.#context) ?? []);
     const { environment } = scope;
-    const { diagnostics } = this.#context;
-    return { ...readDotEnv(files, { environment, diagnostics }), ...environment };
+    return { ...readDotEnv(files, { ...this.#context, environment }), ...environment };
   }
 
   #mergeIncluded(entries: Map<string, MapEntry>, included: MapTree, position: Position): void {
@@ -241,20 +244,4 @@ function asNamedMap(group: string, tree: Tree | undefined): MapTree | undefined 
 
 function isSame(left: Tree, right: Tree): boolean {
   return JSON.stringify(toComparable(left)) === JSON.stringify(toComparable(right));
-}
-
-/** Values inherited through `extends` count once for each service. */
-function checkSize(tree: MapTree): void {
-  const sizes = new Map<Tree, number>();
-  const sizeOf = (node: Tree): number => {
-    const known = sizes.get(node);
-    if (known !== undefined) return known;
-    let size = 1;
-    if (node.kind === "list") for (const item of node.items) size += sizeOf(item);
-    if (node.kind === "map") for (const { value } of node.entries.values()) size += sizeOf(value);
-    if (size > maxValues) throw new ManifestTooLargeError(node.position, tooManyValues);
-    sizes.set(node, size);
-    return size;
-  };
-  sizeOf(tree);
 }

@@ -13,31 +13,19 @@ import {
 } from "../schema/tree.ts";
 import { expandBuild } from "./build-tree.ts";
 import { itemIdentity } from "./item-identity.ts";
-import { ManifestTooLargeError } from "./tree-builder.ts";
-
-const maxMergedValues = 1_000_000;
-
-/** Limits the values that merging copies, so that a few small files cannot take minutes. */
-export class MergeBudget {
-  #remaining = maxMergedValues;
-
-  spend(values: number, at: Tree): void {
-    this.#remaining -= values;
-    if (this.#remaining < 0) {
-      throw new ManifestTooLargeError(
-        at.position,
-        `merging the extended, included and overriding files produces more than ${maxMergedValues} values`,
-      );
-    }
-  }
-}
+import type { ProjectBudget } from "./project-budget.ts";
 
 /**
  * Follows the Compose Specification: maps merge, lists append, and other values are replaced. A
  * list item replaces an earlier one with the same identity, such as a port or mount target. Honours
  * `!reset` and `!override`.
  */
-export function mergeTrees(base: Tree, override: Tree, type: ValueType, budget: MergeBudget): Tree {
+export function mergeTrees(
+  base: Tree,
+  override: Tree,
+  type: ValueType,
+  budget: ProjectBudget,
+): Tree {
   if (override.tag === "override") return override;
   // An empty value changes nothing, except that it can unset a command or a variable.
   const isEmpty = override.kind === "scalar" && (override.type === "null" || override.isImplied);
@@ -83,11 +71,11 @@ export function mergeTrees(base: Tree, override: Tree, type: ValueType, budget: 
 }
 
 /** Merges values of unknown type, such as extensions, by their structure. */
-function mergeAnything(base: Tree, override: Tree, budget: MergeBudget): Tree {
+function mergeAnything(base: Tree, override: Tree, budget: ProjectBudget): Tree {
   if (base.kind !== "list" || override.kind !== "list") {
     return mergeMaps(base, override, () => anything, budget);
   }
-  budget.spend(base.items.length + override.items.length, override);
+  budget.spend({ values: base.items.length + override.items.length }, override.position);
   return { ...override, items: [...base.items, ...override.items] };
 }
 
@@ -110,10 +98,10 @@ function mergeMaps(
   base: Tree,
   override: Tree,
   typeOf: (key: string) => ValueType,
-  budget: MergeBudget,
+  budget: ProjectBudget,
 ): Tree {
   if (base.kind !== "map" || override.kind !== "map") return override;
-  budget.spend(base.entries.size + override.entries.size, override);
+  budget.spend({ values: base.entries.size + override.entries.size }, override.position);
   const entries = new Map<string, MapEntry>(base.entries);
   for (const [key, entry] of override.entries) {
     const before = base.entries.get(key);
@@ -130,11 +118,11 @@ function mergeMaps(
   return { kind: "map", entries, position: base.position } satisfies MapTree;
 }
 
-function append(base: Tree, override: Tree, type: ValueType, budget: MergeBudget): Tree {
+function append(base: Tree, override: Tree, type: ValueType, budget: ProjectBudget): Tree {
   const before = asList(base);
   const after = asList(override);
   if (before === undefined || after === undefined) return override;
-  budget.spend(before.items.length + after.items.length, override);
+  budget.spend({ values: before.items.length + after.items.length }, override.position);
   const items = Map.groupBy(before.items, (item) => itemIdentity(item, type));
   for (const [identity, replacing] of Map.groupBy(after.items, (item) => itemIdentity(item, type)))
     items.set(identity, replacing);

@@ -4,6 +4,7 @@ import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts
 import { joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import { excerpt } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import type { ProjectBudget } from "./project-budget.ts";
 import type { ManifestFile } from "./tree-builder.ts";
 
 /** Returns a file's text, or `undefined` if it does not exist. */
@@ -22,6 +23,7 @@ export type FileContext = {
   /** The path of the project directory, as seen from the working directory. */
   readonly projectPath: string;
   readonly diagnostics: Diagnostics;
+  readonly budget: ProjectBudget;
 };
 
 /**
@@ -37,7 +39,7 @@ export function readReferencedFile(
     /** The hint to show if the file does not exist. */
     readonly hint?: string;
   },
-  { readFile, projectPath, diagnostics }: FileContext,
+  { readFile, projectPath, diagnostics, budget }: FileContext,
 ): ManifestFile | undefined {
   const { path, position, isRequired = true, hint = "create it, or correct the path" } = file;
   if (path === "") {
@@ -57,7 +59,10 @@ export function readReferencedFile(
     return undefined;
   }
   const text = readFile(name);
-  if (typeof text === "string") return { name, text };
+  if (typeof text === "string") {
+    budget.spend({ length: text.length }, position);
+    return { name, text };
+  }
   if (text?.kind === "no_text") {
     const { problem } = text;
     diagnostics.problem(problem.position, problem.message, problem.hint);

@@ -25,30 +25,18 @@ import {
 } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { describeMissingVariable, interpolate } from "./interpolate.ts";
+import { ManifestTooLargeError, measureTree, type ProjectBudget } from "./project-budget.ts";
 import { findUnicodeSpace } from "./unicode-space.ts";
 
 export const maxDepth = 50;
 /** Maximum number of values in a manifest, with aliases expanded. */
 export const maxValues = 100_000;
-/** Maximum total length of a file's strings after interpolation. */
-const maxInterpolatedLength = 4 * 2 ** 20;
 
 export type ManifestFile = { readonly name: string; readonly text: string };
 
 export function positionAt(file: ManifestFile, lines: LineCounter, offset: number): Position {
   const { line, col } = lines.linePos(offset);
   return { file: file.name, line: Math.max(line, 1), column: Math.max(col, 1) };
-}
-
-/** Aborts loading a file that exceeds a limit. `readYaml` reports it. */
-export class ManifestTooLargeError extends Error {
-  readonly position: Position;
-  readonly hint = tooLargeHint;
-
-  constructor(position: Position, message: string) {
-    super(message);
-    this.position = position;
-  }
 }
 
 /** Turns the parser's nodes into a {@link Tree}. Each anchor is built once and then shared. */
@@ -59,22 +47,22 @@ export class TreeBuilder {
   readonly #diagnostics: Diagnostics;
   /** The value of each anchor, or `undefined` while it is being built. */
   readonly #anchors = new Map<string, Tree | undefined>();
-  /** The number of values in each tree, with aliases expanded. */
-  readonly #sizes = new WeakMap<Tree, number>();
+  readonly #budget: ProjectBudget;
   /** Counts the values copied by merge keys, which cost time even if they are shared. */
   #mergedValues = 0;
-  #interpolatedLength = 0;
 
   constructor(options: {
     readonly file: ManifestFile;
     readonly lines: LineCounter;
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
+    readonly budget: ProjectBudget;
   }) {
     this.#file = options.file;
     this.#lines = options.lines;
     this.#environment = options.environment;
     this.#diagnostics = options.diagnostics;
+    this.#budget = options.budget;
   }
 
   build(contents: Node): Tree {
@@ -94,7 +82,7 @@ export class TreeBuilder {
     if (anchor !== undefined) this.#anchors.set(anchor, undefined);
     const plain = this.#buildValue(node, { ...context, position });
     const tag = node === null ? undefined : mergeTagOf(node);
-    const tree = tag === undefined ? plain : this.#recordSize({ ...plain, tag }, [plain]);
+    const tree = tag === undefined ? plain : { ...plain, tag };
     if (anchor !== undefined) this.#anchors.set(anchor, tree);
     return tree;
   }
@@ -109,11 +97,9 @@ export class TreeBuilder {
       const items = node.items.map((item) =>
         this.#build(asNode(item), { depth: depth + 1, fallback: position }),
       );
-      return this.#recordSize({ kind: "list", items, position }, items);
+      return checkValueCount({ kind: "list", items, position });
     }
-    return this.#recordSize(
-      isScalar(node) ? this.#scalar(node, position, fallback) : nullTree(fallback),
-    );
+    return isScalar(node) ? this.#scalar(node, position, fallback) : nullTree(fallback);
   }
 
   #buildMap(
@@ -146,10 +132,7 @@ export class TreeBuilder {
     }
     for (const { tree, keyPosition } of merged) this.#merge(entries, tree, keyPosition);
     const map: MapTree = { kind: "map", entries, position: context.position };
-    return this.#recordSize(
-      map,
-      [...entries.values()].map((entry) => entry.value),
-    );
+    return checkValueCount(map);
   }
 
   /** Applies `<<`: adds the keys of one or more maps, unless they are already present. */
@@ -186,7 +169,10 @@ export class TreeBuilder {
 
   #resolveAlias(alias: Alias, position: Position): Tree {
     const tree = this.#anchors.get(alias.source);
-    if (tree !== undefined) return tree;
+    if (tree !== undefined) {
+      this.#budget.spend({ length: measureTree(tree).length }, position);
+      return tree;
+    }
     if (this.#anchors.has(alias.source)) {
       this.#diagnostics.problem(
         position,
@@ -256,13 +242,8 @@ export class TreeBuilder {
         ...describeMissingVariable(name),
       );
     }
-    this.#interpolatedLength += result.text.length;
-    if (this.#interpolatedLength > maxInterpolatedLength) {
-      throw new ManifestTooLargeError(
-        this.#position(node),
-        "the file is larger than 4 MiB after interpolation",
-      );
-    }
+    const added = result.text.length - value.length;
+    if (added > 0) this.#budget.spend({ length: added }, this.#position(node));
     return result.text;
   }
 
@@ -280,17 +261,13 @@ export class TreeBuilder {
   #position(node: Node): Position {
     return positionAt(this.#file, this.#lines, node.range?.[0] ?? 0);
   }
-
-  #recordSize<Value extends Tree>(tree: Value, children: readonly Tree[] = []): Value {
-    let size = 1;
-    for (const child of children) size += this.#sizes.get(child) ?? 1;
-    if (size > maxValues) throw new ManifestTooLargeError(tree.position, tooManyValues);
-    this.#sizes.set(tree, size);
-    return tree;
-  }
 }
 
-export const tooLargeHint = "simplify the manifest, or split it into several projects";
+export function checkValueCount<Value extends Tree>(tree: Value): Value {
+  if (measureTree(tree).values <= maxValues) return tree;
+  throw new ManifestTooLargeError(tree.position, tooManyValues);
+}
+
 export const tooDeep = `values are nested more than ${maxDepth} deep`;
 export const tooManyValues = `this contains more than ${maxValues} values with its aliases expanded`;
 

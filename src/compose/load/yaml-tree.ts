@@ -2,8 +2,9 @@ import { LineCounter, parseDocument } from "yaml";
 import type { Position } from "../../model/spec/service-spec.ts";
 import type { MapTree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import type { ProjectBudget } from "./project-budget.ts";
 import { findSyntaxProblems } from "./syntax-problems.ts";
-import { type ManifestFile, ManifestTooLargeError, TreeBuilder } from "./tree-builder.ts";
+import { type ManifestFile, TreeBuilder } from "./tree-builder.ts";
 import { findLimitViolation } from "./yaml-limits.ts";
 
 export const maxFileLength = 2 ** 20;
@@ -14,6 +15,7 @@ export function readYaml(
   options: {
     readonly environment: Readonly<Record<string, string>>;
     readonly diagnostics: Diagnostics;
+    readonly budget: ProjectBudget;
   },
 ): MapTree | undefined {
   const { diagnostics } = options;
@@ -51,17 +53,12 @@ export function readYaml(
     diagnostics.problem(start, "the file is empty", "add `services:` with at least one service");
     return undefined;
   }
-  try {
-    const tree = new TreeBuilder({ file, lines, ...options }).build(document.contents);
-    if (tree.kind === "map") return tree;
-    diagnostics.problem(
-      tree.position,
-      "a manifest must be a map with keys such as `services:`",
-      "check that this is a Compose file",
-    );
-  } catch (error) {
-    if (!(error instanceof ManifestTooLargeError)) throw error;
-    diagnostics.problem(error.position, error.message, error.hint);
-  }
+  const tree = new TreeBuilder({ file, lines, ...options }).build(document.contents);
+  if (tree.kind === "map") return tree;
+  diagnostics.problem(
+    tree.position,
+    "a manifest must be a map with keys such as `services:`",
+    "check that this is a Compose file",
+  );
   return undefined;
 }

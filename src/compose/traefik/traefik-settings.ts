@@ -1,7 +1,8 @@
 // Parses Traefik's configuration from flags, environment variables, YAML and TOML.
 
-import { parse } from "yaml";
+import { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import type { TaskTemplate } from "../../model/spec/service-spec.ts";
+import { parseBoundedYaml } from "../load/yaml-limits.ts";
 import type { TraefikLabels } from "./traefik-labels.ts";
 
 /** One setting of Traefik under its dotted name, whichever syntax it was written in. */
@@ -35,27 +36,37 @@ export function parseVariables({ environment }: TaskTemplate): readonly Setting[
 
 /** Returns undefined unless the whole file is understood. */
 export function parseSettingsFile(path: string, text: string): readonly Setting[] | undefined {
+  // Each setting repeats the names of the sections around it.
+  const budget = new ExpansionBudget(
+    { length: 4 * 2 ** 20 },
+    (limit) => new Error(`the settings exceed ${limit}`),
+  );
   try {
-    return path.endsWith(".toml") ? parseToml(text) : flatten(parseYaml(text), []);
+    return path.endsWith(".toml") ? parseToml(text, budget) : flatten(parseYaml(text), [], budget);
   } catch {
     return undefined;
   }
 }
 
 function parseYaml(text: string): unknown {
-  return parse(text, { merge: true, logLevel: "error" });
+  return parseBoundedYaml(text, { merge: true });
 }
 
-function flatten(value: unknown, path: readonly string[]): readonly Setting[] {
+function flatten(
+  value: unknown,
+  path: readonly string[],
+  budget: ExpansionBudget,
+): readonly Setting[] {
+  budget.spendJson(path);
   if (typeof value !== "object") return [[path.join("."), String(value)]];
   const entries = Object.entries(value ?? {});
   // An empty section turns a feature on, as in `tls: {}`.
   if (entries.length === 0 && !Array.isArray(value)) return [[path.join("."), "true"]];
-  return entries.flatMap(([key, inner]) => flatten(inner, [...path, key]));
+  return entries.flatMap(([key, inner]) => flatten(inner, [...path, key], budget));
 }
 
 /** Reads tables, and keys with scalars or arrays, whose syntax TOML shares with YAML. */
-function parseToml(text: string): readonly Setting[] | undefined {
+function parseToml(text: string, budget: ExpansionBudget): readonly Setting[] | undefined {
   const settings: Setting[] = [];
   let table: readonly string[] = [];
   for (const statement of text.split(/^(?=[ \t]*(?:\[|[\w."-]+[ \t]*=))/m)) {
@@ -65,7 +76,8 @@ function parseToml(text: string): readonly Setting[] | undefined {
     if (header !== undefined) {
       table = [header];
       settings.push([header, "true"]);
-    } else if (key !== undefined) settings.push(...flatten(parseYaml(value), [...table, key]));
+    } else if (key !== undefined)
+      settings.push(...flatten(parseYaml(value), [...table, key], budget));
     else if (bare !== "") return undefined;
   }
   return settings.map(([key, value]) => [key.replaceAll('"', ""), value]);

@@ -1,5 +1,6 @@
 // Builds a container's environment, and expands `$(NAME)` references to it.
 
+import { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import type { InputEntry } from "../../model/spec/pods/input-spec.ts";
 import { type InputContext, inputError, resolveEntry } from "./resolve-inputs.ts";
 
@@ -14,7 +15,9 @@ export class Environment {
   readonly values: Map<string, string>;
   /** The variables that hold a Secret's value, or were built from one. */
   readonly secretNames = new Set<string>();
-  #length = 0;
+  readonly #total = new ExpansionBudget({ length: maxTotalLength }, () =>
+    tooLarge("The environment"),
+  );
 
   constructor(implicit: Iterable<readonly [string, string]>) {
     this.values = new Map(implicit);
@@ -27,6 +30,8 @@ export class Environment {
       const isSecret = this.#isSecret(entry);
       for (const [name, content] of await resolveEntry(context, entry)) {
         const subject = `The variable ${name}`;
+        // A prefix is repeated for each key of a ConfigMap or Secret.
+        this.#total.spend({ length: name.length });
         const text = typeof content === "string" ? content : decoder.decode(content);
         this.values.set(
           name,
@@ -39,11 +44,10 @@ export class Environment {
 
   /** `$$` is a dollar sign, and a reference to an unknown variable stays as it is. */
   expand(text: string, subject = "An argument"): string {
-    let length = 0;
+    const budget = new ExpansionBudget({ length: maxTextLength }, () => tooLarge(subject));
     const expanded = text.replaceAll(reference, (match, name: string, end: string) => {
       const value = match === "$$" ? "$" : ((end ? this.values.get(name) : undefined) ?? match);
-      length += value.length;
-      if (length > maxTextLength) throw tooLarge(subject);
+      budget.spend({ length: value.length });
       return value;
     });
     return this.#check(expanded, subject);
@@ -63,9 +67,8 @@ export class Environment {
   }
 
   #check(text: string, subject: string): string {
-    this.#length += text.length;
     if (text.length > maxTextLength) throw tooLarge(subject);
-    if (this.#length > maxTotalLength) throw tooLarge("The environment");
+    this.#total.spend({ length: text.length });
     if (text.includes("\0"))
       throw inputError(`${subject} contains a NUL byte`, "mount binary data as a file");
     return text;

@@ -3,6 +3,7 @@
 
 import { z } from "zod";
 import type { TaskTemplate, TemplateContext } from "../../model/spec/index.ts";
+import { createTemplateBudget } from "../../model/spec/templates/expand-template.ts";
 import { expandOrKeep, mapStrings } from "../../model/spec/templates/swarm-templates.ts";
 import { SecretsError } from "./errors.ts";
 
@@ -35,13 +36,14 @@ export function unsealSettings(
   facts: TemplateContext,
 ): TaskTemplate {
   const sealed = parseContent(content);
+  const budget = createTemplateBudget();
   const { environment, ...argv } = pickSettings(template);
   return {
     ...template,
     ...mapStrings(argv, (text) => sealed.get(text) ?? text),
     environment: mapStrings(environment, (text) => {
       const value = sealed.get(text);
-      return value === undefined ? text : expandOrKeep(value, () => facts);
+      return value === undefined ? text : expandOrKeep(value, () => facts, budget);
     }),
   };
 }

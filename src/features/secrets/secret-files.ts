@@ -1,5 +1,6 @@
 // Renders the secret and config files of a container.
 
+import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import {
   expandTemplate,
@@ -8,6 +9,7 @@ import {
   type TemplateContext,
 } from "../../model/spec/index.ts";
 import { defaultValueMode, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
+import { createTemplateBudget } from "../../model/spec/templates/expand-template.ts";
 import { TemplateError } from "../../model/spec/templates/template-syntax.ts";
 import { storedValueKey } from "../../model/state/index.ts";
 import { SecretsError } from "./errors.ts";
@@ -34,9 +36,12 @@ export function renderSecretFiles(
   const [user = 0, group = 0] = (container.user ?? "")
     .split(":")
     .map((part) => (/^\d+$/.test(part) ? Number(part) : 0));
+  const budget = createTemplateBudget();
   return uses.map((use) => {
     const { target, mode = defaultValueMode, uid = user, gid = group } = use;
-    const bytes = use.isTemplate ? renderTemplate(use, { uses, container, facts }) : use.bytes;
+    const bytes = use.isTemplate
+      ? renderTemplate(use, { uses, container, facts, budget })
+      : use.bytes;
     return { target, bytes, mode, uid, gid };
   });
 }
@@ -47,9 +52,10 @@ function renderTemplate(
     readonly uses: readonly OpenedUse[];
     readonly container: Container;
     readonly facts: TemplateContext;
+    readonly budget: ExpansionBudget;
   },
 ): Uint8Array {
-  const { uses, container, facts } = context;
+  const { uses, container, facts, budget } = context;
   const variables = new Map(Object.entries(container.environment));
   // As in Swarm: looked up by target, limited to this container, and not expanded recursively.
   const embed = (kind: ValueMount["kind"]) => (target: string) => {
@@ -68,7 +74,7 @@ function renderTemplate(
     config: embed("config"),
   };
   try {
-    return new TextEncoder().encode(expandTemplate(decodeText(use), facts, functions));
+    return new TextEncoder().encode(expandTemplate(decodeText(use), facts, functions, budget));
   } catch (error) {
     // Template errors quote unknown tokens, which would leak part of a secret.
     const mayLeak = use.kind === "secret" && codeOf(error) === "bad_template";

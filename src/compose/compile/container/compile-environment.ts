@@ -15,6 +15,7 @@ export function compileEnvironment(
   service: Section,
   context: EnvironmentContext,
 ): Readonly<Record<string, string>> {
+  if (!service.has("env_file")) return compileVariables(service, context);
   const inline = readInlineVariables(service, context);
   const inlineValues = [...inline].filter(
     (entry): entry is [string, string] => entry[1] !== undefined,

@@ -1,5 +1,6 @@
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec, VolumeSource } from "../../../model/spec/service-spec.ts";
+import type { ProjectBudget } from "../../load/project-budget.ts";
 import type { Dependency, MountSource } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
 import { compileReplacement } from "../deploy/compile-replacement.ts";
@@ -17,6 +18,7 @@ type Member = RelatedService & { readonly compiled: CompiledService };
 export function resolveVolumesFrom<Service extends Member>(
   groups: readonly PodGroup[],
   members: readonly Service[],
+  budget: ProjectBudget,
 ): readonly Service[] {
   const byName = new Map(members.map((each) => [each.name, each]));
   const groupByMember = new Map(
@@ -32,6 +34,8 @@ export function resolveVolumesFrom<Service extends Member>(
   for (const name of order.kind === "ordered" ? order.items : byName.keys()) {
     const member = byName.get(name);
     if (member === undefined) continue;
+    for (const source of sourcesOf(name))
+      budget.spendJson(visible.get(source.name), source.position);
     const mounts = overlay(member, visible);
     visible.set(name, mounts);
     const outer = sourcesOf(name)

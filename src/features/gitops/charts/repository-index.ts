@@ -1,7 +1,7 @@
 // Finds one version of a chart in the index.yaml of a Helm repository.
 
-import { parse } from "yaml";
 import { z } from "zod";
+import { parseBoundedYaml } from "../../../compose/load/yaml-limits.ts";
 import type { RemoteChart } from "./remote-chart.ts";
 
 const entrySchema = z.object({
@@ -64,5 +64,5 @@ function extractItems(index: string, { name, version }: ChartVersion): string {
 
 /** All scalars stay strings, so that a version such as 1.10 keeps its spelling. */
 function parseYaml(text: string): unknown {
-  return parse(text, { schema: "failsafe", uniqueKeys: false, logLevel: "error" });
+  return parseBoundedYaml(text, { schema: "failsafe" });
 }

@@ -3,6 +3,7 @@
 import { DeployError } from "../../../api/client/deploy-context.ts";
 import { findSyntaxProblems } from "../../../compose/load/syntax-problems.ts";
 import type { ManifestFile } from "../../../compose/load/tree-builder.ts";
+import { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { type ParsedYaml, parseYamlSyntax, toJson, tryParseJson } from "../schema/yaml.ts";
 import { type Outline, outlineJson, outlineYaml } from "./outline.ts";
@@ -19,8 +20,28 @@ export function errorAt({ name }: ManifestFile, line: number, problem: string): 
   return new DeployError("usage", `${name}:${line}: ${problem}`);
 }
 
-export function* readDocuments(file: ManifestFile): Generator<Document> {
-  for (const section of splitSections(file)) yield parseSection(section);
+/** For all documents together. Each has the limits of an object as well. */
+export function createManifestBudget(): ExpansionBudget<Section> {
+  return new ExpansionBudget(
+    { values: 2_000_000, length: 32 * 2 ** 20 },
+    (limit, section: Section) =>
+      errorAt(
+        section,
+        section.firstLine,
+        `the manifests exceed ${limit} with their aliases expanded. Deploy them in parts.`,
+      ),
+  );
+}
+
+export function* readDocuments(
+  file: ManifestFile,
+  budget = createManifestBudget(),
+): Generator<Document> {
+  for (const section of splitSections(file)) {
+    const document = parseSection(section);
+    budget.spendJson(document.value, section);
+    yield document;
+  }
 }
 
 /** For the input of another program, which has its own limits and reports syntax errors itself. */

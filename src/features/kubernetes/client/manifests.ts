@@ -4,7 +4,7 @@ import type { ManifestFile } from "../../../compose/load/tree-builder.ts";
 import { findUnicodeSpace } from "../../../compose/load/unicode-space.ts";
 import type { KubeObject } from "../object.ts";
 import { asObject } from "../schema/json.ts";
-import { type Document, errorAt, readDocuments } from "./documents.ts";
+import { createManifestBudget, type Document, errorAt, readDocuments } from "./documents.ts";
 import { findEntry, type Outline, walkOutline } from "./outline.ts";
 import { refuseMergedObjects, warnOfRepeatedKeys } from "./repeated-keys.ts";
 
@@ -16,9 +16,10 @@ type Warn = (text: string) => void;
 const listKeys = ["apiVersion", "kind", "metadata", "items"];
 
 export function readObjects(files: readonly ManifestFile[], warn: Warn): readonly ManifestObject[] {
+  const budget = createManifestBudget();
   return files
     .values()
-    .flatMap(readDocuments)
+    .flatMap((file) => readDocuments(file, budget))
     .flatMap((document) => {
       refuseUnicodeIndentation(document);
       refuseMergedObjects(document);

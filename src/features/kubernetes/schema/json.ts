@@ -1,5 +1,6 @@
 // JSON values from clients, and their limits. Errors never quote a value, which may be a secret.
 
+import { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { StatusError } from "../status.ts";
 
@@ -45,18 +46,19 @@ export function parseJson(text: string): unknown {
 
 /** Limits the total size of values. One that passes is safe to walk recursively and to copy. */
 export class SizeBudget {
-  #values = maxValues;
-  #textLength = maxTextLength;
+  readonly #budget = new ExpansionBudget(
+    { values: maxValues, length: maxTextLength },
+    tooManyValues,
+  );
 
   charge(value: unknown, depth = 0): void {
     if (depth > maxDepth)
       throw new StatusError("BadRequest", `the object is nested more than ${maxDepth} levels deep`);
-    if (typeof value === "string") this.#textLength -= value.length;
-    if (--this.#values < 0 || this.#textLength < 0) throw tooManyValues();
+    this.#budget.spend({ values: 1, length: typeof value === "string" ? value.length : 0 });
     if (Array.isArray(value)) for (const item of value) this.charge(item, depth + 1);
     if (!isObject(value)) return;
     for (const key of Object.keys(value)) {
-      this.#textLength -= checkKey(key).length;
+      this.#budget.spend({ length: checkKey(key).length });
       this.charge(value[key], depth + 1);
     }
   }

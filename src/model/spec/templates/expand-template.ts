@@ -1,5 +1,6 @@
 // Evaluates Go templates, such as `{{.Task.Slot}}`, as Swarm does.
 
+import { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import {
   builtInFunctions,
@@ -38,18 +39,31 @@ type Functions = Readonly<Record<string, (argument: string) => string>>;
 
 type Scope = { readonly values: Map<string, TemplateValue>; readonly outer?: Scope };
 
-/** Limits on evaluated terms and their characters, so that one template cannot stall the daemon. */
+/** Limits on evaluated terms and their characters, so that templates cannot stall the daemon. */
 const maxSteps = 100_000;
 const maxCharacters = 16 * 2 ** 20;
+
+/** All templates of a container or a request share one, since their number is not limited. */
+export function createTemplateBudget(): ExpansionBudget {
+  return new ExpansionBudget(
+    { values: maxSteps, length: maxCharacters },
+    () => new TemplateError(`evaluation exceeds ${describeTemplateLimits()}`),
+  );
+}
+
+export function describeTemplateLimits(): string {
+  return `${maxSteps} steps or ${formatBytes(maxCharacters)}`;
+}
 
 /** Expands a template, or throws a {@link TemplateError} with the line number. */
 export function expandTemplate(
   text: string,
   context: TemplateContext,
   functions: Functions = {},
+  budget = createTemplateBudget(),
 ): string {
   const parts = parseTemplate(text);
-  const evaluator = new Evaluator(functions);
+  const evaluator = new Evaluator(functions, budget);
   try {
     return evaluator.expand(parts, {
       values: new Map(Object.entries({ ".": context, $: context })),
@@ -63,10 +77,10 @@ export function expandTemplate(
 class Evaluator {
   line = 1;
   readonly #functions: Functions;
-  #steps = 0;
-  #characters = 0;
+  readonly #budget: ExpansionBudget;
 
-  constructor(functions: Functions) {
+  constructor(functions: Functions, budget: ExpansionBudget) {
+    this.#budget = budget;
     this.#functions = functions;
   }
 
@@ -129,9 +143,8 @@ class Evaluator {
   }
 
   #charge<Result extends TemplateValue>(value: Result): Result {
-    this.#characters += formatGoValue(value).length;
-    if (++this.#steps <= maxSteps && this.#characters <= maxCharacters) return value;
-    return failTemplate(`evaluation exceeds ${maxSteps} steps or ${formatBytes(maxCharacters)}`);
+    this.#budget.spend({ values: 1, length: formatGoValue(value).length });
+    return value;
   }
 }
 

@@ -1,5 +1,7 @@
+import type { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import type { ServiceSpec } from "../service-spec.ts";
-import { expandOrKeep, hasSwarmTemplate } from "./swarm-templates.ts";
+import { createTemplateBudget } from "./expand-template.ts";
+import { expandOrKeep, hasSwarmTemplate, mapStrings } from "./swarm-templates.ts";
 import { buildTemplateContext } from "./template-context.ts";
 import { parseTemplate, type TemplateNode, type TemplateTerm } from "./template-syntax.ts";
 
@@ -10,13 +12,28 @@ const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;
  * differ by task stay as placeholders, such as `{{.Task.Slot}}`. A template that branches or
  * computes with such values can produce any name, and is returned unchanged.
  */
-export function resolveTemplatedName(text: string, spec: ServiceSpec): string {
+export function resolveTemplatedName(
+  text: string,
+  spec: ServiceSpec,
+  budget?: ExpansionBudget,
+): string {
   if (!hasSwarmTemplate(text)) return text;
   const context = buildTemplateContext(spec, { slot: 1 });
   const [ID, Slot] = ["{{.Task.ID}}", "{{.Task.Slot}}"];
   const Task = { ID, Slot, Name: `${context.Service.Name}.${Slot}.${ID}` };
-  const expanded = expandOrKeep(text, () => ({ ...context, Task }));
+  const expanded = expandOrKeep(text, () => ({ ...context, Task }), budget);
   return expanded !== text && parseTemplate(text).every(isSubstitution) ? expanded : text;
+}
+
+/** The spec at which the templates of all, taken together, exceed the limits on evaluation. */
+export function findOversizedTemplates(specs: readonly ServiceSpec[]): ServiceSpec | undefined {
+  const budget = createTemplateBudget();
+  return specs.find((spec) => {
+    mapStrings(spec.template, (text) =>
+      budget.isExceeded ? text : resolveTemplatedName(text, spec, budget),
+    );
+    return budget.isExceeded;
+  });
 }
 
 /** A resolved name with a sample value for each placeholder. */

@@ -1,5 +1,6 @@
+import type { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import type { TaskTemplate } from "../service-spec.ts";
-import { expandTemplate, type TemplateContext } from "./expand-template.ts";
+import { createTemplateBudget, expandTemplate, type TemplateContext } from "./expand-template.ts";
 import { TemplateError } from "./template-syntax.ts";
 
 /**
@@ -20,9 +21,13 @@ export function hasSwarmTemplate(text: string): boolean {
 }
 
 /** Returns the expanded string, or the error. */
-export function tryExpand(text: string, getContext: () => TemplateContext): string | TemplateError {
+export function tryExpand(
+  text: string,
+  getContext: () => TemplateContext,
+  budget?: ExpansionBudget,
+): string | TemplateError {
   try {
-    return hasSwarmTemplate(text) ? expandTemplate(text, getContext()) : text;
+    return hasSwarmTemplate(text) ? expandTemplate(text, getContext(), {}, budget) : text;
   } catch (error) {
     if (error instanceof TemplateError) return error;
     throw error;
@@ -30,8 +35,12 @@ export function tryExpand(text: string, getContext: () => TemplateContext): stri
 }
 
 /** Returns the expanded string, or the original if expansion fails. */
-export function expandOrKeep(text: string, getContext: () => TemplateContext): string {
-  const expanded = tryExpand(text, getContext);
+export function expandOrKeep(
+  text: string,
+  getContext: () => TemplateContext,
+  budget?: ExpansionBudget,
+): string {
+  const expanded = tryExpand(text, getContext, budget);
   return typeof expanded === "string" ? expanded : text;
 }
 
@@ -44,8 +53,9 @@ export function expandTaskTemplate(
   getContext: () => TemplateContext,
 ): TaskTemplate {
   const { environment, hostname, mounts } = template;
+  const budget = createTemplateBudget();
   const mustExpand = (key: string, text: string) => {
-    const expanded = tryExpand(text, getContext);
+    const expanded = tryExpand(text, getContext, budget);
     if (typeof expanded === "string") return expanded;
     throw new TemplateError(
       `Cannot expand \`${key}\`: ${expanded.message}. Correct the template, then deploy again.`,
@@ -53,7 +63,7 @@ export function expandTaskTemplate(
   };
   return {
     ...template,
-    environment: mapStrings(environment, (text) => expandOrKeep(text, getContext)),
+    environment: mapStrings(environment, (text) => expandOrKeep(text, getContext, budget)),
     ...(hostname !== undefined && { hostname: mustExpand("hostname", hostname) }),
     mounts: mapStrings(mounts, (text) => mustExpand("volumes", text)),
   };

@@ -3,7 +3,8 @@
 
 import { type ServiceKey, splitServiceKey, type TaskId } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
-import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
+import { describeTemplateLimits } from "../../spec/templates/expand-template.ts";
+import { findOversizedTemplates, resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
 import { findAccountOfTask, writeGrantOf } from "../accounts/accounts.ts";
 import { checkEscalation } from "../accounts/escalation.ts";
@@ -19,7 +20,7 @@ import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
-import { clusterVersionOf, podWritesMinVersion } from "../fsm/cluster-version.ts";
+import { clusterVersionOf, limitsMinVersion, podWritesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { allocatePorts } from "../network/allocate-ports.ts";
 import type { Observations } from "../observations.ts";
@@ -60,6 +61,7 @@ export function admit(
     case "put_services":
       return (
         firstDenial(command.remove ?? [], (key) => checkService(tenant, key)) ??
+        checkTemplateSize(state, command.specs) ??
         firstDenial(
           allocatePorts(
             command.specs,
@@ -198,6 +200,22 @@ function ingressPortsOf(observations: Observations | undefined): readonly number
   const reports = [...(observations?.reports.values() ?? [])];
   const ports = new Set(reports.flatMap(({ httpPort, httpsPort }) => [httpPort, httpsPort]));
   return [...ports].filter((port) => port !== undefined);
+}
+
+/** Comes before the checks that expand templates. Kept revisions read the new labels too. */
+function checkTemplateSize(state: ClusterState, specs: readonly ServiceSpec[]) {
+  if (clusterVersionOf(state) < limitsMinVersion) return undefined;
+  const revisions = specs.flatMap((spec) => {
+    const service = state.services.get(serviceKeyOf(spec));
+    if (service === undefined || sameValue(service.spec.labels, spec.labels)) return [];
+    return [...service.templates.values()].map((template) => ({ ...spec, template }));
+  });
+  const oversized = findOversizedTemplates([...specs, ...revisions]);
+  if (oversized === undefined) return undefined;
+  return forbidden(
+    `Evaluating the templates of this request exceeds ${describeTemplateLimits()}, at ${serviceKeyOf(oversized)}.`,
+    "Use fewer templates, or shorter labels.",
+  );
 }
 
 /** A token may remove any service of its own, so it may also take the step before that. */

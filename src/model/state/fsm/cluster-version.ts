@@ -85,6 +85,8 @@ export const shutdownMinVersion = 8;
 export const leaseExtensionMinVersion = 8;
 /** The cluster key can be rotated, and its holders are recorded. */
 export const keyRotationMinVersion = 8;
+/** The replicated state is limited by size, and an admin can change the limits. */
+export const limitsMinVersion = 8;
 /** The cluster can have a public address. */
 const publicAddressMinVersion = 8;
 /** Routes and ports can have allow-lists, and routes forward authentication. */

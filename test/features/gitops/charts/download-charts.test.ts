@@ -10,7 +10,10 @@ import {
 } from "../../../../src/features/gitops/charts/chart-hosts.ts";
 import { ChartCache } from "../../../../src/features/gitops/charts/io/chart-cache.ts";
 import { createChartDownloader } from "../../../../src/features/gitops/charts/io/download-charts.ts";
-import { inspectArchive } from "../../../../src/features/gitops/charts/io/inspect-archive.ts";
+import {
+  createUnpackBudget,
+  inspectArchive,
+} from "../../../../src/features/gitops/charts/io/inspect-archive.ts";
 import { maxArchiveBytes } from "../../../../src/features/gitops/charts/remote-chart.ts";
 import { findIndexEntry } from "../../../../src/features/gitops/charts/repository-index.ts";
 import { createDirectory, formatIndex, packChart, serveFiles } from "./chart-server.ts";
@@ -133,8 +136,8 @@ t.test("the limit on unpacked size includes nested archives", async (t) => {
   const inner = await packChart("1.0.0", { zeros: Buffer.alloc(1_000_000) });
   const outer = await packChart("1.0.0", { "charts/inner.tgz": inner });
   const chart = { repository: "", name: "db", version: "1.0.0", target: "" };
-  await t.resolves(inspectArchive(outer, chart, { remainingBytes: 1_100_000, signal }));
-  await t.rejects(inspectArchive(outer, chart, { remainingBytes: 900_000, signal }), {
+  await t.resolves(inspectArchive(outer, chart, createUnpackBudget({ signal }, 1_100_000)));
+  await t.rejects(inspectArchive(outer, chart, createUnpackBudget({ signal }, 900_000)), {
     code: "too_large",
   });
 });

@@ -8,10 +8,10 @@ import { formatSeconds } from "../../../../lib/units.ts";
 import { fetchTimeoutMs } from "../../render/limits.ts";
 import { RenderError } from "../../render/rendered.ts";
 import { checkChartHost, toHttpUrl } from "../chart-hosts.ts";
-import { type DownloadCharts, maxUnpackedBytes, type RemoteChart } from "../remote-chart.ts";
+import type { DownloadCharts, RemoteChart } from "../remote-chart.ts";
 import { ChartCache } from "./chart-cache.ts";
 import { type ChartAccess, ChartClient } from "./chart-client.ts";
-import { inspectArchive, type UnpackBudget } from "./inspect-archive.ts";
+import { createUnpackBudget, inspectArchive, type UnpackBudget } from "./inspect-archive.ts";
 import { pullChart } from "./pull-chart.ts";
 
 type Options = ChartAccess & {
@@ -26,7 +26,7 @@ export function createChartDownloader(options: Options): DownloadCharts {
       `timed out after ${formatSeconds(fetchTimeoutMs)}. Check that the leader can reach the server.`,
     );
     using limit = deadline(systemClock, { timeoutMs: fetchTimeoutMs, reason, signal });
-    const budget = { remainingBytes: maxUnpackedBytes, signal: limit.signal };
+    const budget = createUnpackBudget(limit);
     for (const chart of charts) {
       try {
         await download(options, chart, budget);

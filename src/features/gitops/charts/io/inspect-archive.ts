@@ -4,7 +4,8 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { extract } from "tar-stream";
-import { parse } from "yaml";
+import { parseBoundedYaml } from "../../../../compose/load/yaml-limits.ts";
+import { ExpansionBudget } from "../../../../lib/expansion-budget.ts";
 import type { Abortable } from "../../../../lib/index.ts";
 import { readBounded } from "../../../../lib/io/bounded-stream.ts";
 import { formatBytes } from "../../../../lib/units.ts";
@@ -13,7 +14,18 @@ import { maxArchiveBytes, maxUnpackedBytes, type RemoteChart } from "../remote-c
 import { bareVersion } from "../repository-index.ts";
 
 /** Shared by all charts of a source. */
-export type UnpackBudget = Abortable & { remainingBytes: number };
+export type UnpackBudget = Abortable & { readonly unpacked: ExpansionBudget };
+
+export function createUnpackBudget(
+  { signal }: Abortable,
+  maxBytes = maxUnpackedBytes,
+): UnpackBudget {
+  const unpacked = new ExpansionBudget(
+    { length: maxBytes },
+    (limit) => new Error(`the charts exceed ${limit}`),
+  );
+  return { signal, unpacked };
+}
 
 const maxMetadataBytes = 256 * 1024;
 
@@ -24,7 +36,7 @@ export async function inspectArchive(
   budget: UnpackBudget,
 ): Promise<void> {
   const { name, version } = await readMetadata(archive, budget).catch((cause: unknown) => {
-    if (budget.remainingBytes >= 0)
+    if (!budget.unpacked.isExceeded)
       throw new Error("the file is not a chart's archive. Check the repository's URL.", { cause });
     throw new RenderError(
       "too_large",
@@ -42,11 +54,7 @@ async function readMetadata(archive: Buffer, budget: UnpackBudget) {
   const { metadata, subcharts } = await scan(archive, budget);
   for (let next = subcharts.pop(); next !== undefined; next = subcharts.pop())
     subcharts.push(...(await scan(next, budget)).subcharts);
-  const { name, version } = parse(metadata, {
-    schema: "failsafe",
-    uniqueKeys: false,
-    logLevel: "error",
-  });
+  const { name, version } = Object(parseBoundedYaml(metadata, { schema: "failsafe" }));
   return { name, version };
 }
 
@@ -56,8 +64,7 @@ async function scan(archive: Buffer, budget: UnpackBudget) {
   const subcharts: Buffer[] = [];
   async function* count(chunks: AsyncIterable<Buffer>) {
     for await (const chunk of chunks) {
-      budget.remainingBytes -= chunk.length;
-      if (budget.remainingBytes < 0) throw new Error("the budget is used up");
+      budget.unpacked.spend({ length: chunk.length });
       yield chunk;
     }
   }
