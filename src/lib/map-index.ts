@@ -81,14 +81,19 @@ export function filterIndex<K, V>(test: (value: V) => boolean): Derived<K, V, Re
   return selectIndex((value) => (test(value) ? value : undefined));
 }
 
-/** Counts how many of a map's values refer to each key. The order of the keys is unspecified. */
+/**
+ * Counts how many of a map's values refer to each key, or adds up their weights, which must be
+ * integers. The order of the keys is unspecified.
+ */
 export function countIndex<V, G>(
   keysOf: (value: V) => Iterable<G>,
+  weightOf: (value: V) => number = () => 1,
 ): Derived<unknown, V, ReadonlyMap<G, number>> {
   return deriveFromMap<unknown, V, ReadonlyMap<G, number>>(new Map(), (previous, changes) => {
     const deltas = new Map<G, number>();
-    const count = (value: V | undefined, delta: number) => {
+    const count = (value: V | undefined, sign: number) => {
       if (value === undefined) return;
+      const delta = sign * weightOf(value);
       for (const key of keysOf(value)) deltas.set(key, (deltas.get(key) ?? 0) + delta);
     };
     for (const { before, after } of changes) {

@@ -7,6 +7,11 @@ import type { BackupContent } from "../../features/cluster-backup/io/state/backu
 import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
 import { prepareBlobRestore } from "../../features/cluster-backup/io/state/backup-synced-files.ts";
 import { splitIntoBatches } from "../../features/cluster-backup/io/state/batches.ts";
+import {
+  isStateFull,
+  restoreLimits,
+  withRaisedLimits,
+} from "../../features/cluster-backup/io/state/restore-limits.ts";
 import { prepareOwnerRestore } from "../../features/cluster-backup/io/state/restore-owners.ts";
 import { prepareStoredValueRestore } from "../../features/cluster-backup/io/state/restore-secrets.ts";
 import { restoreStorageRecords } from "../../features/cluster-backup/io/state/restore-storage.ts";
@@ -41,6 +46,7 @@ export async function prepareRestore(
   // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   const store = async (options?: { readonly loadsData: boolean }) => {
+    await restoreLimits(session, content.limits);
     await files.store();
     await values.store();
     await restoreStorageRecords(session, content, options);
@@ -49,7 +55,9 @@ export async function prepareRestore(
       const { client, signal } = session;
       const body = { services: batch, dryRun: false };
       const applied = await owners.withPorts(() =>
-        client.call("applyServices", { query: { queue: "false" }, body, signal }),
+        withRaisedLimits(session, () =>
+          client.call("applyServices", { query: { queue: "false" }, body, signal }),
+        ),
       );
       if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
       else session.print(describeChanges(applied, false));
@@ -76,7 +84,10 @@ export async function prepareRestore(
  * @throws CliError if a service exists with a different spec
  */
 async function checkServices(session: Session, services: readonly ServiceSpec[]) {
-  const changes = await previewChanges(session, services);
+  const changes = await previewChanges(session, services).catch((error: unknown) => {
+    if (!isStateFull(error)) throw error;
+    return previewWhenFull(session, services);
+  });
   const other = changes.find(({ action }) => action === "update");
   if (other !== undefined) {
     const key = `${other.namespace}/${other.name}`;
@@ -112,6 +123,20 @@ async function previewChanges(
       services.map((spec) => (existing.has(serviceKeyOf(spec)) ? spec : withoutPorts(spec))),
     );
   }
+}
+
+/** The size is checked last, so the new services are valid. The restore will raise the limit. */
+async function previewWhenFull(
+  session: Session,
+  services: readonly ServiceSpec[],
+): Promise<readonly Pick<Change, "action" | "namespace" | "name">[]> {
+  const { client, signal } = session;
+  const existing = new Set((await client.call("listServices", { signal })).map(serviceKeyOf));
+  const kept = services.filter((spec) => existing.has(serviceKeyOf(spec)));
+  const created = services
+    .filter((spec) => !existing.has(serviceKeyOf(spec)))
+    .map(({ namespace, name }) => ({ action: "create", namespace, name }) as const);
+  return kept.length === 0 ? created : [...created, ...(await previewChanges(session, kept))];
 }
 
 function withoutPorts(spec: ServiceSpec): ServiceSpec {

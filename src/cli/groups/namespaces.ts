@@ -3,6 +3,7 @@ import { clientAction } from "../command-action.ts";
 import { noQueueFlag, yesFlag } from "./arguments.ts";
 
 const load = {
+  limits: () => import("../commands/cluster/limits.ts"),
   namespace: () => import("../commands/cluster/namespace.ts"),
   owner: () => import("../commands/cluster/owner.ts"),
 };
@@ -29,6 +30,14 @@ export function addNamespaceCommands(program: Command): void {
       .option("--none", "remove the quota"),
     async (session, [name], options) =>
       (await load.namespace()).namespaceQuota(session, String(name), options),
+  );
+  clientAction(
+    namespace
+      .command("limits")
+      .description("show the size of the replicated state, or change its limits")
+      .option("--namespace-size <SIZE>", "the limit for each namespace, such as 64m")
+      .option("--cluster-size <SIZE>", "the limit for the whole cluster"),
+    async (session, _, options) => (await load.limits()).showOrSetSizeLimits(session, options),
   );
   clientAction(
     namespace

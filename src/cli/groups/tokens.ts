@@ -5,6 +5,7 @@ import { collect, stringList, timeForms } from "./arguments.ts";
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
   kubeconfig: () => import("../commands/cluster/kubeconfig.ts"),
+  limits: () => import("../commands/cluster/limits.ts"),
   token: () => import("../commands/cluster/token.ts"),
 };
 
@@ -62,6 +63,14 @@ export function addTokenCommands(program: Command): void {
       .option("--uses <N>", "how many nodes may join with it, or any (default: 1 on a terminal)"),
     async (session, _, options) =>
       (await load.token()).createToken(session, { ...options, namespaces }),
+  );
+  clientAction(
+    token
+      .command("limits")
+      .description("show or change the limits of each token on each node")
+      .option("--rate <N>", "requests per second")
+      .option("--streams <N>", "open watches, log streams and exec sessions"),
+    async (session, _, options) => (await load.limits()).showOrSetTokenLimits(session, options),
   );
   clientAction(
     token.command("ls").description("list the tokens, not their secrets"),

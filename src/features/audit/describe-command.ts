@@ -14,6 +14,7 @@ import {
   type Service,
   type Token,
 } from "../../model/state/index.ts";
+import { limitNames, limitsOf } from "../../model/state/limits/limits.ts";
 import { computeOverlay } from "../../model/state/objects/pod-edits.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
@@ -138,6 +139,8 @@ function describeClusterCommand(
           diffField("voters", before.maxVoters, after.maxVoters),
         ),
       ];
+    case "set_limits":
+      return [createRecord("limits", clusterObject, diffLimits(before, after))];
     case "name_cluster":
       return [createRecord("name", clusterObject, diffField("name", before.name, after.name))];
     case "put_automation":
@@ -329,4 +332,10 @@ function describeCoverage(change: ClusterBackupCommand["change"]): readonly stri
   const { isOn, rules = [] } = change;
   const named = rules.map(({ name, isOff }) => `${isOff ? "exclude" : "include"} ${name}`);
   return isOn === undefined ? named : [`data ${isOn ? "on" : "off"}`, ...named];
+}
+
+function diffLimits(before: ClusterState, after: ClusterState) {
+  return limitNames.flatMap((name) =>
+    diffField(name, limitsOf(before)[name], limitsOf(after)[name]),
+  );
 }

@@ -1,17 +1,23 @@
-// API handlers for the cluster's status, name and voter limit.
+// API handlers for the cluster's status, name and limits.
 
 import type { AlertView } from "../../api/contract/observability/alerts.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest } from "../../api/server/rbac/checks.ts";
-import { filterByService } from "../../api/server/rbac/filters.ts";
+import { filterByNamespace, filterByService } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { statusView } from "../../api/views/status-view.ts";
 import { coversPort } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { limitsOf } from "../../model/state/limits/limits.ts";
+import {
+  listUsedNamespaces,
+  measureCluster,
+  measureNamespace,
+} from "../../model/state/limits/state-size.ts";
 import { listAllPublishedPorts } from "../../model/state/network/published-ports.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -34,6 +40,27 @@ export const clusterHandlers: Handlers<"cluster", Deps> = {
     handle: async (request, { listAlerts, facts }) => ({
       attention: await listAlerts(request),
       ...statusView(facts(), request.audience),
+    }),
+  },
+  getLimits: {
+    permission: {
+      role: "deploy",
+      authorize: anyRequest,
+      filter: (view, scope) => ({ ...view, namespaces: filterByNamespace(view.namespaces, scope) }),
+    },
+    handle: (_, { facts }) => {
+      const { state } = facts();
+      const namespaces = [...listUsedNamespaces(state)]
+        .sort()
+        .map((namespace) => ({ namespace, bytes: measureNamespace(state, namespace) }));
+      return { limits: limitsOf(state), clusterBytes: measureCluster(state), namespaces };
+    },
+  },
+  setLimits: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { submit }) => ({
+      index: await commit(submit, { kind: "set_limits", limits: request.body }, request),
     }),
   },
   nameCluster: {

@@ -45,9 +45,10 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
-      const { restrictedNamespaces = [] } = facts().state;
+      const { restrictedNamespaces = [], limits } = facts().state;
       const settings = {
         ...(restrictedNamespaces.length > 0 && { restrictedNamespaces: [...restrictedNamespaces] }),
+        ...(limits && { limits }),
         ...owners,
         ...objects,
         ...automations,
@@ -100,6 +101,7 @@ function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteRe
     ...(view.owners && { owners: view.owners.filter(({ namespace }) => scope.has(namespace)) }),
     // Only an admin can restore them, and a restore with a deploy token records them again.
     restrictedNamespaces: undefined,
+    limits: undefined,
     ...(view.groups && { groups: filterByNamespace(view.groups, scope) }),
     storage: view.storage
       ?.filter(({ namespace = null }) => scope.has(namespace))

@@ -94,6 +94,10 @@ export const errorCodes = {
   address_taken: "Another service has the published port, or the host name and path.",
   port_reserved: "The published port is a host's SSH port, or an admin has reserved it.",
   token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
+  rate_limited:
+    "The token has too many requests or streams. Repeat the request after `Retry-After`.",
+  namespace_full: "The change would exceed the namespace's limit on replicated state.",
+  cluster_full: "The change would exceed the cluster's limit on replicated state.",
   no_backup: "The volume has no backup repository, or that has no matching backup.",
   policy_denied: "The change violates an admission policy.",
   policy_unavailable: "An admission policy could not check an image. A retry may succeed.",

@@ -15,6 +15,7 @@ import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { KeyHolder, Keyring } from "./keys/keyring.ts";
+import type { Limits } from "./limits/limits.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
@@ -230,6 +231,8 @@ export type ClusterState = {
   readonly alerts?: readonly AlertRecord[];
   /** Oldest first. Absent if there are none. */
   readonly expiredJobs?: readonly ExpiredJob[];
+  /** Read through `limitsOf`. Absent until an admin changes one. */
+  readonly limits?: Limits;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

@@ -80,6 +80,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   getKeyRotation: "admin",
   startKeyRotation: "admin",
   consentToLockout: "admin",
+  getLimits: { ...list, role: "deploy" },
+  setLimits: "admin",
   nameCluster: "admin",
   doctor: { ...list, isClusterWide: true },
   getFirewall: "admin",

@@ -145,6 +145,7 @@ const script: Script = {
     },
   ],
   remove_automation: () => [{ record: { kind: "ageKey", name: "cluster" } }],
+  set_limits: () => [{ limits: { namespaceBytes: 2 ** 26, streams: 500 } }],
   name_cluster: () => [{ name: "staging" }],
   put_token: () => [
     {

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { serviceSpecSchema } from "../../../model/spec/service-spec.ts";
 import { ownershipSchema } from "../../../model/state/admission/owner-commands.ts";
+import { limitsSchema } from "../../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
 import { quotaSchema } from "../common/quota.ts";
@@ -22,6 +23,8 @@ export const backupSchema = z.object({
   hasAutomations: z.boolean().optional(),
   /** Maximum number of voters. Null if it was never set. */
   maxVoters: z.number().nullable().default(null),
+  /** Absent unless an admin has changed one. */
+  limits: limitsSchema.optional(),
   /** By namespace. */
   quotas: z.record(z.string(), quotaSchema).default({}),
   /** The locations of data. Absent before version 0.3. */

@@ -1,11 +1,12 @@
 import { z } from "zod";
 import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
+import { limitsSchema } from "../../../model/state/limits/limits-schema.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { committedSchema } from "../common/changes.ts";
 import { alertViewSchema } from "../observability/alerts.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
-/** API contract for the cluster's status, name and voter count. */
+/** API contract for the cluster's status, name, voter count and limits. */
 
 const time = z.string();
 
@@ -101,6 +102,23 @@ export const routes = {
     path: "/v1/voters",
     summary: "Set the maximum number of Raft voters",
     body: z.strictObject({ maxVoters: z.literal(voterCounts) }),
+    response: committedSchema,
+  },
+  getLimits: {
+    method: "GET",
+    path: "/v1/limits",
+    summary: "Get the limits on replicated state and on tokens, and the size of the state",
+    response: z.object({
+      limits: limitsSchema,
+      clusterBytes: z.number(),
+      namespaces: z.array(z.object({ namespace: z.string(), bytes: z.number() })),
+    }),
+  },
+  setLimits: {
+    method: "POST",
+    path: "/v1/limits",
+    summary: "Change some limits, and keep the others",
+    body: z.strictObject(limitsSchema.shape).partial(),
     response: committedSchema,
   },
   nameCluster: {

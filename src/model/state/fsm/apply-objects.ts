@@ -19,6 +19,7 @@ import { canHaveClasses, withClassNames } from "../routes/route-classes.ts";
 import { sameValue } from "../same-value.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { putServices } from "./apply-services.ts";
+import { clusterVersionOf, limitsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { collectGarbage, deleteInForeground, markDeleted } from "./delete-objects.ts";
 
@@ -112,6 +113,7 @@ function checkNamespaceOpen(state: ClusterState, { object, basedOn }: CommandOf<
 }
 
 function checkLimits(state: ClusterState, object: StoredObject, previous?: StoredObject) {
+  if (clusterVersionOf(state) >= limitsMinVersion) return accepted(state);
   const limit = findExceededLimit(state, object.namespace);
   if (limit === undefined || sizeOf(object) <= sizeOf(previous)) return accepted(state);
   const message = `Cannot store ${describeObject(object)}: ${limit}. Delete unused ones.`;

@@ -20,9 +20,10 @@ import {
   storedValueKey,
 } from "../secrets/stored-values.ts";
 import { applySpec } from "./apply-services.ts";
+import { clusterVersionOf, limitsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
-/** Every node holds all stored values in memory and writes them to each snapshot. */
+/** The fixed limits below cluster version 8. From then on, see `../limits/`. */
 const maxValues = 10_000;
 const maxSealedBytes = 16 * 2 ** 20;
 
@@ -65,7 +66,8 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
       added === undefined ? versions : [...versions, added].sort((a, b) => a.version - b.version),
     ...(goesWithUsers && (before ?? command).goesWithUsers && { goesWithUsers }),
   });
-  const excess = added && findExceededLimit(stored);
+  const hasFixedLimits = clusterVersionOf(state) < limitsMinVersion;
+  const excess = added && hasFixedLimits ? findExceededLimit(stored) : undefined;
   if (excess !== undefined) {
     const message = `Cannot store ${storedValueKey(name)}: the cluster would hold more than ${excess}. Remove unused ones: skein secret ls, skein config-file ls`;
     return rejected(state, "invalid", message);

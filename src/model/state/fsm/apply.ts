@@ -7,6 +7,8 @@ import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
+import { checkStateSize } from "../limits/check-state-size.ts";
+import { changeLimits, limitsOf } from "../limits/limits.ts";
 import { checkMeteredQuotas } from "../objects/metered-quota.ts";
 import { setQuota } from "../quota.ts";
 import { checkProtection } from "../replication/protection-rules.ts";
@@ -88,6 +90,8 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   if (refusal !== undefined) return rejected({ ...before, index }, "quota_exceeded", refusal);
   const violation = checkProtection(before, owned.state, command);
   if (violation !== undefined) return rejected({ ...before, index }, "invalid", violation);
+  const excess = checkStateSize(before, owned.state, command);
+  if (excess !== undefined) return { state: { ...before, index }, outcome: excess };
   // A port that was just released may pass to a frontend, which then owns it.
   const published = reconcilePublications(before, owned);
   return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);
@@ -108,6 +112,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return raiseClusterVersion(state, command);
     case "set_max_voters":
       return accepted({ ...state, maxVoters: command.maxVoters });
+    case "set_limits":
+      return accepted({ ...state, limits: changeLimits(limitsOf(state), command.limits) });
     case "name_cluster":
       return accepted({ ...state, name: command.name });
     case "put_automation":

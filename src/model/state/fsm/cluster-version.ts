@@ -322,6 +322,11 @@ const versionGates: readonly {
     appliesTo: (command) => command.kind === "put_object" && isRestrictedRecord(command.record),
   },
   { rules: restrictionsMinVersion, name: "A route class", appliesTo: hasRouteClass },
+  {
+    rules: limitsMinVersion,
+    name: "Changing a limit",
+    appliesTo: ({ kind }) => kind === "set_limits",
+  },
   { rules: retentionMinVersion, name: "Thinning out backups", appliesTo: hasThinning },
   {
     rules: retentionMinVersion,

@@ -11,6 +11,7 @@ import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { keyCommandSchemas } from "../keys/key-commands.ts";
+import { limitsSchema } from "../limits/limits-schema.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
 import { groupCommandSchemas } from "../replication/group-commands.ts";
@@ -127,6 +128,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     addressRange: rangeSchema.optional(),
   }),
   z.object({ kind: z.literal("set_max_voters"), maxVoters: z.literal(voterCounts) }),
+  z.object({ kind: z.literal("set_limits"), limits: limitsSchema.partial() }),
   z.object({ kind: z.literal("name_cluster"), name: z.string().min(1).max(128) }),
   z.object({
     kind: z.literal("admit_node"),

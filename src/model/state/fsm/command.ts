@@ -18,6 +18,7 @@ import type {
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
 import type { KeyCommand } from "../keys/key-commands.ts";
+import type { LimitChanges } from "../limits/limits.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
@@ -50,6 +51,7 @@ export type Command =
       readonly addressRange?: string;
     }
   | { readonly kind: "set_max_voters"; readonly maxVoters: number }
+  | { readonly kind: "set_limits"; readonly limits: LimitChanges }
   | { readonly kind: "name_cluster"; readonly name: string }
   /** Adds a node, or updates one that rejoined with another address, name or labels. */
   | {

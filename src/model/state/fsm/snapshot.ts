@@ -6,6 +6,7 @@ import { persistentMap } from "../../../lib/persistent-map.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
+import type { Limits } from "../limits/limits.ts";
 import type { AddressTable } from "../network/address-table.ts";
 import type { PodEdits } from "../objects/pod-edits.ts";
 import { objectKey, type StoredObject } from "../objects/stored-object.ts";
@@ -40,6 +41,7 @@ type StoredState = {
   readonly tokens: Entries<ClusterState["tokens"]>;
   /** Absent in snapshots that predate node removal. */
   readonly removedNodes?: readonly NodeId[];
+  readonly limits?: Limits;
   readonly maxVoters?: number;
   /** Absent in snapshots that predate volume tracking. */
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
@@ -95,6 +97,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.addresses && {
       addresses: { ...state.addresses, services: [...state.addresses.services] },
     }),
+    ...(state.limits && { limits: state.limits }),
     ...(state.values && { values: [...state.values] }),
     ...(state.https && { https: { ...state.https, hosts: [...state.https.hosts] } }),
     ...(state.restrictedNamespaces && { restrictedNamespaces: state.restrictedNamespaces }),
@@ -161,6 +164,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.keyring && { keyring: stored.keyring }),
     ...(stored.keyHolders && { keyHolders: stored.keyHolders }),
     ...(stored.podEdits && { podEdits: persistentMap(stored.podEdits) }),
+    ...(stored.limits && { limits: stored.limits }),
     ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
     ...(stored.addresses && {

@@ -1,4 +1,4 @@
-// Limits the stored objects, which every node holds in memory and writes to each snapshot.
+// The fixed limits on stored objects below cluster version 8. From then on, see `../limits/`.
 
 import { deriveFromMap } from "../../../lib/map-index.ts";
 import type { ClusterState } from "../cluster-state.ts";

@@ -15,6 +15,7 @@ import { ownershipSchema } from "../../../../model/state/admission/owner-command
 import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../../../model/state/backups/cluster-backup.ts";
 import { hasNamedMeter, isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
+import { limitsSchema } from "../../../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { isRestrictedRecord } from "../../../../model/state/routes/record-restrictions.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
@@ -49,6 +50,7 @@ const contentSchema = savedValuesSchema.extend({
   ...savedObjectsSchema.shape,
   services: z.array(z.unknown()),
   maxVoters: z.literal(voterCounts).nullable().default(null),
+  limits: limitsSchema.optional(),
   quotas: z.record(z.string(), quotaSchema).default({}),
   storage: z.array(storageRecordSchema).optional(),
   groups: z.array(volumeGroupSchema).optional(),
@@ -123,6 +125,7 @@ export function serializeBackup(backup: CompleteBackup): string {
     ...header,
     services,
     maxVoters,
+    limits: backup.limits,
     quotas,
     values,
     lock,

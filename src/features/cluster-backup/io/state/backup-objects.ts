@@ -17,6 +17,7 @@ import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
 import { restoreBlobs } from "./backup-synced-files.ts";
 import { splitIntoBatches } from "./batches.ts";
 import type { BackupContext, RestoreContext } from "./context.ts";
+import { withRaisedLimits } from "./restore-limits.ts";
 
 const batchLength = 100;
 
@@ -90,7 +91,7 @@ export async function prepareObjectRestore(
   const store = async () => {
     for (const batch of batches) {
       await restoreBlobs(context, batch.flatMap(blobsOf), objectBlobs);
-      const { created } = await send(batch, false);
+      const { created } = await withRaisedLimits(context, () => send(batch, false));
       if (output !== "json") for (const name of created) print(`+ ${name}\n`);
     }
   };

@@ -20,6 +20,7 @@ import {
   warnNotRestored,
 } from "./backup-secrets.ts";
 import type { RestoreContext } from "./context.ts";
+import { isStateFull, withRaisedLimits } from "./restore-limits.ts";
 
 type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
 
@@ -94,13 +95,21 @@ async function requireInCluster(
 }
 
 async function putValues(
-  { client, signal, output, print }: RestoreContext,
+  context: RestoreContext,
   values: readonly DecryptedValue[],
   { dryRun }: { readonly dryRun: boolean },
 ): Promise<void> {
+  const { client, signal, output, print } = context;
   for (const { kind, name, isCurrent, ...rest } of values) {
     const body = { ...rest, isStaged: !isCurrent, dryRun };
-    const { isNew } = await client.call("putValue", { params: { kind, name }, body, signal });
-    if (isNew && isCurrent && !dryRun && output !== "json") print(`+ ${kind} ${name}\n`);
+    const put = () => client.call("putValue", { params: { kind, name }, body, signal });
+    if (dryRun) {
+      await put().catch((error: unknown) => {
+        if (!isStateFull(error)) throw error;
+      });
+      continue;
+    }
+    const { isNew } = await withRaisedLimits(context, put);
+    if (isNew && isCurrent && output !== "json") print(`+ ${kind} ${name}\n`);
   }
 }
