@@ -1,5 +1,6 @@
 import { bindHandlers } from "../api/server/handler.ts";
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
+import { RequestLimiter } from "../api/server/io/request-limiter.ts";
 import { startAlertRecorder } from "../features/alerts/start-recorder.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
@@ -101,8 +102,10 @@ function startApiFeatures(context: NodeContext, started: Started) {
   ]);
   started.attachBackup(handlers);
   const debugging = startDebugging(context, handlers);
+  const limiter = new RequestLimiter(context);
   const forKubernetes = {
     ...started.forKubernetes,
+    limiter,
     facts,
     recordAudit: audit.note,
     pinImage,
@@ -118,6 +121,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     recordAudit: audit.note,
     facts,
     metrics,
+    limiter,
     kubernetes: startKubernetes(context, forKubernetes),
     forKubernetes,
     gitops,

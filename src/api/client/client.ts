@@ -42,6 +42,8 @@ export interface ApiTransport {
 export type TransportResponse = {
   readonly status: number;
   readonly lines: AsyncIterable<string>;
+  /** The `Retry-After` header. */
+  readonly retryAfterSeconds?: number | undefined;
   /** The `Warning` headers. */
   readonly warnings?: readonly string[] | undefined;
   /** Absent if the transport supports only text. */

@@ -28,6 +28,16 @@ export type ProblemCode = keyof typeof problemStatus;
 
 export class ApiError extends CodedError<ProblemCode, ErrorReason, ErrorDetails> {}
 
+/** The request was not processed, so it is safe to repeat after the wait. */
+export class RateLimitError extends ApiError {
+  readonly retryAfterSeconds: number;
+
+  constructor(message: string, retryAfterSeconds: number) {
+    super("busy", message, { reason: "rate_limited" });
+    this.retryAfterSeconds = retryAfterSeconds;
+  }
+}
+
 export function hasReason(error: unknown, reason: ErrorReason): error is ApiError {
   return error instanceof ApiError && error.reason === reason;
 }

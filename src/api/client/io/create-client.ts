@@ -1,11 +1,18 @@
+import type { Clock } from "../../../lib/index.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import type { RouteName, RouteResponse } from "../../contract/routes.ts";
-import type { ApiTransport } from "../client.ts";
-import { ApiClient } from "../client.ts";
+import { ApiClient, type ApiTransport } from "../client.ts";
+import { withRetries } from "../retry-transport.ts";
 
-/** Creates a client that validates each response against its route's schema. */
+/** Loaded on demand, since few commands ever wait. */
+const sleep: Clock["sleep"] = async (ms, options) => {
+  const { systemClock } = await import("../../../lib/io/system.ts");
+  await systemClock.sleep(ms, options);
+};
+
+/** Creates a client that validates each response against its schema, and honours `Retry-After`. */
 export function createApiClient(transport: ApiTransport): ApiClient {
-  return new ApiClient(transport, { endpoints, loadContract: loadDecoder });
+  return new ApiClient(withRetries(transport, { sleep }), { endpoints, loadContract: loadDecoder });
 }
 
 /** Validates a response, and adds the reason codes that an older daemon does not send. */

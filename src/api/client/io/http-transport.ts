@@ -14,8 +14,9 @@ import {
   tokenWarningPrefix,
   userAgent,
 } from "../../contract/http.ts";
-import { parseProblem } from "../../contract/problem.ts";
+import { parseProblem, RateLimitError } from "../../contract/problem.ts";
 import type { ApiTransport, TransportResponse } from "../client.ts";
+import { parseRetrySeconds } from "../retry-transport.ts";
 import { FrameSocket } from "./frame-socket.ts";
 import { pipeRequestBody, readResponseBytes, splitResponseLines } from "./http-bodies.ts";
 import { isSigningSecret, signTokenProof } from "./token-proof.ts";
@@ -246,7 +247,14 @@ export async function sendHttpRequest(
   const response = await promise;
   const bytes = readResponseBytes(response, { where, signal });
   const warnings = response.headersDistinct["warning"];
-  return { status: response.statusCode ?? 0, warnings, bytes, lines: splitResponseLines(bytes) };
+  const retryAfterSeconds = parseRetrySeconds(response.headers["retry-after"]);
+  return {
+    status: response.statusCode ?? 0,
+    retryAfterSeconds,
+    warnings,
+    bytes,
+    lines: splitResponseLines(bytes),
+  };
 }
 
 /** Upgrades an HTTP connection to a bidirectional exec stream, which the caller then owns. */
@@ -275,10 +283,18 @@ export async function upgradeToExecStream(
   outgoing.on("response", (response) => {
     response.setEncoding("utf8");
     response.toArray().then(
-      (parts) => reject(parseProblem(response.statusCode ?? 0, parts.join(""))),
+      (parts) => reject(parseRefusal(response, parts.join(""))),
       (error: Error) => reject(describe(error)),
     );
   });
   outgoing.end();
   return await promise.finally(() => signal.removeEventListener("abort", abort));
+}
+
+function parseRefusal({ statusCode = 0, headers }: IncomingMessage, body: string): Error {
+  const problem = parseProblem(statusCode, body);
+  const seconds = parseRetrySeconds(headers["retry-after"]);
+  return problem.code === "busy" && seconds
+    ? new RateLimitError(problem.message, seconds)
+    : problem;
 }

@@ -7,10 +7,12 @@ import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
 import { type ExecChannel, ExecLink, type ExecStream } from "../../contract/exec/link.ts";
 import type { ExecSessionRequest } from "../../contract/exec/request.ts";
 import { isKubernetesPath } from "../../contract/http.ts";
-import { ApiError, errorFieldsOf, isProblemCode } from "../../contract/problem.ts";
+import { ApiError, errorFieldsOf, isProblemCode, RateLimitError } from "../../contract/problem.ts";
 import type { CallerContext } from "../handler.ts";
 import type { Authenticator } from "./authenticator.ts";
+import { execSession } from "./classify-request.ts";
 import { acceptExecStream, isExecUpgrade, refuseUpgrade } from "./exec-handshake.ts";
+import type { RequestLimiter } from "./request-limiter.ts";
 
 /** Maximum number of concurrent sessions per API server. */
 const maxSessions = 256;
@@ -35,6 +37,7 @@ export type RequestSignalFactory = (
 type UpgradeOptions = {
   readonly open: OpenExecSession;
   readonly authenticator: Authenticator;
+  readonly limiter?: RequestLimiter | undefined;
   readonly requestSignal: RequestSignalFactory;
   readonly clock: Clock;
   /** Aborts all open sessions. */
@@ -57,10 +60,24 @@ export function serveExecSessions(server: Server, options: UpgradeOptions): void
       count -= 1;
     });
     const lifetime = options.requestSignal(request, socket);
-    acceptExecStream(request, socket, head)
+    admitUpgrade(request, socket, options)
+      .then(() => acceptExecStream(request, socket, head))
       .then((stream) => runSession(stream, { request, lifetime }, options))
-      .catch(() => socket.destroy());
+      .catch((error: unknown) => {
+        if (error instanceof RateLimitError)
+          refuseUpgrade(socket, error.code, error.message, error);
+        else socket.destroy();
+      });
   });
+}
+
+async function admitUpgrade(
+  request: IncomingMessage,
+  connection: Duplex,
+  { authenticator, limiter }: UpgradeOptions,
+): Promise<void> {
+  const { author } = authenticator.identifyCaller(request);
+  await limiter?.admit({ ...execSession, author, request, connection });
 }
 
 function checkUpgrade(

@@ -6,7 +6,12 @@ import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import { FrameSocket } from "../../client/io/frame-socket.ts";
 import type { ExecStream } from "../../contract/exec/link.ts";
 import { execPath, execProtocol } from "../../contract/http.ts";
-import { createProblem, type ProblemCode, problemStatus } from "../../contract/problem.ts";
+import {
+  createProblem,
+  type ProblemCode,
+  problemStatus,
+  RateLimitError,
+} from "../../contract/problem.ts";
 
 /** The CLI upgrades to the exec protocol. Browsers can only upgrade to a WebSocket. */
 export function isExecUpgrade({ url, headers }: IncomingMessage): boolean {
@@ -38,7 +43,11 @@ export function refuseUpgrade(
   fields?: ErrorFields,
 ): void {
   const body = JSON.stringify(createProblem(code, detail, fields));
+  const retryAfter =
+    fields instanceof RateLimitError ? `Retry-After: ${fields.retryAfterSeconds}\r\n` : "";
   socket.end(
-    `HTTP/1.1 ${problemStatus[code]} Refused\r\nContent-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
+    `HTTP/1.1 ${problemStatus[code]} Refused\r\n${retryAfter}Content-Type: application/problem+json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
+    // A client could keep its side open, and with it a session's place.
+    () => socket.destroy(),
   );
 }

@@ -11,7 +11,7 @@ import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
-import { findLegacyRelease, maxRequestBytes } from "../../contract/http.ts";
+import { blobsPath, findLegacyRelease, maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
   ApiError,
@@ -19,6 +19,7 @@ import {
   isProblemCode,
   type ProblemCode,
   problemStatus,
+  RateLimitError,
 } from "../../contract/problem.ts";
 import type { RouteName } from "../../contract/routes.ts";
 import {
@@ -34,6 +35,7 @@ import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import type { DiscoverOwners } from "../rbac/guard.ts";
 import { Authenticator } from "./authenticator.ts";
 import { serveBlobRoutes } from "./blob-routes.ts";
+import { blobTransfer, classifyRoute, plainRequest } from "./classify-request.ts";
 import {
   type OpenExecSession,
   type RequestSignalFactory,
@@ -42,11 +44,14 @@ import {
 import { addKubernetesEndpoint, type ServeKubernetes } from "./kubernetes-endpoint.ts";
 import { type PrometheusSource, serveMetrics } from "./metrics-routes.ts";
 import { createProxyProtocolServer } from "./proxy-protocol-server.ts";
+import type { RequestLimiter } from "./request-limiter.ts";
 
 declare module "fastify" {
   interface FastifyContextConfig {
     /** Absent: admins only. */
     readonly access?: EndpointAccess;
+    /** Absent for a route without a contract. */
+    readonly name?: RouteName;
   }
 }
 
@@ -71,6 +76,8 @@ type ServerOptions = {
   readonly clientsSocketPath?: string;
   /** Absent on the local socket, where file permissions control access. */
   readonly access?: ApiAccess;
+  /** Shared with the Kubernetes API, which applies it itself. */
+  readonly limiter?: RequestLimiter;
   /** The state that RBAC checks use. Without it, only admins are served. */
   readonly facts?: () => ClusterFacts;
   readonly discoverOwners?: DiscoverOwners;
@@ -87,7 +94,7 @@ type ServerOptions = {
 
 /** Serves the API on a unix socket. Disposing it ends open streams. */
 export async function startApiServer(options: ServerOptions): Promise<AsyncDisposable> {
-  const { handlers, recordAudit, socketPath, access, exec, logger } = options;
+  const { handlers, recordAudit, socketPath, access, exec, limiter, logger } = options;
   const app = fastify({
     bodyLimit: maxRequestBytes,
     // Without these stubs, Fastify loads its own schema compilers, which would only waste memory.
@@ -124,9 +131,11 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   };
   if (options.kubernetes !== undefined)
     addKubernetesEndpoint(app, { serve: options.kubernetes, authenticator, requestSignal });
-  app.addHook("onRequest", (request, reply) => checkCaller(authenticator, request, reply));
+  app.addHook("onRequest", (request, reply) =>
+    checkCaller({ authenticator, limiter }, request, reply),
+  );
   if (exec !== undefined) {
-    serveExecSessions(app.server, { ...exec, authenticator, requestSignal, signal });
+    serveExecSessions(app.server, { ...exec, authenticator, limiter, requestSignal, signal });
   }
   for (const [name, handler] of handlerEntries(handlers)) {
     addRoute(app, name, recordAudit ? withAuditLog(handler, recordAudit) : handler, {
@@ -149,6 +158,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
       );
     }
     const detail = error instanceof z.ZodError ? formatValidationError(error) : messageOf(error);
+    if (error instanceof RateLimitError) reply.header("retry-after", error.retryAfterSeconds);
     await sendProblem(reply, code, detail, toErrorFields(error));
   });
 
@@ -182,9 +192,12 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   };
 }
 
-/** Checks the token and its role before the request body is read. */
+/** Checks the token, its limits and its role before the request body is read. */
 async function checkCaller(
-  authenticator: Authenticator,
+  {
+    authenticator,
+    limiter,
+  }: { readonly authenticator: Authenticator; readonly limiter: RequestLimiter | undefined },
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<void> {
@@ -194,7 +207,19 @@ async function checkCaller(
   });
   if (refusal !== undefined) throw refusal;
   authenticator.addTokenWarning(request.raw, reply.raw);
+  const { author } = authenticator.identifyCaller(request.raw);
+  await limiter?.admit({
+    ...(await classify(request)),
+    author,
+    request: request.raw,
+    connection: reply.raw,
+  });
   if (!request.is404) (await authenticator.createGuard(request.raw))?.checkAccess(access);
+}
+
+async function classify({ routeOptions: { config, url } }: FastifyRequest) {
+  if (config.name !== undefined) return await classifyRoute(config.name);
+  return url?.startsWith(blobsPath) ? blobTransfer : plainRequest;
 }
 
 function addInterceptor(app: FastifyInstance, interceptor: RequestInterceptor): void {
@@ -219,7 +244,7 @@ function addRoute(
   app.route({
     method,
     url: path,
-    config: { access: current.permission },
+    config: { access: current.permission, name },
     handler: async (request, reply) => {
       const signal = requestSignal(request.raw, reply.raw);
       // Loaded on first use: an idle daemon would hold megabytes of schemas.

@@ -1,6 +1,11 @@
 // Translates native errors.
 
-import { hasReason, isProblemCode, type ProblemCode } from "../../../api/contract/problem.ts";
+import {
+  hasReason,
+  isProblemCode,
+  type ProblemCode,
+  RateLimitError,
+} from "../../../api/contract/problem.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { StatusError, type StatusReason } from "../status.ts";
 
@@ -27,6 +32,10 @@ export function toStatusError(error: unknown): StatusError {
   if (hasReason(error, "disruption_budget")) {
     const causes = [{ reason: "DisruptionBudget", message: error.message }];
     return new StatusError("TooManyRequests", error.message, { causes });
+  }
+  if (error instanceof RateLimitError) {
+    const { message, retryAfterSeconds } = error;
+    return new StatusError("TooManyRequests", message, { retryAfterSeconds });
   }
   const code = codeOf(error);
   return new StatusError(isProblemCode(code) ? reasons[code] : "InternalError", messageOf(error));

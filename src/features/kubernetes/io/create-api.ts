@@ -42,6 +42,11 @@ export function createKubernetesApi(
     ["proxy", (operation) => serveProxy(operation, deps.openExec)],
   ]);
   const route = createRouter(backend, createResources(deps), streams, intercept);
-  const server = { ...backend, route, logger: deps.logger.child({ part: "api" }) };
+  const server = {
+    ...backend,
+    route,
+    limiter: deps.limiter,
+    logger: deps.logger.child({ part: "api" }),
+  };
   return (exchange) => serveExchange(exchange, server);
 }

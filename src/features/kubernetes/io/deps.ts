@@ -1,5 +1,6 @@
 import type { RecordAudit } from "../../../api/server/audit.ts";
 import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
+import type { RequestLimiter } from "../../../api/server/io/request-limiter.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import type { EventsBackend } from "../../events/event-handlers.ts";
@@ -19,6 +20,7 @@ export type KubernetesDeps = FactsSource &
     readonly recordAudit: RecordAudit;
     readonly deployGate: NodeContext["deployGate"];
     readonly policyGate?: NodeContext["policyGate"];
+    readonly limiter?: RequestLimiter;
     readonly pinImage: PinImage;
     readonly followEvents: EventsBackend["followEvents"];
     readonly listMetrics: ListMetrics;

@@ -2,14 +2,16 @@
 
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { classifyKubernetesRequest } from "../../../api/server/io/classify-request.ts";
 import type { KubernetesExchange } from "../../../api/server/io/kubernetes-endpoint.ts";
+import type { RequestLimiter } from "../../../api/server/io/request-limiter.ts";
 import { hideOtherNamespaces } from "../../../api/server/rbac/redaction.ts";
 import { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { withTimeout } from "../../../lib/async.ts";
 import { type Clock, type Logger, raceAbort } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { toStatusError } from "../api/errors.ts";
-import { type ApiRequest, jsonReply, type Reply } from "../api/request.ts";
+import { type ApiRequest, jsonReply, type Reply, readFlag } from "../api/request.ts";
 import type { Router } from "../api/router.ts";
 import type { Backend } from "../backend.ts";
 import { Findings } from "../findings.ts";
@@ -26,7 +28,11 @@ const proxyPath = /^\/api\/v1\/namespaces(?:\/[^/?]+){3}\/proxy(?=[/?]|$)/;
 
 const bodyTimeout = new StatusError("Timeout", "The request's body did not arrive in time.");
 
-type Server = Pick<Backend, "clock" | "view"> & { readonly route: Router; readonly logger: Logger };
+type Server = Pick<Backend, "clock" | "view"> & {
+  readonly route: Router;
+  readonly limiter: RequestLimiter | undefined;
+  readonly logger: Logger;
+};
 
 export async function serveExchange(exchange: KubernetesExchange, server: Server): Promise<void> {
   const { request, response, caller } = exchange;
@@ -42,7 +48,9 @@ export async function serveExchange(exchange: KubernetesExchange, server: Server
     return sendReply(response, reply, server.clock, caller.signal);
   };
   try {
-    const reply = await server.route(toApiRequest(exchange, findings, server.clock));
+    const parsed = toApiRequest(exchange, findings, server.clock);
+    await admit(exchange, parsed, server);
+    const reply = await server.route(parsed);
     if (reply !== undefined) await send(reply);
   } catch (error) {
     if (response.headersSent || request.socket.destroyed) return void request.socket.destroy();
@@ -61,6 +69,18 @@ export async function serveExchange(exchange: KubernetesExchange, server: Server
       response.setHeader("retry-after", status.details.retryAfterSeconds);
     await send(jsonReply(status, status.code));
   }
+}
+
+async function admit(
+  { request, response, upgrade, caller }: KubernetesExchange,
+  parsed: ApiRequest,
+  { limiter }: Server,
+): Promise<void> {
+  const kind = classifyKubernetesRequest(request, parsed.path, readFlag(parsed, "watch"));
+  const connection = upgrade?.socket ?? response;
+  await limiter?.admit({ ...kind, author: caller.author, request, connection });
+  // The token may have been revoked during the wait.
+  caller.signal.throwIfAborted();
 }
 
 function toApiRequest(

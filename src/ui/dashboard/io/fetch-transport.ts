@@ -1,4 +1,5 @@
 import type { ApiTransport } from "../../../api/client/client.ts";
+import { parseRetrySeconds } from "../../../api/client/retry-transport.ts";
 import { ApiError, keyHeader } from "../../../api/contract/index.ts";
 import type { PrefetchedRequest } from "./preload.ts";
 
@@ -26,7 +27,8 @@ export function fetchTransport(
       const { signal } = request;
       const pending = takePrefetched(request) ?? fetchWithKey(key, request);
       const response = await pending.catch(throwUnreachable(signal));
-      return { status: response.status, lines: readLines(response, signal) };
+      const retryAfterSeconds = parseRetrySeconds(response.headers.get("retry-after"));
+      return { status: response.status, retryAfterSeconds, lines: readLines(response, signal) };
     },
   };
 }

@@ -1,5 +1,6 @@
 import { render, type VNode } from "preact";
 import { ApiClient } from "../../../api/client/client.ts";
+import { withRetries } from "../../../api/client/retry-transport.ts";
 import { endpoints } from "../../../api/contract/io/route-index.ts";
 import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
 import { WatchClient } from "../../model/index.ts";
@@ -59,7 +60,8 @@ addEventListener("click", ({ target }) => {
 addEventListener("storage", ({ key }) => key === "skein-key" && location.reload());
 
 async function start(key: string, preload?: Preload): Promise<void> {
-  const client = new ApiClient(fetchTransport(key, preload?.prefetched), { endpoints });
+  const transport = withRetries(fetchTransport(key, preload?.prefetched), clock);
+  const client = new ApiClient(transport, { endpoints });
   const live = new WatchClient(
     ({ after, signal }) => client.stream("watch", { query: { after }, signal }),
     clock,
