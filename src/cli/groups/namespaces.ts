@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { clientAction } from "../command-action.ts";
+import { clientAction, clusterWideAction } from "../command-action.ts";
 import { noQueueFlag, yesFlag } from "./arguments.ts";
 
 const load = {
@@ -31,7 +31,7 @@ export function addNamespaceCommands(program: Command): void {
     async (session, [name], options) =>
       (await load.namespace()).namespaceQuota(session, String(name), options),
   );
-  clientAction(
+  clusterWideAction(
     namespace
       .command("limits")
       .description("show the size of the replicated state, or change its limits")

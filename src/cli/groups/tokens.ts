@@ -1,6 +1,8 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
 import { collect, stringList, timeForms } from "./arguments.ts";
+import { clientAction, clusterWideAction } from "../command-action.ts";
+import { collect, stringList } from "./arguments.ts";
 
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
@@ -64,7 +66,7 @@ export function addTokenCommands(program: Command): void {
     async (session, _, options) =>
       (await load.token()).createToken(session, { ...options, namespaces }),
   );
-  clientAction(
+  clusterWideAction(
     token
       .command("limits")
       .description("show or change the limits of each token on each node")

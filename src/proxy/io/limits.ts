@@ -19,8 +19,9 @@ export const pendingPeersMax = 160;
 export const pendingPeersPerSourceMax = 48;
 export const pendingPeerMs = 3_000;
 /** TLS connections to the API, whose clients authenticate only per request. */
-export const apiConnectionsMax = 1_024;
-export const apiConnectionsPerSourceMax = 128;
+export const apiConnectionsMax = 2_048;
+/** More than the streams of one token, so that it cannot lock out others at the same address. */
+export const apiConnectionsPerSourceMax = 256;
 /** Timeouts on the cluster port for the first byte and for the TLS handshake. */
 export const classifyTimeoutMs = 2_000;
 export const handshakeTimeoutMs = 5_000;

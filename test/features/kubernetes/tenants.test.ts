@@ -3,10 +3,11 @@
 import t, { type Test } from "tap";
 import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
 import { encodeDocument } from "../../../src/features/kubernetes/io/body-codec.ts";
+import { measureNamespace } from "../../../src/model/state/limits/state-size.ts";
 import { serviceSpec } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";
 import { manifest, namespace } from "./routes/fixture.ts";
-import { cronJob, job, pod, workload } from "./workloads/manifests.ts";
+import { cronJob, job, patch, pod, template, workload } from "./workloads/manifests.ts";
 
 async function start(t: Test) {
   const kube = await KubeHarness.start();
@@ -74,8 +75,40 @@ t.test("a full namespace leaves room for the others", async (t) => {
     kube.cluster.submit({ kind: "put_object", object, basedOn: 0, nowMs: 1 });
   };
   for (let i = 0; i < 16; i += 1) put("blog", `r${i}`);
-  t.throws(() => put("blog", "more"), /a namespace holds at most/);
+  t.throws(() => put("blog", "more"), /Namespace blog would hold .* its limit of 32 MiB/);
   t.doesNotThrow(() => put("shop", "more"));
+});
+
+t.test("concurrent requests cannot exceed the size of a namespace together", async (t) => {
+  const { kube, submit } = await start(t);
+  const account = (name: string) => ({
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: { name },
+  });
+  await submit(account("first"));
+  const namespaceBytes = Math.round(4.5 * measureNamespace(kube.cluster.state, "default"));
+  kube.cluster.submit({ kind: "set_limits", limits: { namespaceBytes } });
+  const outcomes = await Promise.all([..."abcdefghij"].map((name) => submit(account(name))));
+  t.equal(outcomes.filter((outcome) => outcome === "accepted").length, 3);
+  t.equal(outcomes.filter((outcome) => /^403 .*would hold/.test(outcome)).length, 7);
+});
+
+t.test("in a full namespace, kubectl and Helm can scale, roll back and delete", async (t) => {
+  const { kube, submit } = await start(t);
+  const large = workload("Deployment", { template: template({ args: ["x".repeat(50_000)] }) });
+  await kube.apply(large, workload("Deployment"));
+  kube.cluster.submit({ kind: "set_limits", limits: { namespaceBytes: 1 } });
+  t.equal(await submit(large), "accepted");
+  t.has(await patch(kube, large, { spec: { replicas: 0 } }), { status: 200 });
+  const secret = (labels: object) => ({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "v3", labels },
+  });
+  t.match(await submit(secret({})), /^403 .*would hold/);
+  t.equal(await submit(secret({ owner: "helm" })), "accepted");
+  await t.resolves(kube.delete("Deployment", "web"));
 });
 
 t.test("compression does not hide a large document from the limits", async (t) => {

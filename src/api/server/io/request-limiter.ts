@@ -6,7 +6,6 @@
 
 import type { EventEmitter } from "node:events";
 import type { IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
 import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../lib/index.ts";
@@ -19,6 +18,7 @@ import {
 import { type Limits, limitsOf } from "../../../model/state/limits/limits.ts";
 import { ApiError } from "../../contract/problem.ts";
 import { RequestAllowance, type RequestKind } from "../request-allowance.ts";
+import { onRequestClose } from "./request-close.ts";
 
 /** A body counts as one more request for each such part. */
 const bytesPerRequest = 16 * 1_024;
@@ -154,24 +154,8 @@ function declaredBodyBytes({ request: { headers }, isBlob }: LimitedRequest): nu
   return headers["transfer-encoding"] ? Infinity : Number(headers["content-length"] ?? 0);
 }
 
-const openRequests = new WeakMap<Socket, Set<() => void>>();
-
-/** Also watches the socket, because a pipelined response that never got it does not close. */
-function untilClosed({ request: { socket }, connection }: LimitedRequest): AbortSignal {
-  if (socket.destroyed) return AbortSignal.abort(connectionClosed);
-  const open = openRequests.getOrInsertComputed(socket, () => {
-    const callbacks = new Set<() => void>();
-    socket.once("close", () => {
-      for (const callback of callbacks) callback();
-    });
-    return callbacks;
-  });
+function untilClosed({ request, connection }: LimitedRequest): AbortSignal {
   const closed = new AbortController();
-  const close = () => {
-    open.delete(close);
-    closed.abort(connectionClosed);
-  };
-  open.add(close);
-  connection.once("close", close);
+  onRequestClose(request, connection, () => closed.abort(connectionClosed));
   return closed.signal;
 }

@@ -44,6 +44,7 @@ import {
 import { addKubernetesEndpoint, type ServeKubernetes } from "./kubernetes-endpoint.ts";
 import { type PrometheusSource, serveMetrics } from "./metrics-routes.ts";
 import { createProxyProtocolServer } from "./proxy-protocol-server.ts";
+import { onRequestClose } from "./request-close.ts";
 import type { RequestLimiter } from "./request-limiter.ts";
 
 declare module "fastify" {
@@ -121,7 +122,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
       tokenId === undefined
         ? undefined
         : access?.watch(tokenId, (reason) => lifetime.abort(tokenError(reason)));
-    connection.once("close", () => {
+    onRequestClose(request, connection, () => {
       stop?.();
       lifetime.abort();
       closed.resolve();
@@ -151,7 +152,7 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
   app.setErrorHandler(async (error, request, reply) => {
     const code = toProblemCode(error);
     // A request that was aborted because its client disconnected is not a failure.
-    if (code === "internal" && !reply.raw.destroyed) {
+    if (code === "internal" && !reply.raw.destroyed && !request.socket.destroyed) {
       logger.error(
         { error: messageOf(error), url: request.url },
         "request failed; if this recurs, report it with the output of `skein debug bundle`",
