@@ -1,6 +1,6 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import type { AppliedEntry } from "../../src/model/state/fsm/cluster-store.ts";
-import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
+import { limitsMinVersion, storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import {
   type Command,
   clusterVersionOf,
@@ -36,14 +36,18 @@ export class Tenants {
     });
   }
 
-  /** The commands that create their tokens. */
+  /** The commands that create their tokens, and set limits that snapshots must carry. */
   tokens(): readonly Command[] {
     if (!this.#isEnabled || clusterVersionOf(this.#cluster.committed) < storageMinVersion)
       return [];
-    return namespaces.map((id) => ({
-      kind: "put_token",
-      token: { ...revocableToken, id, role: "deploy", namespaces: [id] },
-    }));
+    const tokens = namespaces.map(
+      (id): Command => ({
+        kind: "put_token",
+        token: { ...revocableToken, id, role: "deploy", namespaces: [id] },
+      }),
+    );
+    if (clusterVersionOf(this.#cluster.committed) < limitsMinVersion) return tokens;
+    return [...tokens, { kind: "set_limits", limits: { namespaceBytes: 2 ** 20 } }];
   }
 
   competeWithin(ms: number): void {

@@ -81,7 +81,7 @@ This page is generated from the parser's key table.
 - As in Docker, \`yes\`, \`no\`, \`on\` and \`off\` are booleans, and 0 means unset for limits and health check timings.
 - Anchors, aliases and \`<<\` work.
 - Files are UTF-8. A file is at most 1 MiB; a project has at most 100 files and 1000 services, and
-  holds at most 100000 values after expanding aliases and \`extends\`.
+  holds at most 100000 values and 16 MiB after expanding aliases and \`extends\`.
 - Editors can validate a manifest with the [JSON Schema](manifest.schema.json), generated from the same table.
 
 ## Variables

@@ -82,19 +82,19 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
     { timeout: 200_000 },
     async (t) => {
       const backup = join(directory, "backup.json");
-      t.has(await deploy("web"), { code: 0 });
+      t.has(await deploy("web"), { status: 0 });
       t.match(await leader.skein("ns", "limits", "--namespace-size=4k"), {
         stdout: /may hold 4 KiB/,
       });
       t.match(await deploy("api"), { stderr: /Namespace shop would hold/ });
       t.match(await asTenant("ns", "limits", "--namespace-size=1g"), { stderr: /admin/ });
-      t.has(await leader.skein("backup", backup), { code: 0 });
-      t.has(await asTenant("down", "-y", "-n", "shop"), { code: 0 });
+      t.has(await leader.skein("backup", backup), { status: 0 });
+      t.has(await asTenant("down", "-y", "-n", "shop"), { status: 0 });
       t.match(await leader.skein("restore", backup), {
-        code: 0,
+        status: 0,
         stderr: /raised the namespace size limit/,
       });
-      t.has(await leader.skein("ns", "limits", "--namespace-size=32m"), { code: 0 });
+      t.has(await leader.skein("ns", "limits", "--namespace-size=32m"), { status: 0 });
     },
   );
 
@@ -131,11 +131,11 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
         senders.flatMap((send) => Array.from({ length: 10 }, () => flood(send))),
       );
       try {
-        t.has(await deploy("during-burst"), { code: 0 });
+        t.has(await deploy("during-burst"), { status: 0 });
         // A slow host may not reach the default rate.
-        t.has(await leader.skein("token", "limits", "--rate=20"), { code: 0 });
+        t.has(await leader.skein("token", "limits", "--rate=20"), { status: 0 });
         await until("the flood is refused", async () => statuses.has(429));
-        t.has(await deploy("during-refusals"), { code: 0 });
+        t.has(await deploy("during-refusals"), { status: 0 });
       } finally {
         isFlooding = false;
         await floods;

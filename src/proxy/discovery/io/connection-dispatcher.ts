@@ -25,7 +25,7 @@ const unknownSourceWaitMs = 4_000;
 const connectionsMax = 20_000;
 const connectionsPerSourceMax = 10_000;
 /** One pod must not use up the connections that the daemon accepts. */
-const apiConnectionsPerSourceMax = 200;
+const apiConnectionsPerSourceMax = 256;
 
 type ConnectionDispatcherOptions = {
   readonly router: ConnectionRouter;

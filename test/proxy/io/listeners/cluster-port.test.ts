@@ -376,7 +376,7 @@ t.test("API connections are limited per source", async (t) => {
   const harness = await startProxyHarness(t, "n1", { apiSocketPath, isDaemonAttached: true });
   const { edgePort: port } = harness.configuration;
   let closed = 0;
-  for (let i = 0; i < 128; i += 1) {
+  for (let i = 0; i < 256; i += 1) {
     const socket = tlsConnect({ port, host: "127.0.0.1", rejectUnauthorized: false });
     t.teardown(() => socket.destroy());
     socket.on("error", () => undefined);
