@@ -1,4 +1,4 @@
-// Runs each reader in a process of its own, which the kernel ends if it uses too much memory or CPU.
+// Runs the readers in a process that the kernel ends if it uses too much memory or CPU.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import t from "tap";
 import { readers } from "./readers.ts";
 
-const caps = [`--data=${2 ** 30}`, "--cpu=45", "--core=0"];
+const caps = [`--data=${2 ** 30}`, "--cpu=120", "--core=0"];
 const program = [
   process.execPath,
   "--max-old-space-size=256",
@@ -15,13 +15,18 @@ const program = [
 
 t.setTimeout(600_000);
 
-for (const [name, { refusal }] of Object.entries(readers)) {
-  t.test(
-    `${name}: accepted up to the limit, and refused above it`,
-    { timeout: 300_000 },
-    async (t) => {
-      const { stdout } = await promisify(execFile)("prlimit", [...caps, ...program, name]);
-      t.match(JSON.parse(stdout), { below: /^accepted$/, above: refusal, farAbove: refusal });
-    },
-  );
-}
+t.test(
+  "each reader accepts input up to its limit, and refuses more",
+  { timeout: 600_000 },
+  async (t) => {
+    const { stdout } = await promisify(execFile)("prlimit", [...caps, ...program]);
+    const outcomes = stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    for (const [name, { refusal }] of Object.entries(readers)) {
+      const outcome = outcomes.find((found) => found.name === name);
+      t.match(outcome, { below: /^accepted$/, above: refusal, farAbove: refusal }, name);
+    }
+  },
+);

@@ -1,5 +1,5 @@
 // Each reader that expands its input, with an input whose expanded size grows with `count`.
-// As a program, it runs one of them: `node readers.ts NAME`.
+// As a program, it prints the outcomes of each as a line of JSON.
 
 import { readDotEnvFiles } from "../../../src/compose/load/dot-env.ts";
 import { parseBoundedYaml } from "../../../src/compose/load/yaml-limits.ts";
@@ -82,7 +82,7 @@ export const readers: Readonly<Record<string, Reader>> = {
   "Compose volumes_from": project(
     (count) =>
       parseValid(
-        `volumes: {v: {driver_opts: {o: ${long}}}}\nservices: {a: {image: a, volumes: ["v:/v"]}, ${services(count, "volumes_from: [a]")}}`,
+        `volumes: {v: {driver_opts: {type: tmpfs, device: tmpfs, o: ${long}}}}\nservices: {a: {image: a, volumes: ["v:/v"]}, ${services(count, "volumes_from: [a]")}}`,
       ),
     { fits: 32, huge: 999 },
   ),
@@ -198,13 +198,15 @@ function attempt(reader: Reader, count: number): string {
   }
 }
 
-const chosen = import.meta.main ? readers[process.argv[2] ?? ""] : undefined;
-if (chosen !== undefined) {
-  const { fits, huge = 5_000 } = chosen;
-  const outcomes = {
-    below: attempt(chosen, fits),
-    above: attempt(chosen, fits + 1),
-    farAbove: attempt(chosen, huge),
-  };
-  process.stdout.write(JSON.stringify(outcomes));
+if (import.meta.main) {
+  for (const [name, reader] of Object.entries(readers)) {
+    const { fits, huge = 5_000 } = reader;
+    const outcomes = {
+      name,
+      below: attempt(reader, fits),
+      above: attempt(reader, fits + 1),
+      farAbove: attempt(reader, huge),
+    };
+    process.stdout.write(`${JSON.stringify(outcomes)}\n`);
+  }
 }
