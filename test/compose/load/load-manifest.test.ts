@@ -261,7 +261,7 @@ t.test("extends", async (t) => {
       (_, n) => `s${n}: {extends: base, environment: {A: b}}`,
     );
     const text = `services: {base: {image: a, environment: {${values}}}, ${many.join(", ")}}`;
-    matchWhole(t, findProblems(text), [/more than \d+ values/]);
+    matchWhole(t, findProblems(text), [/exceeds \d+ values/]);
   });
 });
 

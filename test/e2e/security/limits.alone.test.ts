@@ -48,6 +48,8 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
       address: `127.0.143.${number}`,
       directory,
       runtime: "process",
+      // The default of real clusters. That of tests elects after 300 ms.
+      flags: ["--timing=lan"],
     });
   const first = createNode(1);
   const others = [createNode(2), createNode(3)];
@@ -115,7 +117,7 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
       const senders = [
         () => noisy.open("/v1/status"),
         () => noisy.open("/v1/services"),
-        () => noisy.open(`${accounts}?limit=5`),
+        () => noisy.open(accounts),
         () => noisy.open(accounts, large),
       ];
       const statuses = new Set<number | undefined>();

@@ -149,6 +149,12 @@ export const readers: Readonly<Record<string, Reader>> = {
       );
     },
   },
+  "tokens of a YAML request": {
+    fits: 100_000,
+    huge: 3_000_000,
+    refusal: /send it as JSON/,
+    read: (count) => parseYaml("\n".repeat(count)),
+  },
   "JSON patch copies": {
     fits: 7,
     refusal: /more than .* characters/,

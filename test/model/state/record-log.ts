@@ -67,6 +67,7 @@ for (const name of ["n2", "n3", "n4"]) {
 submit({ kind: "admit_node", node: clusterNode("n4"), tokenId: "t2" });
 submit({ kind: "revoke_token", tokenId: "t2" }, { kind: "revoke_token", tokenId: "t3" });
 submit({ kind: "set_max_voters", maxVoters: 5 });
+submit({ kind: "set_limits", limits: { namespaceBytes: 2 ** 26, streams: 500 } });
 submit({ kind: "label_node", nodeId: nodeId("n2"), labels: { disk: "ssd", zone: null } });
 submit({ kind: "set_quota", namespace: "shop", quota: { tasks: 20 } });
 const port = { target: 80, published: 8080, protocol: "tcp", appProtocol: "auto" } as const;

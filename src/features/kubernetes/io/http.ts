@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { classifyKubernetesRequest } from "../../../api/server/io/classify-request.ts";
 import type { KubernetesExchange } from "../../../api/server/io/kubernetes-endpoint.ts";
 import type { RequestLimiter } from "../../../api/server/io/request-limiter.ts";
@@ -165,10 +166,13 @@ async function sendReply(
   for await (const chunk of body) {
     signal.throwIfAborted();
     if (chunk.length === 0) response.flushHeaders();
-    else if (!response.write(chunk))
+    else if (!response.write(chunk)) {
       await withTimeout(clock, { timeoutMs: stallMs, signal }, (limited) =>
         once(response, "drain", { signal: limited }),
       );
+      // A fast reader drains within the same turn, so a long list would hold up timers.
+      await nextTurn();
+    }
   }
   response.end();
 }

@@ -7,11 +7,13 @@ import {
   isMap,
   isScalar,
   isSeq,
+  Lexer,
   LineCounter,
   parseDocument,
   type Tags,
 } from "yaml";
 import { findLimitViolation } from "../../../compose/load/yaml-limits.ts";
+import { ExpansionBudget } from "../../../lib/expansion-budget.ts";
 import { StatusError } from "../status.ts";
 import { checkKey, isObject, type JsonObject, parseJson, SizeBudget } from "./json.ts";
 
@@ -19,12 +21,16 @@ export type ParsedYaml = { readonly document: Document.Parsed; readonly lines: L
 
 type CreateError = (problem: string) => Error;
 
+/** About 15,000 keys. The parser is slow, and a node sends no heartbeat while it runs. */
+const maxBodyTokens = 100_000;
+
 /** Parses the body of a request. Of a repeated key, the last value counts. */
 export function parseYaml(text: string): unknown {
   const invalid = (problem: string) =>
     new StatusError("BadRequest", `the body is not valid YAML: ${problem}`);
   const json = tryParseJson(text);
   if (json !== undefined) return json;
+  checkTokenCount(text);
   const { document, lines } = parseYamlSyntax(text, invalid);
   const [error] = document.errors;
   if (error) {
@@ -32,6 +38,15 @@ export function parseYaml(text: string): unknown {
     throw invalid(`${problem} in line ${lines.linePos(error.pos[0]).line}`);
   }
   return toJson(document.contents, invalid);
+}
+
+function checkTokenCount(text: string): void {
+  const message = `the body is too large for YAML, with more than ${maxBodyTokens} tokens: send it as JSON`;
+  const budget = new ExpansionBudget(
+    { values: maxBodyTokens },
+    () => new StatusError("BadRequest", message),
+  );
+  for (const _token of new Lexer().lex(text)) budget.spend({ values: 1 });
 }
 
 /** Clients label JSON as YAML, and the JSON parser is a hundred times faster. */

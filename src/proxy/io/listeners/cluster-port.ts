@@ -23,8 +23,6 @@ import {
   pendingPeerMs,
   pendingPeersMax,
   pendingPeersPerSourceMax,
-  unclassifiedMax,
-  unclassifiedPerSourceMax,
 } from "../limits.ts";
 import { dataProtocols, isDataProtocol, isMeshProtocol, meshProtocols } from "../mesh/data-path.ts";
 import {
@@ -42,6 +40,7 @@ import {
 } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
 import { loadNodeCertificates, type NodeCertificates } from "./node-certificates.ts";
 import { isFromThisHost, type ReadinessSource, serveReadiness } from "./readiness-endpoint.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -80,15 +79,9 @@ export class ClusterPort {
   #configuration: ProxyConfiguration;
   #certificates: NodeCertificates;
   /** Limits connections whose protocol is not identified yet. */
-  readonly #unclassified = new HandshakeLimiter({
-    max: unclassifiedMax,
-    maxPerSource: unclassifiedPerSourceMax,
-  });
+  readonly #unclassified = new HandshakeQueue();
   /** The same for this host. A flood must not fail the check that keeps the floating address. */
-  readonly #localUnclassified = new HandshakeLimiter({
-    max: unclassifiedMax,
-    maxPerSource: unclassifiedPerSourceMax,
-  });
+  readonly #localUnclassified = new HandshakeQueue();
   /** The release function of each such connection, by remote address and port. */
   readonly #permits = new Map<string, () => void>();
   /** Limits libp2p connections that the daemon may not have authenticated yet. */
@@ -136,10 +129,8 @@ export class ClusterPort {
 
   /** Serves a newly accepted connection. */
   readonly serve = (socket: Socket): ServedConnection => {
-    const limiter = isFromThisHost(socket) ? this.#localUnclassified : this.#unclassified;
-    const release = limiter.acquire(socket.remoteAddress);
-    if (release === undefined) socket.destroy();
-    else this.#classify(socket, release);
+    const queue = isFromThisHost(socket) ? this.#localUnclassified : this.#unclassified;
+    queue.admit(socket, (release) => this.#classify(socket, release));
     return {
       drain: () => undefined,
       drainForShutdown: () => closeWhenIdle(socket),

@@ -1,0 +1,57 @@
+// Lets a burst of connections from one source wait for that source's handshake permits. Helm opens a
+// connection for each object of a kind at once, and fails if one of them is closed.
+
+import type { Socket } from "node:net";
+import { HandshakeLimiter, toSourceKey } from "../../handshake-limiter.ts";
+import { queuedHandshakes, unclassifiedMax, unclassifiedPerSourceMax } from "../limits.ts";
+
+/** Gets the function that releases the permit, which may be called twice. */
+type Start = (release: () => void) => void;
+
+export class HandshakeQueue {
+  readonly #running = new HandshakeLimiter({
+    max: unclassifiedMax,
+    maxPerSource: unclassifiedPerSourceMax,
+  });
+  readonly #queued = new HandshakeLimiter(queuedHandshakes);
+  /** By source, oldest first. Each tries again to start its connection. */
+  readonly #waiters = new Map<string, Set<() => void>>();
+
+  /** Calls `start` when the connection has a permit, or closes it. */
+  admit(socket: Socket, start: Start): void {
+    const { remoteAddress } = socket;
+    if (this.#tryStart(remoteAddress, start)) return;
+    // At the total limit, the source may hold no permit that it could pass on.
+    const leave = this.#running.count < unclassifiedMax && this.#queued.acquire(remoteAddress);
+    if (!leave) {
+      socket.destroy();
+      return;
+    }
+    const source = toSourceKey(remoteAddress);
+    const waiters = this.#waiters.getOrInsertComputed(source, () => new Set());
+    const timer = setTimeout(() => socket.destroy(), queuedHandshakes.timeoutMs);
+    const stopWaiting = () => {
+      socket.off("close", stopWaiting);
+      clearTimeout(timer);
+      leave();
+      waiters.delete(retry);
+      if (waiters.size === 0) this.#waiters.delete(source);
+    };
+    const retry = () => {
+      if (this.#tryStart(remoteAddress, start)) stopWaiting();
+    };
+    waiters.add(retry);
+    socket.once("close", stopWaiting);
+  }
+
+  #tryStart(address: string | undefined, start: Start): boolean {
+    const release = this.#running.acquire(address);
+    if (release === undefined) return false;
+    start(() => {
+      release();
+      const [retryOldest] = this.#waiters.get(toSourceKey(address)) ?? [];
+      retryOldest?.();
+    });
+    return true;
+  }
+}
