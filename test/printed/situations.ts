@@ -250,6 +250,7 @@ const serviceSituations: readonly Situation[] = [
   { pattern: /^skein owner (?:ls|set|reserve)\b/ },
   { pattern: /^skein owner release /, before: ["skein owner set host old.example.com shop"] },
   { pattern: /^skein ns quota /, after: ["skein ns quota shop --none"] },
+  { pattern: /^skein (?:ns|token) limits\b/ },
   {
     pattern: /^curl --cacert /,
     manifest: shop,

@@ -48,7 +48,7 @@ export const clusterHandlers: Handlers<"cluster", Deps> = {
       authorize: anyRequest,
       filter: (view, scope) => ({ ...view, namespaces: filterByNamespace(view.namespaces, scope) }),
     },
-    handle: (_, { facts }) => {
+    handle: async (_, { facts }) => {
       const { state } = facts();
       const namespaces = [...listUsedNamespaces(state)]
         .sort()

@@ -178,7 +178,8 @@ t.test("watches and exec sessions count together, and leave plain requests alone
   for (const path of paths) t.has(await send(path), { status: 200 });
   for (const path of [...paths, "/api/v1/namespaces/default/pods/a/log?follow=true"])
     t.has(await send(path), { status: 429, retryAfterSeconds: 5 });
-  await t.rejects(transportOf("a").openExecStream({ signal }), { retryAfterSeconds: 5 });
+  const session = transportOf("a").openExecStream({ signal });
+  t.has(await session.catch((error: unknown) => error), { retryAfterSeconds: 5 });
   t.has(await send(native), { status: 200 });
   for (const path of paths) t.has(await send(path, { via: transportOf("b") }), { status: 200 });
 });
