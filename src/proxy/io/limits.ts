@@ -11,8 +11,8 @@ export const heldConnectionsMax = 10_000;
 export const unclassifiedMax = 512;
 /** The same per source address. Cluster members hold a permit for only milliseconds. */
 export const unclassifiedPerSourceMax = 64;
-/** Further connections that wait for such a permit, and for how long. */
-export const queuedHandshakes = { max: 1_024, maxPerSource: 512, timeoutMs: 5_000 };
+/** Further connections that wait for such a permit. As many may wait for the API. */
+export const queuedConnections = { max: 1_024, maxPerSource: 512 };
 /**
  * Connections passed to libp2p that are still within its authentication timeout. Kept below
  * libp2p's own limit, so that it is never reached.

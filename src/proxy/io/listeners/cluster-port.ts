@@ -23,6 +23,8 @@ import {
   pendingPeerMs,
   pendingPeersMax,
   pendingPeersPerSourceMax,
+  unclassifiedMax,
+  unclassifiedPerSourceMax,
 } from "../limits.ts";
 import { dataProtocols, isDataProtocol, isMeshProtocol, meshProtocols } from "../mesh/data-path.ts";
 import {
@@ -40,7 +42,7 @@ import {
 } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
-import { HandshakeQueue } from "./handshake-queue.ts";
+import { ConnectionQueue } from "./connection-queue.ts";
 import { loadNodeCertificates, type NodeCertificates } from "./node-certificates.ts";
 import { isFromThisHost, type ReadinessSource, serveReadiness } from "./readiness-endpoint.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -79,9 +81,17 @@ export class ClusterPort {
   #configuration: ProxyConfiguration;
   #certificates: NodeCertificates;
   /** Limits connections whose protocol is not identified yet. */
-  readonly #unclassified = new HandshakeQueue();
+  readonly #unclassified = new ConnectionQueue({
+    max: unclassifiedMax,
+    maxPerSource: unclassifiedPerSourceMax,
+    waitMs: handshakeTimeoutMs,
+  });
   /** The same for this host. A flood must not fail the check that keeps the floating address. */
-  readonly #localUnclassified = new HandshakeQueue();
+  readonly #localUnclassified = new ConnectionQueue({
+    max: unclassifiedMax,
+    maxPerSource: unclassifiedPerSourceMax,
+    waitMs: handshakeTimeoutMs,
+  });
   /** The release function of each such connection, by remote address and port. */
   readonly #permits = new Map<string, () => void>();
   /** Limits libp2p connections that the daemon may not have authenticated yet. */
@@ -89,9 +99,11 @@ export class ClusterPort {
     max: pendingPeersMax,
     maxPerSource: pendingPeersPerSourceMax,
   });
-  readonly #apiConnections = new HandshakeLimiter({
+  /** The wait also lets the request arrive. Go's client does not retry after an earlier response. */
+  readonly #apiConnections = new ConnectionQueue({
     max: apiConnectionsMax,
     maxPerSource: apiConnectionsPerSourceMax,
+    waitMs: classifyTimeoutMs,
   });
   /** Open tunnels and links from other nodes. */
   readonly #tunnels = new Map<TLSSocket, readonly NodeId[]>();
@@ -130,7 +142,11 @@ export class ClusterPort {
   /** Serves a newly accepted connection. */
   readonly serve = (socket: Socket): ServedConnection => {
     const queue = isFromThisHost(socket) ? this.#localUnclassified : this.#unclassified;
-    queue.admit(socket, (release) => this.#classify(socket, release));
+    queue.admit(
+      socket,
+      (release) => this.#classify(socket, release),
+      () => socket.destroy(),
+    );
     return {
       drain: () => undefined,
       drainForShutdown: () => closeWhenIdle(socket),
@@ -255,12 +271,15 @@ export class ClusterPort {
   }
 
   #passToApi(socket: TLSSocket): void {
-    const release = this.#apiConnections.acquire(socket.remoteAddress);
-    if (release === undefined) {
-      socket.end(formatClosingResponse(503, "Too many API connections are open. Try again later."));
+    const refuse = () => {
+      const message = "Too many API connections are open. Try again later.";
+      socket.end(formatClosingResponse(503, message, "Retry-After: 5\r\n"));
       linger(socket);
-      return;
-    }
+    };
+    this.#apiConnections.admit(socket, (release) => this.#serveApi(socket, release), refuse);
+  }
+
+  #serveApi(socket: TLSSocket, release: () => void): void {
     socket.once("close", release);
     if (this.#options.isDaemonAttached()) {
       void this.#passToDaemon(socket, () => this.#connectToApi(socket));

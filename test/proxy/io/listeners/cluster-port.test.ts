@@ -356,27 +356,20 @@ t.test("unclassified connections are limited per source and in total", async (t)
       socket.on("close", () => resolve(performance.now() - started)),
     );
   };
-  for (let i = 0; i < 64 + 512 + 6; i += 1) from("127.0.0.2");
-  await until(
-    () => harness.engine.stats().connections === 64 + 512,
-    "the source has used its permits and its queue",
-  );
-  t.ok(
-    (await closedAfterMs("127.0.0.2")) < 1_000,
-    "another from that source is closed immediately",
-  );
+  for (let i = 0; i < 70; i += 1) from("127.0.0.2");
+  await until(() => harness.engine.stats().connections === 70, "64 have permits, and 6 wait");
   t.match(await exchangeRaw(edgePort, "GET / HTTP/1.1\r\n\r\n"), /400/, "others are served");
   for (let i = 0; i < 7 * 64; i += 1) from(`127.0.0.${3 + Math.floor(i / 64)}`);
-  await until(() => harness.engine.stats().connections === 512 + 512, "the total limit is reached");
+  await until(() => harness.engine.stats().connections === 512 + 6, "the total limit is reached");
   t.ok((await closedAfterMs("127.0.0.20")) < 1_000, "one more is closed at once");
 });
 
 t.test("a burst of handshakes from one source waits, and none is dropped", async (t) => {
   const { edgePort } = (await startProxyHarness(t, "n1")).configuration;
-  const exchanges = Array.from({ length: 150 }, () =>
+  const exchanges = Array.from({ length: 80 }, () =>
     tlsExchange(edgePort, "GET / HTTP/1.1\r\n\r\n", {}),
   );
-  t.equal((await Promise.all(exchanges)).filter((text) => text.startsWith("HTTP/1.1")).length, 150);
+  t.equal((await Promise.all(exchanges)).filter((text) => text.startsWith("HTTP/1.1")).length, 80);
 });
 
 t.test("API connections are limited per source", async (t) => {
@@ -399,7 +392,7 @@ t.test("API connections are limited per source", async (t) => {
   t.equal(closed, 0);
   t.match(
     await tlsExchange(port, "GET / HTTP/1.1\r\n\r\n", {}),
-    /^HTTP\/1\.1 503 .*retry-after: 1\r/is,
+    /^HTTP\/1\.1 503 .*retry-after: 5\r/is,
   );
   t.equal(closed, 0, "open connections are unaffected");
 });

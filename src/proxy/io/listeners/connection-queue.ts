@@ -1,35 +1,43 @@
-// Lets a burst of connections from one source wait for that source's handshake permits. Helm opens a
+// Lets a burst of connections from one source wait for that source's permits. Helm opens a
 // connection for each object of a kind at once, and fails if one of them is closed.
 
 import type { Socket } from "node:net";
 import { HandshakeLimiter, toSourceKey } from "../../handshake-limiter.ts";
-import { queuedHandshakes, unclassifiedMax, unclassifiedPerSourceMax } from "../limits.ts";
+import { queuedConnections } from "../limits.ts";
+
+type QueueLimits = { readonly max: number; readonly maxPerSource: number; readonly waitMs: number };
 
 /** Gets the function that releases the permit, which may be called twice. */
 type Start = (release: () => void) => void;
 
-export class HandshakeQueue {
-  readonly #running = new HandshakeLimiter({
-    max: unclassifiedMax,
-    maxPerSource: unclassifiedPerSourceMax,
-  });
-  readonly #queued = new HandshakeLimiter(queuedHandshakes);
+export class ConnectionQueue {
+  readonly #limits: QueueLimits;
+  readonly #running: HandshakeLimiter;
+  readonly #queued = new HandshakeLimiter(queuedConnections);
   /** By source, oldest first. Each tries again to start its connection. */
   readonly #waiters = new Map<string, Set<() => void>>();
 
-  /** Calls `start` when the connection has a permit, or closes it. */
-  admit(socket: Socket, start: Start): void {
+  constructor(limits: QueueLimits) {
+    this.#limits = limits;
+    this.#running = new HandshakeLimiter(limits);
+  }
+
+  /** Calls `start` when the connection has a permit, or `refuse` if it gets none in time. */
+  admit(socket: Socket, start: Start, refuse: () => void): void {
     const { remoteAddress } = socket;
     if (this.#tryStart(remoteAddress, start)) return;
     // At the total limit, the source may hold no permit that it could pass on.
-    const leave = this.#running.count < unclassifiedMax && this.#queued.acquire(remoteAddress);
+    const leave = this.#running.count < this.#limits.max && this.#queued.acquire(remoteAddress);
     if (!leave) {
-      socket.destroy();
+      refuse();
       return;
     }
     const source = toSourceKey(remoteAddress);
     const waiters = this.#waiters.getOrInsertComputed(source, () => new Set());
-    const timer = setTimeout(() => socket.destroy(), queuedHandshakes.timeoutMs);
+    const timer = setTimeout(() => {
+      stopWaiting();
+      refuse();
+    }, this.#limits.waitMs);
     const stopWaiting = () => {
       socket.off("close", stopWaiting);
       clearTimeout(timer);
