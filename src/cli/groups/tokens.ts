@@ -1,8 +1,6 @@
 import type { Command } from "commander";
-import { clientAction } from "../command-action.ts";
-import { collect, stringList, timeForms } from "./arguments.ts";
 import { clientAction, clusterWideAction } from "../command-action.ts";
-import { collect, stringList } from "./arguments.ts";
+import { collect, stringList, timeForms } from "./arguments.ts";
 
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
