@@ -61,7 +61,9 @@ export class DigestChain {
 function hash53(bytes: Uint8Array, seed: number): number {
   let left = 0xdeadbeef ^ (seed >>> 0);
   let right = 0x41c6ce57 ^ Math.floor(seed / 2 ** 32);
-  for (const byte of bytes) {
+  // An iterator is many times slower here, and a large state would hold up heartbeats.
+  for (let offset = 0; offset < bytes.length; offset += 1) {
+    const byte = bytes[offset] ?? 0;
     left = Math.imul(left ^ byte, 2_654_435_761);
     right = Math.imul(right ^ byte, 1_597_334_677);
   }
