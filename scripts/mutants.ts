@@ -1,4 +1,5 @@
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { evaluateMutants, isKilled } from "./mutants/evaluate.ts";
@@ -8,7 +9,8 @@ import { runsIn } from "./test-plan.ts";
 /**
  * `npm run mutants -- FOLDER`: mutation testing. Applies a seeded sample of small changes to the
  * pure code in `src/FOLDER`, runs its fast tests and some simulation seeds on each, and lists the
- * survivors. `--again` skips the mutants that the last run with that seed killed.
+ * survivors. `--again` skips the mutants that the last run with that seed killed. `--guards` only
+ * turns off early exits, also in `io/`. `--tests` replaces the tests and the simulation.
  */
 const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["raft", { raft: 40, runner: 15 }],
@@ -18,11 +20,20 @@ const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["agent", { cluster: 4 }],
   ["proxy/discovery", { cluster: 2 }],
   ["proxy", { cluster: 2 }],
+  ["model/state/admission", {}],
+  ["features/replication", { replication: 4 }],
+  ["features/backups", {}],
+  ["features/cluster-backup", {}],
+  ["features/gitops", {}],
 ]);
+
+/** For the folders that `test/` does not mirror. */
+const testFolders = new Map([["model/state/admission", "{api/server/admission,features/policy}"]]);
 
 function exitWithUsage(message: string): never {
   const folders = [...seedsByFolder.keys()].join("|");
-  const options = "[--count 200] [--seed 1] [--file NAME] [--again]";
+  const options =
+    "[--count 200] [--seed 1] [--file NAME] [--guards] [--tests GLOB] [--jobs N] [--again]";
   console.error(`${message}\nusage: npm run mutants -- ${folders} ${options}`);
   process.exit(2);
 }
@@ -31,6 +42,13 @@ function parsePositiveInteger(flag: string, text: string): number {
   return /^[1-9]\d*$/.test(text)
     ? Number(text)
     : exitWithUsage(`${flag} must be a positive integer, not "${text}".`);
+}
+
+function listDefaultTests(folder: string): readonly string[] {
+  const files = globSync(`test/${testFolders.get(folder) ?? folder}/**/*.test.ts`);
+  const fast = files.filter((file) => runsIn(file, "fast"));
+  const isSimulated = Object.keys(seedsByFolder.get(folder) ?? {}).length > 0;
+  return isSimulated ? [...fast, "scripts/mutants/seeds.ts"] : fast;
 }
 
 function abbreviate(code: string): string {
@@ -44,17 +62,21 @@ const { values, positionals } = parseArgs({
     count: { type: "string", default: "200" },
     seed: { type: "string", default: "1" },
     file: { type: "string", default: "*" },
+    guards: { type: "boolean", default: false },
+    tests: { type: "string", multiple: true },
+    jobs: { type: "string", default: String(availableParallelism()) },
     again: { type: "boolean", default: false },
   },
 });
 const folder = positionals.join(" ");
 const seeds = seedsByFolder.get(folder) ?? exitWithUsage(`Unknown folder "${folder}".`);
-const [count, seed] = [
-  parsePositiveInteger("--count", values.count),
-  parsePositiveInteger("--seed", values.seed),
-];
+const count = parsePositiveInteger("--count", values.count);
+const seed = parsePositiveInteger("--seed", values.seed);
+const jobs = parsePositiveInteger("--jobs", values.jobs);
+const tests = values.tests ? globSync(values.tests) : listDefaultTests(folder);
+if (tests.length === 0) exitWithUsage(`No file matches --tests ${values.tests}.`);
 const pattern = `src/${folder}/**/${values.file.replace(/\.ts$/, "")}.ts`;
-const sample = await sampleMutants(pattern, { count, seed });
+const sample = await sampleMutants(pattern, { count, seed, onlyGuards: values.guards });
 if (sample.length === 0) exitWithUsage(`There is nothing to mutate in ${pattern}.`);
 
 // The `exit` handlers kill the running tests.
@@ -67,11 +89,8 @@ const killed = new Set<string>(
 );
 const verdicts = await evaluateMutants(
   sample.filter(({ id }) => !killed.has(id)),
-  [
-    ...globSync(`test/${folder}/**/*.test.ts`).filter((file) => runsIn(file, "fast")),
-    "scripts/mutants/seeds.ts",
-  ],
-  (text) => console.error(`${Math.round(process.uptime())} s: ${text} …`),
+  tests,
+  { jobs, onProgress: (text) => console.error(`${Math.round(process.uptime())} s: ${text} …`) },
 );
 for (const [{ id }, verdict] of verdicts) if (isKilled(verdict)) killed.add(id);
 mkdirSync(dirname(cacheFile), { recursive: true });

@@ -39,9 +39,12 @@ export async function measureCoverage(
 
 function covers({ url, functions }: Profiler.ScriptCoverage, mutant: Mutant): boolean {
   if (!url.endsWith(`/${mutant.file}`)) return false;
+  // Turning off a guard changes nothing for a test that never takes its exit.
+  const start = mutant.exitOffset ?? mutant.start;
+  const end = mutant.exitOffset === undefined ? mutant.end : start + 1;
   const [innermost] = functions
     .flatMap(({ ranges }) => ranges)
-    .filter(({ startOffset, endOffset }) => startOffset <= mutant.start && mutant.end <= endOffset)
+    .filter(({ startOffset, endOffset }) => startOffset <= start && end <= endOffset)
     .sort((a, b) => a.endOffset - a.startOffset - (b.endOffset - b.startOffset));
   return innermost === undefined || innermost.count > 0;
 }

@@ -1,6 +1,5 @@
 // Runs test files against mutants to find out which ones they kill.
 
-import { availableParallelism } from "node:os";
 import { basename } from "node:path";
 import { compileCache } from "../run.ts";
 import { measureCoverage, type TestCoverage } from "./coverage.ts";
@@ -21,10 +20,14 @@ const groupSize = 8;
 export async function evaluateMutants(
   mutants: readonly Mutant[],
   files: readonly string[],
-  onProgress: (text: string) => void,
+  { jobs, onProgress }: { readonly jobs: number; readonly onProgress: (text: string) => void },
 ): Promise<ReadonlyMap<Mutant, MutantResult>> {
   const tests: TestCoverage[] = [];
-  await inParallel(files, async (file) => void tests.push(await measureCoverage(file, mutants)));
+  await inParallel(
+    files,
+    jobs,
+    async (file) => void tests.push(await measureCoverage(file, mutants)),
+  );
   tests.sort((a, b) => a.tookMs - b.tookMs);
   const slowMs = slowFactor * (tests[0]?.tookMs ?? 0);
   const verdicts = new Map<Mutant, MutantResult>(mutants.map((mutant) => [mutant, "uncovered"]));
@@ -46,7 +49,7 @@ export async function evaluateMutants(
     );
   }
   onProgress(`${mutants.length} mutants, ${fast.length} fast files`);
-  await inParallel(mutants, async (mutant) => {
+  await inParallel(mutants, jobs, async (mutant) => {
     const isUnitTest = ({ file }: TestCoverage): number =>
       Number(basename(file, ".test.ts") === basename(mutant.file, ".ts"));
     const suites = fast.filter((test) => test.mutants.has(mutant));
@@ -57,7 +60,7 @@ export async function evaluateMutants(
     const left = mutants.filter((mutant) => !isKilled(verdicts.get(mutant)));
     onProgress(`${left.length} left, ${test.file}`);
     const groups = groupMutants(left.filter((mutant) => test.mutants.has(mutant)));
-    await inParallel(groups, (group) => bisect(group, [test]));
+    await inParallel(groups, jobs, (group) => bisect(group, [test]));
   }
   return verdicts;
 }
@@ -94,11 +97,12 @@ function groupMutants(mutants: readonly Mutant[]): readonly (readonly Mutant[])[
 
 async function inParallel<Item>(
   items: readonly Item[],
+  jobs: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
   const queue = items.values();
   const worker = async (): Promise<void> => {
     for (const item of queue) await work(item);
   };
-  await Promise.all(Array.from({ length: availableParallelism() }, worker));
+  await Promise.all(Array.from({ length: jobs }, worker));
 }

@@ -16,6 +16,8 @@ export type Mutant = {
   readonly end: number;
   readonly original: string;
   readonly replacement: string;
+  /** Set if it turns off a guard: the position of the `throw`, `return` or `continue` it skips. */
+  readonly exitOffset: number | undefined;
 };
 
 /** These are caught by the type checker, or only change display text. */
@@ -23,19 +25,21 @@ const excludedMutations = ["StringLiteral", "ObjectLiteral"];
 /** Their replacements may have lower precedence than the original. */
 const needsParentheses = new Set(["LogicalOperator", "BooleanLiteral", "MethodExpression"]);
 
+type Sampling = { readonly count: number; readonly seed: number; readonly onlyGuards: boolean };
+
 type Logger = ConstructorParameters<typeof Instrumenter>[0];
 const silent = new Proxy({} as Logger, { get: () => () => false });
 
 /** Samples `count` of the mutants that Stryker generates for the files matching `pattern`. */
 export async function sampleMutants(
   pattern: string,
-  { count, seed }: { readonly count: number; readonly seed: number },
+  { count, seed, onlyGuards }: Sampling,
 ): Promise<readonly Mutant[]> {
-  const all = await Promise.all(
-    globSync(pattern, { exclude: ["**/io/**"] }).map((file) => generateMutants(file, seed)),
-  );
+  const files = globSync(pattern, { exclude: onlyGuards ? [] : ["**/io/**"] });
+  const all = await Promise.all(files.map((file) => generateMutants(file, seed)));
   return all
     .flat()
+    .filter(({ exitOffset }) => !onlyGuards || exitOffset !== undefined)
     .sort((a, b) => a.id.localeCompare(b.id))
     .slice(0, count);
 }
@@ -64,6 +68,14 @@ async function generateMutants(file: string, seed: number): Promise<readonly Mut
         end,
         original: content.slice(start, end),
         replacement: needsParentheses.has(mutatorName) ? `(${replacement})` : replacement,
+        exitOffset: replacement === "false" ? findExit(content, start, end) : undefined,
       };
     });
+}
+
+/** Finds the early exit of an `if` whose whole condition is this range. */
+function findExit(content: string, start: number, end: number): number | undefined {
+  if (!content.slice(0, start).trimEnd().endsWith("if (")) return undefined;
+  const gap = /^\s*\)[\s{]*(?=(?:throw|return|continue)\b)/.exec(content.slice(end));
+  return gap ? end + gap[0].length : undefined;
 }
