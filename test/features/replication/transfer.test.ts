@@ -7,11 +7,13 @@ import {
 import {
   blockBytes,
   stallTimeoutMs,
+  transferProtocol,
   windowBlocks,
 } from "../../../src/features/replication/io/peers/protocol.ts";
 import { type Abortable, type Clock, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
+import { serveDuplex } from "../../../src/transport/rpc-stream.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { hang, options } from "./replicator/cluster.ts";
 
@@ -103,4 +105,25 @@ t.test("a transfer to a standby whose disk hangs ends after the stall timeout", 
     t.rejects(send(zeros(1)), /no progress/),
     clock.advance(stallTimeoutMs + 5_000),
   ]);
+});
+
+t.test("a transfer that the standby closes without confirming it has failed", async (t) => {
+  const network = createMemoryNetwork();
+  const clock = systemClock;
+  serveDuplex({ network: network.join(standby), clock }, transferProtocol, async (stream) => {
+    await stream.close();
+    await Array.fromAsync(stream.frames());
+  });
+  const peers = createPeers({ network: network.join(primary), clock });
+  await t.rejects(peers.transfer(standby, request, zeros(1), options), {
+    cause: { message: /ended the transfer/ },
+  });
+});
+
+t.test("a transfer fails if the standby's disk does after the last block", async (t) => {
+  const { send } = connect(t, async (bytes) => {
+    await Array.fromAsync(bytes);
+    throw new Error("sync failed");
+  });
+  await t.rejects(send(zeros(2)), { message: "sync failed" });
 });

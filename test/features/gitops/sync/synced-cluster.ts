@@ -1,9 +1,12 @@
 // A source that syncs manifests through the real Kubernetes API and state machine.
 
+import { bindHandlers } from "../../../../src/api/server/handler.ts";
 import type { Rendered } from "../../../../src/features/gitops/render/rendered.ts";
 import { syncCommit } from "../../../../src/features/gitops/sync/io/sync-commit.ts";
 import type { SyncRequest } from "../../../../src/features/gitops/sync/sync-request.ts";
 import { requireSource } from "../../../../src/features/gitops/update-source.ts";
+import { namespaceHandlers } from "../../../../src/features/services/namespace-handlers.ts";
+import { serviceHandlers } from "../../../../src/features/services/service-handlers.ts";
 import { parseSourceAuthor } from "../../../../src/model/state/authority.ts";
 import { automationsOf, toUpdateCommand } from "../../../../src/model/state/automation/records.ts";
 import type { SourceSpec, SourceStatus } from "../../../../src/model/state/automation/source.ts";
@@ -18,7 +21,9 @@ import { ClusterStore } from "../../../../src/model/state/index.ts";
 import type { Submit } from "../../../../src/node/context.ts";
 import { type Document, KubeHarness } from "../../kubernetes/harness.ts";
 
-type Options = Partial<Pick<SyncRequest, "corrects" | "prunes" | "isDryRun" | "isSuperseded">> & {
+type Options = Partial<
+  Pick<SyncRequest, "corrects" | "prunes" | "isDryRun" | "isSuperseded" | "saveInventory">
+> & {
   readonly commit?: string;
   /** Renders as Helm does, with this digest for all objects. */
   readonly chart?: string;
@@ -146,10 +151,21 @@ export class SyncedCluster implements AsyncDisposable {
     const facts = () => ({ ...deps.facts(), nowMs: this.kube.cluster.now });
     const node = { ...deps, submit, facts };
     const content = { put: () => Promise.reject(new Error("manifests upload nothing")) };
+    const forServices = {
+      ...node,
+      change: submit,
+      hasQueuedChanges: () => false,
+      isPortTaken: async () => false,
+      isCreatedFrom: async () => true,
+      subscribe: (listener: () => void) => deps.state.subscribe(listener),
+    };
     const all = {
       ...node,
       forKubernetes: node,
-      handlers: {},
+      handlers: {
+        ...bindHandlers(serviceHandlers, forServices),
+        ...bindHandlers(namespaceHandlers, forServices),
+      },
       content,
       discoverOwners: async () => [],
     };

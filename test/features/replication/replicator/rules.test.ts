@@ -2,7 +2,7 @@ import t from "tap";
 import type { Snapshot } from "../../../../src/features/replication/pool.ts";
 import { planRetention } from "../../../../src/features/replication/replicator/retention.ts";
 import { chooseBase, planInSync } from "../../../../src/features/replication/replicator/rules.ts";
-import { n2, PlannedCluster } from "../planner/planned-cluster.ts";
+import { n1, n2, PlannedCluster, snapshot } from "../planner/planned-cluster.ts";
 
 const { group } = new PlannedCluster().protect();
 const [minute, hour, day] = [60, 3_600, 86_400];
@@ -67,4 +67,36 @@ t.test("a standby enters the in-sync set at half the lag at which it leaves", as
     );
   t.same(plan([]), [1, 0, 0, 0, 0]);
   t.same(plan([n2]), [1, 1, 1, 0, 1]);
+});
+
+/** The sequence numbers that retention may delete, of three snapshots in epoch 1. */
+function listDeletable(cluster: PlannedCluster, liveEpoch = 1): readonly number[] {
+  const snapshots = [1, 2, 3].map((sequence) => ({
+    ...snapshot(1, sequence),
+    uuid: `${sequence}`,
+    volumes: ["data"],
+  }));
+  const pool = { snapshots: () => snapshots, liveEpoch: () => liveEpoch };
+  const plan = planRetention(pool, cluster.group, { pinned: [], bases: [] });
+  return Object.values(plan)
+    .flat()
+    .map(({ sequence }) => sequence)
+    .sort();
+}
+
+t.test("retention spares the snapshot of a restore, and all once the tasks stop", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  t.strictSame(listDeletable(cluster), [1, 2]);
+  cluster.change({ kind: "begin", request: { kind: "restore", to: n1, snapshot: snapshot(1, 1) } });
+  t.strictSame(listDeletable(cluster), [2]);
+  cluster.step("stop");
+  t.strictSame(listDeletable(cluster), []);
+  cluster.step("promote", { node: n1, snapshot: snapshot(1, 1) });
+  cluster.step("abort", { error: "I/O error" });
+  t.strictSame(listDeletable(cluster), [], "also in an epoch that could not be activated");
+});
+
+t.test("retention deletes nothing from a pool that is ahead of the state", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  t.strictSame(listDeletable(cluster, cluster.group.epoch + 1), []);
 });

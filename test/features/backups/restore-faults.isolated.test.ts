@@ -1,0 +1,132 @@
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import t, { type Test } from "tap";
+import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
+import { listBackups, restoreBackup } from "../../../src/features/backups/io/backup-requests.ts";
+import type { RestoreRequest } from "../../../src/features/backups/io/download.ts";
+import { manifestName } from "../../../src/features/backups/io/snapshot-layout.ts";
+import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
+import { assert } from "../../../src/lib/index.ts";
+import { volume } from "../../api/server/admission/fixture.ts";
+import { template } from "../../builders.ts";
+import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { fail, print } from "./scripted-restic.ts";
+
+const writeRows = 'mkdir "$target/data"; printf saved >"$target/data/rows"';
+const readRows = (directory: string) => readFileSync(`${directory}/rows`, "utf8");
+
+async function arrange(t: Test) {
+  const node = await createBackedUpNode(t);
+  const { restic, backups, backup, spec, deps } = node;
+  restic.on("restore", writeRows);
+  const context = { ...deps, backups: serveBackups(deps, async () => backups) };
+  const request = { ...options, params: { volume: "data" }, query: {}, body: {}, author: "" };
+  return {
+    ...node,
+    restore: (volume: string, fields: Partial<RestoreRequest> = {}) =>
+      backups.restore(
+        { volume, access: spec, backup, replace: true, author: "", ...fields },
+        options,
+      ),
+    requestRestore: (body: object) => Array.fromAsync(restoreBackup(context, { ...request, body })),
+    requestList: (within: string[]) => listBackups(context, { ...request, within }),
+  };
+}
+
+t.test("a download that fails leaves the present files, and nothing else", async (t) => {
+  const { restic, restore, root, hostPath, mountpoint, world } = await arrange(t);
+  restic.on("restore", `${writeRows}; ${fail("bad checksum")}`);
+  for (const name of ["data", hostPath]) await t.rejects(restore(name), /bad checksum/);
+  t.strictSame([mountpoint, hostPath].map(readRows), ["present", "present"]);
+  t.strictSame(readdirSync(root).sort(), ["host", "volume"]);
+  t.equal(world.state.volumeLocks, undefined);
+});
+
+t.test("a new volume whose download fails stays incomplete", async (t) => {
+  const { a, restic, restore, mountpoint } = await arrange(t);
+  const { create } = a.store;
+  a.store.create = async (...args) => ({ ...(await create(...args)), mountpoint });
+  restic.on("restore", fail("bad checksum"));
+  await t.rejects(restore("copy", { replace: false }), /bad checksum/);
+  t.ok(a.local.isIncomplete("copy"));
+});
+
+t.test("a snapshot that is not one directory of its own replaces nothing", async (t) => {
+  const { restic, restore, backup, hostPath, mountpoint } = await arrange(t);
+  const manifest = (...paths: string[]) =>
+    `${print({ parts: paths.map((path) => ({ path })) })} >${manifestName}`;
+  for (const [kind, script, message] of [
+    ["volume", "true", /does not hold a volume/],
+    ["volume", "mkdir one two", /does not hold a volume/],
+    ["volume", "touch file", /does not hold a volume/],
+    ["path", `ln -s ${hostPath} link`, /does not hold a volume/],
+    ["synced", manifest(".."), /does not hold a volume/],
+    ["image", manifest(), /none of the anonymous volumes/],
+  ] as const) {
+    restic.on("restore", `cd "$target" && ${script}`);
+    await t.rejects(restore("data", { backup: { ...backup, kind } }), message, script);
+  }
+  t.equal(readRows(mountpoint), "present");
+});
+
+t.test("a host path is not replaced without consent, or inside one in use", async (t) => {
+  const { restic, restore, root, hostPath } = await arrange(t);
+  writeFileSync(`${root}/file`, "");
+  for (const path of [hostPath, `${root}/file`])
+    await t.rejects(restore(path, { replace: false }), /is not empty/);
+  await t.rejects(restore(`${hostPath}/inner`), /a directory that shop\/web uses/);
+  rmSync(`${hostPath}/rows`);
+  restic.on("restore", `${writeRows}; printf new >${hostPath}/rows`);
+  await t.rejects(restore(hostPath, { replace: false }), /is not empty/);
+  t.equal(readRows(hostPath), "new", "files that appear during the download stay too");
+});
+
+t.test("a host path that the engine does not see is not restored", async (t) => {
+  const { a, restore, hostPath } = await arrange(t);
+  a.store.probe = async () => undefined;
+  await t.rejects(restore(hostPath), /daemon cannot see/);
+});
+
+t.test("a second restore of the same data is refused while the first runs", async (t) => {
+  const { restore, hostPath } = await arrange(t);
+  await Promise.all([restore(hostPath), t.rejects(restore(hostPath), /is being restored/)]);
+  t.equal(readRows(hostPath), "saved");
+});
+
+t.test("a request restores nothing in a dry run, or in place of a newer backup", async (t) => {
+  const { restic, requestRestore, backups, backup } = await arrange(t);
+  const snapshots = [{ id: backup.id, ...toSnapshotLabels(backup) }];
+  restic.setSnapshots(snapshots, "0000000b");
+  await t.rejects(requestRestore({ replace: true }), /cannot be read/);
+  restic.setSnapshots(snapshots);
+  await requestRestore({ replace: true, dryRun: true });
+  await backups.backUp("data", options);
+  await t.rejects(requestRestore({ replace: true }), /last recorded backup/);
+  t.strictSame(restic.callsOf("restore"), []);
+  restic.on("restore", fail("bad checksum"));
+  await t.rejects(requestRestore({ replace: true, id: backup.id }), /failed.*bad checksum/);
+});
+
+t.test("a listing has only the caller's backups, and fails if the repository does", async (t) => {
+  const { restic, requestList, backup } = await arrange(t);
+  restic.setSnapshots([{ id: backup.id, ...toSnapshotLabels(backup) }]);
+  t.strictSame((await requestList(["shop"])).backups, [backup]);
+  t.strictSame((await requestList(["blog"])).backups, []);
+  restic.on("snapshots", fail("timeout"));
+  await t.rejects(requestList(["shop"]), /cannot list the backups.*timeout/);
+});
+
+t.test("a rehearsal does not restore onto a file server", async (t) => {
+  const { restore, world, settle } = await arrange(t);
+  world.put({
+    name: "files",
+    template: template({ mounts: [{ ...volume("nfs"), isShared: true }] }),
+  });
+  const { clusterBackup } = world.state;
+  assert(clusterBackup, "the backup is configured");
+  world.state = {
+    ...world.state,
+    clusterBackup: { ...clusterBackup, isPaused: true, isRehearsal: true },
+  };
+  settle();
+  await t.rejects(restore("nfs"), /the original cluster may still use/);
+});

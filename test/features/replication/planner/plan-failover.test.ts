@@ -1,0 +1,80 @@
+import t from "tap";
+import { database, n1, n2, n3, PlannedCluster, snapshot } from "./planned-cluster.ts";
+
+const hourMs = 3_600_000;
+const request = { kind: "failover", candidates: [n2] } as const;
+
+t.test("a live primary whose engine hangs is not fenced by the end of its lease", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.report(n1, { isEngineSilent: true });
+  cluster.change({ kind: "begin", request });
+  cluster.plan(hourMs);
+  t.equal(cluster.group.operation?.phase, "fencing");
+  cluster.report(n1, {});
+  cluster.plan(25_000);
+  t.equal(cluster.group.operation?.phase, "choosing", "once its engine responds");
+});
+
+t.test("the last report of a failed primary does not hold up its failover", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.report(n1, { isEngineSilent: true });
+  cluster.setStatus(n1, "failed");
+  cluster.plan(25_000);
+  t.equal(cluster.group.operation?.phase, "choosing");
+});
+
+t.test("a primary that was declared off is not fenced while it is alive", async (t) => {
+  const cluster = new PlannedCluster(database({ failover: "manual" })).protect();
+  cluster.change({ kind: "begin", request: { ...request, isPrimaryOff: true } });
+  cluster.plan(hourMs);
+  t.equal(cluster.group.operation?.phase, "fencing");
+});
+
+t.test("a lease that the primary has not confirmed does not fence it", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.deploy({ ...database(), failover: { afterMs: 60_000 } });
+  cluster.plan();
+  cluster.setStatus(n1, "failed");
+  cluster.change({ kind: "begin", request });
+  cluster.plan(hourMs);
+  t.equal(cluster.group.operation?.phase, "fencing");
+});
+
+t.test("a failover in which no standby offers a snapshot promotes none", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.change({ kind: "begin", request });
+  cluster.step("fenced");
+  cluster.step("offer", { node: n2 });
+  cluster.plan();
+  t.equal(cluster.group.primary, n1);
+  t.match(cluster.group.outcome?.error, "No standby offered");
+});
+
+t.test("a candidate that stays silent delays a promotion by five seconds", async (t) => {
+  const cluster = new PlannedCluster(database({ count: 3 })).protect();
+  cluster.change({ kind: "begin", request: { ...request, candidates: [n2, n3] } });
+  cluster.step("fenced");
+  cluster.step("offer", { node: n2, snapshot: snapshot(1, 7) });
+  cluster.plan(4_999);
+  t.equal(cluster.group.primary, n1);
+  cluster.plan(5_000);
+  t.equal(cluster.group.primary, n2);
+});
+
+t.test("no standby is dropped while the primary is down", async (t) => {
+  const cluster = new PlannedCluster(database({ failover: "manual" })).protect();
+  cluster.setStatus(n1, "failed");
+  cluster.deploy(database({ failover: "manual", count: 1 }));
+  cluster.plan(hourMs);
+  t.strictSame(cluster.group.standbys, [n2]);
+});
+
+t.test("a move whose target goes down ends, and unlocks the volume", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.change({ kind: "begin", request: { kind: "move", to: n2 } });
+  cluster.step("stop");
+  cluster.setStatus(n2, "failed");
+  cluster.plan(25_000);
+  t.equal(cluster.group.outcome?.error, "n2 went down.");
+  t.equal(cluster.state.volumeLocks, undefined);
+});
