@@ -43,9 +43,10 @@ export async function evaluateMutants(
   }
 
   const fast = tests.filter(({ tookMs }) => tookMs <= slowMs);
-  if ((await runWithMutants([], fast)) !== "passed") {
+  const unmutated = await runWithMutants([], fast);
+  if (unmutated !== "passed") {
     throw new Error(
-      "The fast files fail in one process without any mutant, so every mutant would seem killed.",
+      `The fast files ${unmutated} in one process without any mutant, so every mutant would seem killed.`,
     );
   }
   onProgress(`${mutants.length} mutants, ${fast.length} fast files`);

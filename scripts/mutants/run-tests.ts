@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 export type Outcome = "passed" | "failed" | "hung";
@@ -28,7 +29,11 @@ export async function runUntilFailure(
   };
   process.once("exit", killGroup);
   const { promise, resolve } = Promise.withResolvers<Outcome>();
-  const timer = setTimeout(resolve, timeoutMs, "hung");
+  const startMs = performance.now();
+  // A timeout counts as a kill, so a busy host must not cause one.
+  const timer = setInterval(() => {
+    if (performance.now() - startMs - readCpuWaitMs(child.pid) > timeoutMs) resolve("hung");
+  }, 500);
   createInterface({ input: child.stdout }).on("line", (line) => {
     if (/^\s*not ok /.test(line)) resolve("failed");
   });
@@ -36,8 +41,18 @@ export async function runUntilFailure(
   try {
     return await Promise.race([promise, ended]);
   } finally {
-    clearTimeout(timer);
+    clearInterval(timer);
     process.off("exit", killGroup);
     killGroup();
+  }
+}
+
+/** How long a process has waited for a core. 0 if it has exited, or the kernel does not say. */
+function readCpuWaitMs(pid: number | undefined): number {
+  try {
+    const [_runningNs, waitingNs] = readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ");
+    return Number(waitingNs) / 1e6;
+  } catch {
+    return 0;
   }
 }
