@@ -165,3 +165,27 @@ t.test(
     t.equal(cluster.group.primary, n3);
   },
 );
+
+t.test(
+  "a restore or snapshot changes nothing without its snapshot, target or primary",
+  async (t) => {
+    const cluster = new OperatedCluster().protect();
+    const { client, signal } = cluster.session();
+    const request = { params: { volume: "data" }, signal };
+    const restore = (id: string, dryRun = false) =>
+      client.call("restoreVolume", { ...request, body: { snapshot: id, dryRun } });
+    await restore("1-1", true);
+    await t.rejects(restore("1-9"), /No reachable node has the snapshot/);
+    cluster.snapshots.delete(n1);
+    cluster.report(n2, { capacity: { cpuMillis: 1, memoryBytes: 1 } });
+    await t.rejects(restore("1-1"), /Cannot restore data on n2/);
+    await t.rejects(
+      client.call("unpoolVolume", { ...request, body: { dryRun: true } }),
+      /return to a pool/,
+    );
+    cluster.setStatus(n1, "failed");
+    await t.rejects(restore("1-1"), /first promote a standby/);
+    await t.rejects(client.call("takeSnapshot", request), /Cannot snapshot data/);
+    t.equal(cluster.group.operation, undefined);
+  },
+);

@@ -13,7 +13,8 @@ import {
 import { type Abortable, type Clock, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
-import { serveDuplex } from "../../../src/transport/rpc-stream.ts";
+import { encodeMessage } from "../../../src/transport/rpc.ts";
+import { openDuplex, serveDuplex } from "../../../src/transport/rpc-stream.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { hang, options } from "./replicator/cluster.ts";
 
@@ -126,4 +127,22 @@ t.test("a transfer fails if the standby's disk does after the last block", async
     throw new Error("sync failed");
   });
   await t.rejects(send(zeros(2)), { message: "sync failed" });
+});
+
+t.test("a standby stores no transfer that lacks its beginning", async (t) => {
+  for (const isResumed of [true, false]) {
+    let isStored = false;
+    const { network } = connect(t, async (bytes) => {
+      await Array.fromAsync(bytes);
+      isStored = true;
+    });
+    const host = { network: network.join(nodeId("n3")), clock: systemClock };
+    const stream = await openDuplex(host, transferProtocol, standby, options);
+    const lastBlock = { index: isResumed ? 0 : 1, bytes: new Uint8Array() };
+    for (const message of [{ id: "1", isResumed, request }, lastBlock])
+      await stream.send(encodeMessage(message), options);
+    await Promise.allSettled([Array.fromAsync(stream.frames())]);
+    stream.abort(new Error("The test has ended."));
+    t.notOk(isStored, isResumed ? "after a restart of the standby" : "after a lost block");
+  }
 });

@@ -10,7 +10,7 @@ import { formatPodAuthor, formatSourceAuthor } from "../../../../src/model/state
 import type { Command, Grant } from "../../../../src/model/state/index.ts";
 import { updateGroup } from "../../../../src/model/state/replication/group-commands.ts";
 import { serviceSpec, task, template, updateTasks } from "../../../builders.ts";
-import { PlannedCluster } from "../../../features/replication/planner/planned-cluster.ts";
+import { database, PlannedCluster } from "../../../features/replication/planner/planned-cluster.ts";
 import { objectFields } from "../../../model/state/objects/builders.ts";
 import { AdmissionFixture, down, put, putSecret, volume } from "./fixture.ts";
 
@@ -131,4 +131,23 @@ t.test("a source or pod that no longer exists does not pass for an admin", async
   t.match(admitAuthor(source, down("blog"), new AdmissionFixture(8))?.message, 'not for "blog"');
   t.match(admitAuthor(pod, down("shop"), new AdmissionFixture(8))?.message, "ended with its pod");
   t.match(admitAuthor(pod, down("shop"), new AdmissionFixture(7))?.message, "a newer version");
+});
+
+t.test("a token must own every volume of a pool to act on one", async (t) => {
+  const fixture = new AdmissionFixture();
+  const volumes = ["data", "wal"];
+  fixture.state = new PlannedCluster(database({}, volumes)).protect(volumes).state;
+  const assign = (name: string): Command => ({
+    kind: "set_owners",
+    owners: [{ kind: "volume", name, namespace: "shop" }],
+  });
+  const request = { params: { volume: "data" }, body: {} };
+  fixture.admin(assign("data"));
+  for (const route of ["restoreVolume", "failOverVolume", "removeSnapshot"] as const)
+    t.match(await fixture.request(route, request), "not for the volume wal", route);
+  t.equal(await fixture.admin(assign("wal")).request("restoreVolume", request), "");
+  t.match(
+    await fixture.request("listSnapshots", { params: { volume: "blog_data" } }),
+    /^forbidden/,
+  );
 });

@@ -306,3 +306,15 @@ t.test("a task that was planned before a move is rejected on the former primary"
     [false, true],
   );
 });
+
+t.test("a volume whose data is lost gets no empty pool", async (t) => {
+  const cluster = new PlannedCluster();
+  cluster.commit({
+    kind: "claim_storage",
+    taskId: writer.id,
+    claims: [{ name: "data", hasData: true }],
+  });
+  cluster.commit({ kind: "mark_storage", name: "data", nodeId: n1, isMissing: true });
+  cluster.plan();
+  t.equal(cluster.state.volumeGroups, undefined);
+});
