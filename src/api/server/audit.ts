@@ -1,6 +1,7 @@
 // Records API actions that bypass the Raft log in the audit log.
 
 import type { AuditRecord } from "../../model/state/index.ts";
+import type { AuditAction } from "./audit-actions.ts";
 import { type AnyHandler, type CallerContext, mapResponses } from "./handler.ts";
 
 export type RecordAudit = (record: AuditRecord, caller: Omit<CallerContext, "signal">) => void;
@@ -9,7 +10,7 @@ export const auditedCluster = { kind: "cluster", name: "cluster" } as const;
 
 /** Builds an audit entry, omitting details that are false. */
 export function auditEntry(
-  action: string,
+  action: AuditAction,
   object: AuditRecord["object"],
   ...details: (string | false)[]
 ): AuditRecord {

@@ -1,3 +1,4 @@
+import type { AuditAction } from "../../api/server/audit-actions.ts";
 import { assertNever, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { findPrivilegedSettings, formatSpecDiff } from "../../model/spec/index.ts";
 import type { CommandOf } from "../../model/state/apply-result.ts";
@@ -242,7 +243,7 @@ function describeAutomationChange(
 }
 
 function createRecord(
-  action: string,
+  action: AuditAction,
   object: AuditRecord["object"],
   details: readonly string[] = [],
 ): AuditRecord {
@@ -257,7 +258,7 @@ function tokenObject(id: string): AuditRecord["object"] {
   return { kind: "token", name: id };
 }
 
-function changedServiceRecords(step: StateTransition, action: string): readonly AuditRecord[] {
+function changedServiceRecords(step: StateTransition, action: AuditAction): readonly AuditRecord[] {
   const { before, after } = step;
   return [...new Set([...before.services.keys(), ...after.services.keys()])]
     .filter((key) => before.services.get(key) !== after.services.get(key))
@@ -267,7 +268,7 @@ function changedServiceRecords(step: StateTransition, action: string): readonly 
 function serviceRecord(
   { before, after }: StateTransition,
   key: ServiceKey,
-  action: string,
+  action: AuditAction,
 ): AuditRecord {
   const details = diffService(before.services.get(key), after.services.get(key));
   return createRecord(action, serviceObject(key), details);

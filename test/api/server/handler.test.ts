@@ -21,9 +21,9 @@ const respond = async () => ({ index: 1 });
 function runAudited(handle: AnyHandler["handle"]) {
   const records: string[] = [];
   const audit: AnyHandler["audit"] = (_, response) =>
-    response !== "dry run" && auditEntry(String(response), auditedCluster);
-  const handler = withAuditLog({ permission, audit, handle }, ({ action }, { author }) =>
-    records.push(`${action} by ${author}`),
+    response !== "dry run" && auditEntry("up", auditedCluster, String(response));
+  const handler = withAuditLog({ permission, audit, handle }, ({ details }, { author }) =>
+    records.push(`${details.join()} by ${author}`),
   );
   return { records, result: handler.handle(request) };
 }

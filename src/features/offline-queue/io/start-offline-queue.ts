@@ -1,5 +1,5 @@
 import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts";
-import type { RecordAudit } from "../../../api/server/audit.ts";
+import { auditEntry, type RecordAudit } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
@@ -83,8 +83,7 @@ export function startOfflineQueue(
       const outcome = await submitter.submit(command, options);
       if (outcome.kind !== "queued") return outcome;
       const view = toView(outcome.change);
-      const details = [view.change];
-      recordAudit({ action: "queue", object: queuedChangeObject(view.number), details }, options);
+      recordAudit(auditEntry("queue", queuedChangeObject(view.number), view.change), options);
       throw new ApiError("queued", formatQueuedMessage(view));
     },
     hasQueuedChanges: (namespace) =>

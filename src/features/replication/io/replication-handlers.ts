@@ -1,6 +1,7 @@
 // API handlers for protected volumes. Their code is loaded with the first request.
 
 import { auditEntry } from "../../../api/server/audit.ts";
+import type { AuditAction } from "../../../api/server/audit-actions.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
@@ -98,6 +99,6 @@ function checkOwnGroup({ params: { volume } }: VolumeRequest, scope: TokenScope)
     checkOwnership(scope, { kind: "volume", name });
 }
 
-function audit(action: string, { params }: VolumeRequest, ...details: (string | false)[]) {
+function audit(action: AuditAction, { params }: VolumeRequest, ...details: (string | false)[]) {
   return auditEntry(action, { kind: "volume", name: params.volume }, ...details);
 }
