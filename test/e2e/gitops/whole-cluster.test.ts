@@ -97,7 +97,9 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
     flags,
   });
   t.teardown(async () => {
-    await node.skein("down", "-n", "shop");
+    for (const name of ["cluster", "postgres"]) await node.skein("source", "rm", name);
+    for (const namespace of ["shop", "data", "tools"])
+      await node.skein("down", "-n", namespace, "--volumes", "--yes");
     await node.remove();
   });
   await node.start(undefined);
