@@ -126,7 +126,7 @@ const topKeys: SectionSchema = {
   "x-ingress-from": supported(
     choice(["traefik"]),
     "traefik",
-    "Routes by [Traefik's labels](../how-to/bring-a-compose-file.md#traefiks-labels), and disables the file's own Traefik service.",
+    "Routes by [Traefik's labels](../how-to/migrate-from-compose.md#traefiks-labels), and disables the file's own Traefik service.",
   ),
   "x-external": supported(
     pairs,
