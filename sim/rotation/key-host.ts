@@ -5,7 +5,7 @@ import { startRotationLoop } from "../../src/features/key-rotation/rotation-loop
 import { assert, Cell, randomBelow, selectChanges, startController } from "../../src/lib/index.ts";
 import type { TrustRoot } from "../../src/model/state/keys/keyring.ts";
 import { parseSealedKey } from "../../src/model/state/keys/sealed-key.ts";
-import { startClusterKeyLoop } from "../../src/node/pki/cluster-key-loop.ts";
+import { ClusterKeyLoop } from "../../src/node/pki/cluster-key-loop.ts";
 import { type KeyCipher, KeyExchange } from "../../src/node/pki/key-exchange.ts";
 import { reportKeys } from "../../src/node/report/key-report.ts";
 import type { HeldKey } from "../../src/transport/io/pki/cluster-key.ts";
@@ -74,7 +74,7 @@ export class KeyHost {
   #start(node: Node): ReturnType<StartKeys> {
     const keys = new Cell(this.keys);
     const shared = { ...node, status: node.raft.status, keys };
-    const { addKey, mayVote } = startClusterKeyLoop({
+    const keyLoop = new ClusterKeyLoop({
       ...shared,
       exchange: new KeyExchange({ ...shared, cipher }),
       firstRoot: () => firstRoot,
@@ -87,7 +87,7 @@ export class KeyHost {
         if (node.state.get().keyring?.next) this.#context.count("lost keys replaced");
         const root = { generation, clusterPublicKey: `key${this.#context.serial()}`, caPem: "" };
         const save = () => {
-          addKey(privateKeyOf(root));
+          keyLoop.addKey(privateKeyOf(root));
           this.onGenerated();
         };
         return { root, save };
@@ -102,7 +102,7 @@ export class KeyHost {
       },
     });
     return {
-      mayVote,
+      mayVote: (nodes, options) => keyLoop.mayVote(nodes, options),
       report: reportKeys({ clusterKeys: keys, rootsRevision: this.#followRoots(node) }),
     };
   }

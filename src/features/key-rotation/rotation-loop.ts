@@ -30,7 +30,7 @@ type Options = Pick<
 };
 
 export function startRotationLoop(options: Options): AsyncDisposable {
-  const { self, state, observations, status, isLeader, submit, clock, logger } = options;
+  const { state, observations, status, isLeader, submit, clock, logger } = options;
   let seen: { readonly version: number; readonly sinceMs: number } | undefined;
 
   const readFacts = () => ({
@@ -54,30 +54,7 @@ export function startRotationLoop(options: Options): AsyncDisposable {
       seen = { version: keyring.version, sinceMs: clock.monotonic() };
     const unchangedForMs = clock.monotonic() - seen.sinceMs;
     const action = planRotation({ ...readFacts(), unchangedForMs }, keyring);
-    if (action !== undefined) await act(action, keyring, pass);
-  }
-
-  async function act(action: RotationAction, keyring: Keyring, pass: Abortable): Promise<void> {
-    const basedOn = keyring.version;
-    if (action.kind === "reseal") {
-      const keys = action.keys.map((entry) => ({
-        ...entry,
-        resealed: options.reseal(entry, keyring.active),
-      }));
-      await commit({ kind: "reseal", basedOn, keys }, pass);
-    } else if (action.kind === "generate") {
-      const { root, save } = await options.generate(keyring.lastGeneration + 1);
-      await commit({ kind: "add", basedOn, root, holder: self }, pass);
-      // Two leaders may propose the same generation, so only the committed key may reach a disk.
-      // If a crash loses it here, the next leader replaces it.
-      if (state.get().keyring?.next?.clusterPublicKey === root.clusterPublicKey) save();
-    } else await commit({ kind: action.kind, basedOn }, pass);
-  }
-
-  async function commit(step: RotationStep, pass: Abortable): Promise<void> {
-    const outcome = await submit({ kind: "rotate_key", step }, pass);
-    if (outcome.kind === "rejected") throw new Error(outcome.message);
-    logger.info({ step: step.kind }, "key rotation advanced");
+    if (action !== undefined) await act(options, action, keyring, pass);
   }
 
   const controller = startController({
@@ -90,4 +67,37 @@ export function startRotationLoop(options: Options): AsyncDisposable {
     logger,
   });
   return controller;
+}
+
+async function act(
+  options: Options,
+  action: RotationAction,
+  keyring: Keyring,
+  pass: Abortable,
+): Promise<void> {
+  const { self, state } = options;
+  const basedOn = keyring.version;
+  if (action.kind === "reseal") {
+    const keys = action.keys.map((entry) => ({
+      ...entry,
+      resealed: options.reseal(entry, keyring.active),
+    }));
+    await commit(options, { kind: "reseal", basedOn, keys }, pass);
+  } else if (action.kind === "generate") {
+    const { root, save } = await options.generate(keyring.lastGeneration + 1);
+    await commit(options, { kind: "add", basedOn, root, holder: self }, pass);
+    // Two leaders may propose the same generation, so only the committed key may reach a disk.
+    // If a crash loses it here, the next leader replaces it.
+    if (state.get().keyring?.next?.clusterPublicKey === root.clusterPublicKey) save();
+  } else await commit(options, { kind: action.kind, basedOn }, pass);
+}
+
+async function commit(
+  { submit, logger }: Options,
+  step: RotationStep,
+  pass: Abortable,
+): Promise<void> {
+  const outcome = await submit({ kind: "rotate_key", step }, pass);
+  if (outcome.kind === "rejected") throw new Error(outcome.message);
+  logger.info({ step: step.kind }, "key rotation advanced");
 }

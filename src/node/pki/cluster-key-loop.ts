@@ -3,6 +3,7 @@
 import {
   type Abortable,
   type Cell,
+  type Controller,
   type NodeId,
   type ReadableCell,
   selectChanges,
@@ -13,7 +14,7 @@ import { nodeWarning } from "../../model/reasons/warning.ts";
 import { isRetired, type TrustRoot, trustedRoots } from "../../model/state/keys/keyring.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { HeldKey } from "../../transport/io/pki/cluster-key.ts";
-import type { NodeContext, Trust } from "../context.ts";
+import type { NodeContext } from "../context.ts";
 import type { KeyExchange } from "./key-exchange.ts";
 
 /** A demoted voter keeps the key for this long, in case it is promoted again. */
@@ -37,115 +38,121 @@ type ClusterKeyLoopOptions = Pick<NodeContext, "self" | "state" | "clock" | "log
   readonly saveState: () => Promise<void>;
 };
 
-export type ClusterKeyLoop = AsyncDisposable &
-  Pick<Trust, "addKey" | "mayVote"> & {
-    warnings(): readonly NodeWarning[];
-  };
-
 /**
  * Fetches the keys of all trusted roots while this node is a learner or voter, and deletes retired
  * ones. After a demotion, deletes all once a majority of the voters confirm that they hold them.
  */
-export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyLoop {
-  const { self, state, status, keys, exchange, clock, logger } = options;
+export class ClusterKeyLoop implements AsyncDisposable {
+  readonly #options: ClusterKeyLoopOptions;
+  readonly #controller: Controller;
   /** Since when this node has lacked a key that it should hold. */
-  let missingSinceMs: number | undefined;
-  let demotedSinceMs: number | undefined;
+  #missingSinceMs: number | undefined;
+  #demotedSinceMs: number | undefined;
 
-  const shouldHold = () =>
-    status.get().voters.includes(self) || status.get().learners.includes(self);
-
-  function store(changed: readonly HeldKey[]): void {
-    options.save(changed);
-    keys.set(changed);
-  }
-
-  function addKey(key: HeldKey): void {
-    store([...keys.get().filter(({ generation }) => generation !== key.generation), key]);
-  }
-
-  async function reconcile(pass: Abortable): Promise<void> {
-    await dropRetired();
-    if (shouldHold()) {
-      demotedSinceMs = undefined;
-      await fetchMissing(pass);
-    } else {
-      missingSinceMs = undefined;
-      await dropAfterDemotion(pass);
-    }
-  }
-
-  async function dropRetired(): Promise<void> {
-    const retired = keys.get().filter(({ generation }) => isRetired(state.get(), generation));
-    if (retired.length === 0) return;
-    await options.saveState();
-    store(keys.get().filter((key) => !retired.includes(key)));
-    logger.info(
-      { generations: retired.map((key) => key.generation) },
-      "retired cluster key deleted",
-    );
-  }
-
-  /** One key that no node has must not keep this node from getting the others. */
-  async function fetchMissing(pass: Abortable): Promise<void> {
-    const { keyring } = state.get();
-    const roots = keyring ? trustedRoots(keyring) : [options.firstRoot()];
-    const held = keys.get().map(({ generation }) => generation);
-    const missing = roots.filter(({ generation }) => !held.includes(generation));
-    missingSinceMs ??= clock.monotonic();
-    const fetches = missing.map(async (root) => {
-      addKey(await exchange.fetch(root, pass));
-      logger.info({ generation: root.generation }, "cluster key fetched");
+  constructor(options: ClusterKeyLoopOptions) {
+    this.#options = options;
+    const { status, state, clock, logger } = options;
+    this.#controller = startController({
+      watch: [status, selectChanges(state, ({ keyring }) => [keyring])],
+      reconcile: (pass) => this.#reconcile(pass),
+      resyncMs,
+      retryMaxMs,
+      failureMessage: "no cluster key yet; will retry",
+      failureLevel: "debug",
+      clock,
+      logger,
     });
-    for (const result of await Promise.allSettled(fetches))
-      if (result.status === "rejected") throw result.reason;
-    missingSinceMs = undefined;
   }
 
-  async function dropAfterDemotion(pass: Abortable): Promise<void> {
-    if (keys.get().length === 0) return;
-    demotedSinceMs ??= clock.monotonic();
-    const { voters } = status.get();
-    if (voters.length === 0 || clock.monotonic() - demotedSinceMs < retentionMs) return;
-    const holders = await exchange.findHolders(voters, pass);
-    if (holders.length <= voters.length / 2) return;
-    // This node may have been promoted again in the meantime.
-    if (shouldHold()) return;
-    store([]);
-    logger.info({}, "no longer a voter, cluster key deleted");
+  addKey(key: HeldKey): void {
+    const others = this.#options.keys.get().filter((held) => held.generation !== key.generation);
+    this.#store([...others, key]);
   }
 
   /** Asks only for this node's keys: a leader that has lost one must not block promotions. */
-  async function mayVote(nodes: readonly NodeId[], { signal }: Abortable): Promise<boolean> {
+  async mayVote(nodes: readonly NodeId[], { signal }: Abortable): Promise<boolean> {
+    const { exchange } = this.#options;
     const holders = await exchange.findHolders(nodes, { signal, timeoutMs: voteCheckTimeoutMs });
     return holders.length === nodes.length;
   }
 
-  const controller = startController({
-    watch: [status, selectChanges(state, ({ keyring }) => [keyring])],
-    reconcile,
-    resyncMs,
-    retryMaxMs,
-    failureMessage: "no cluster key yet; will retry",
-    failureLevel: "debug",
-    clock,
-    logger,
-  });
-  return {
-    addKey,
-    mayVote,
-    warnings: () => {
-      if (missingSinceMs === undefined || !status.get().voters.includes(self)) return [];
-      if (clock.monotonic() - missingSinceMs < warnAfterMs) return [];
-      return [
-        nodeWarning(
-          "cluster_key_missing",
-          (node = "This node") =>
-            `${node} votes, but no other voter gives it the cluster key: it cannot admit nodes or renew certificates`,
-          { remedy: "Start a node that was a voter before." },
-        ),
-      ];
-    },
-    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
-  };
+  warnings(): readonly NodeWarning[] {
+    const { self, status, clock } = this.#options;
+    if (this.#missingSinceMs === undefined || !status.get().voters.includes(self)) return [];
+    if (clock.monotonic() - this.#missingSinceMs < warnAfterMs) return [];
+    return [
+      nodeWarning(
+        "cluster_key_missing",
+        (node = "This node") =>
+          `${node} votes, but no other voter gives it the cluster key: it cannot admit nodes or renew certificates`,
+        { remedy: "Start a node that was a voter before." },
+      ),
+    ];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#controller[Symbol.asyncDispose]();
+  }
+
+  async #reconcile(pass: Abortable): Promise<void> {
+    await this.#dropRetired();
+    if (this.#shouldHold()) {
+      this.#demotedSinceMs = undefined;
+      await this.#fetchMissing(pass);
+    } else {
+      this.#missingSinceMs = undefined;
+      await this.#dropAfterDemotion(pass);
+    }
+  }
+
+  async #dropRetired(): Promise<void> {
+    const { keys, state, saveState, logger } = this.#options;
+    const retired = keys.get().filter(({ generation }) => isRetired(state.get(), generation));
+    if (retired.length === 0) return;
+    await saveState();
+    this.#store(keys.get().filter((key) => !retired.includes(key)));
+    for (const { generation } of retired)
+      logger.info({ generation }, "retired cluster key deleted");
+  }
+
+  /** One key that no node has must not keep this node from getting the others. */
+  async #fetchMissing(pass: Abortable): Promise<void> {
+    const { keys, state, firstRoot, exchange, clock, logger } = this.#options;
+    const { keyring } = state.get();
+    const roots = keyring ? trustedRoots(keyring) : [firstRoot()];
+    const held = keys.get().map(({ generation }) => generation);
+    const missing = roots.filter(({ generation }) => !held.includes(generation));
+    this.#missingSinceMs ??= clock.monotonic();
+    const fetches = missing.map(async (root) => {
+      this.addKey(await exchange.fetch(root, pass));
+      logger.info({ generation: root.generation }, "cluster key fetched");
+    });
+    for (const result of await Promise.allSettled(fetches))
+      if (result.status === "rejected") throw result.reason;
+    this.#missingSinceMs = undefined;
+  }
+
+  async #dropAfterDemotion(pass: Abortable): Promise<void> {
+    const { keys, status, exchange, clock, logger } = this.#options;
+    if (keys.get().length === 0) return;
+    this.#demotedSinceMs ??= clock.monotonic();
+    const { voters } = status.get();
+    if (voters.length === 0 || clock.monotonic() - this.#demotedSinceMs < retentionMs) return;
+    const holders = await exchange.findHolders(voters, pass);
+    if (holders.length <= voters.length / 2) return;
+    // This node may have been promoted again in the meantime.
+    if (this.#shouldHold()) return;
+    this.#store([]);
+    logger.info({}, "no longer a voter, cluster key deleted");
+  }
+
+  #shouldHold(): boolean {
+    const { self, status } = this.#options;
+    return status.get().voters.includes(self) || status.get().learners.includes(self);
+  }
+
+  #store(changed: readonly HeldKey[]): void {
+    this.#options.save(changed);
+    this.#options.keys.set(changed);
+  }
 }

@@ -8,7 +8,7 @@ import { DuplicateNodeTracker } from "../identity/duplicate-warning.ts";
 import { proxyConfiguration } from "../start-proxy.ts";
 import { createNodeAdmitter } from "./admit.ts";
 import { startCertificateLoop } from "./certificate-loop.ts";
-import { startClusterKeyLoop } from "./cluster-key-loop.ts";
+import { ClusterKeyLoop } from "./cluster-key-loop.ts";
 import { createKeyCipher } from "./key-cipher.ts";
 import { KeyExchange } from "./key-exchange.ts";
 
@@ -41,7 +41,7 @@ export function startTrust(
   const custody = { self, state, status: raft.status, keys: clusterKeys, clock };
   const cipher = createKeyCipher(identity, context.credentials.clusterId);
   const keyLoop = resources.use(
-    startClusterKeyLoop({
+    new ClusterKeyLoop({
       ...custody,
       exchange: new KeyExchange({ ...custody, network, cipher }),
       firstRoot: activeRoot,
@@ -75,7 +75,7 @@ export function startTrust(
     rootsRevision: certificateLoop.rootsRevision,
     activeRoot,
     clusterKeys,
-    addKey: keyLoop.addKey,
-    mayVote: keyLoop.mayVote,
+    addKey: (key) => keyLoop.addKey(key),
+    mayVote: (nodes, options) => keyLoop.mayVote(nodes, options),
   };
 }

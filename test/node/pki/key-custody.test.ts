@@ -1,7 +1,7 @@
 import t, { type Test } from "tap";
 import { Cell, type NodeId, silentLogger } from "../../../src/lib/index.ts";
 import { emptyClusterState } from "../../../src/model/state/index.ts";
-import { startClusterKeyLoop } from "../../../src/node/pki/cluster-key-loop.ts";
+import { ClusterKeyLoop } from "../../../src/node/pki/cluster-key-loop.ts";
 import { createKeyCipher } from "../../../src/node/pki/key-cipher.ts";
 import { KeyExchange } from "../../../src/node/pki/key-exchange.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
@@ -45,7 +45,7 @@ function createCluster(t: Test) {
     const directory = shortDirectory(t);
     saveHeldKeys(directory, held);
     const disk = { synced: Promise.resolve() };
-    const loop = startClusterKeyLoop({
+    const loop = new ClusterKeyLoop({
       ...peer,
       firstRoot: () => first,
       save: (keys) => saveHeldKeys(directory, keys),
