@@ -101,6 +101,7 @@ function addRotateKeyCommand(node: Command): void {
     node
       .command("rotate-key")
       .description("replace the cluster key and CA on all nodes, or continue doing so")
+      .option("--continue", "start no rotation if the last one has ended meanwhile")
       .option("--status", "only show the rotation, and what earlier keys could decrypt")
       .option("-y, --yes", "revoke all older tokens and skip nodes that are down, without asking"),
     async (session, _, options) => (await load.rotateKey()).rotateKey(session, options),

@@ -70,6 +70,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
       const paused = await n2.skein("node", "rotate-key");
       t.comment(paused.stderr);
       t.match(paused, { status: 2, stderr: /laptop.*the old key is still valid/s });
+      t.match(await run(n3, "node", "rotate-key", "--status"), /in progress.*laptop/s);
       const remote = await n2.skein(
         "node",
         "rotate-key",
@@ -100,7 +101,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
       const survivor = leader === n1 ? n2 : n1;
       await leader.stop("SIGKILL");
       await until("a new leader", async () => ((await findLeader(survivor)) ?? leader) !== leader);
-      const report = await run(survivor, "node", "rotate-key", "--yes");
+      const report = await run(survivor, "node", "rotate-key", "--continue", "--yes");
       t.comment(report);
       t.match(report, /default\/db.*ageKey.*receiver\/ops.*Begin with the secret off-site/s);
       await leader.start(undefined);
@@ -118,7 +119,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
     await kubectl(n3, "delete", "secret", "db");
     await run(n3, "restore", ...backup);
     t.equal(await readSecret(n3), "hunter2");
-    t.has(await n3.json<KeyRotationView>("node", "rotate-key", "--status"), {
+    t.has(await n3.json<KeyRotationView>("node", "rotate-key", "--continue", "--yes"), {
       phase: "idle",
       generation: 1,
     });

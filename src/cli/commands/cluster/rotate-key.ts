@@ -13,15 +13,17 @@ import { type Session, show } from "../../session/session.ts";
 const pollMs = 500;
 /** The command gives up after this long without progress. The rotation does not. */
 const stuckAfterMs = 300_000;
-const continueHint = "To continue: skein node rotate-key";
+const continueHint = "To continue: skein node rotate-key --continue";
+
+type RotateOptions = YesFlag & { readonly status?: boolean; readonly continue?: boolean };
 
 export async function rotateKey(
   session: Session,
-  { status, yes }: YesFlag & { readonly status?: boolean },
+  { status, yes, continue: onlyContinues }: RotateOptions,
 ): Promise<void> {
   const { client, signal } = session;
   const first = await client
-    .call(status ? "getKeyRotation" : "startKeyRotation", { signal })
+    .call(status || onlyContinues ? "getKeyRotation" : "startKeyRotation", { signal })
     .catch(rethrowAsOldDaemon);
   try {
     show(session, status ? first : await follow(session, first, { yes }), formatRotation);
@@ -29,7 +31,7 @@ export async function rotateKey(
     if (!signal.aborted) throw error;
     throw new CliError(
       "interrupted",
-      "Detached; the rotation goes on until it needs consent. See: skein node rotate-key --status",
+      `Detached; the rotation goes on until it needs consent. ${continueHint}`,
     );
   }
 }
@@ -83,7 +85,7 @@ async function askForConsent(
 ): Promise<void> {
   session.note(formatLockouts(view));
   const waiting = "The rotation waits, and the old key is still valid.";
-  const refusal = `${waiting} To lock these out: skein node rotate-key --yes`;
+  const refusal = `${waiting} To lock these out: skein node rotate-key --continue --yes`;
   if (!(await askYesNo(session, { yes, question: "Lock these out?", refusal })))
     throw new CliError("interrupted", `${waiting} ${continueHint}`);
   const ids = [...view.absentNodes, ...view.tokens].map(({ id }) => id);
@@ -123,7 +125,12 @@ function formatRotation(view: KeyRotationView): string {
     return `A rotation is in progress: ${formatProgress(view)}. ${continueHint}\n${formatLockouts(view)}`;
   if (view.generation === 0) return "The cluster key has never been rotated.\n";
   const summary = `The cluster key and CA are at generation ${view.generation}. All earlier ones are retired.\n`;
-  return summary + formatLockouts(view) + formatExposed(view);
+  const behind = [...view.pendingNodes, ...view.absentNodes.map(({ name }) => name)].sort();
+  const notice =
+    behind.length === 0
+      ? ""
+      : `These nodes accept an old key until they have caught up: ${behind.join(", ")}. If one is lost or stolen, remove it and rotate again.\n`;
+  return summary + notice + formatExposed(view);
 }
 
 const kindLabels: Readonly<Record<string, string>> = {
