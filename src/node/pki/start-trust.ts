@@ -1,6 +1,6 @@
 import { Cell } from "../../lib/index.ts";
 import { JoinService } from "../../transport/io/join/join-service.ts";
-import { listHeldKeys, saveHeldKeys } from "../../transport/io/pki/cluster-key.ts";
+import { type HeldKey, listHeldKeys, saveHeldKeys } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { LocalContext, NodeContext, Trust } from "../context.ts";
 import { listListeningHosts } from "../identity/advertise-address.ts";
@@ -12,10 +12,11 @@ import { ClusterKeyLoop } from "./cluster-key-loop.ts";
 import { createKeyCipher } from "./key-cipher.ts";
 import { KeyExchange } from "./key-exchange.ts";
 
+type Context = LocalContext &
+  Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenClock">;
+
 /** Starts the node's PKI: the join service, certificate renewal and cluster key distribution. */
-export function startTrust(
-  context: LocalContext & Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenClock">,
-): Trust {
+export function startTrust(context: Context): Trust {
   const { self, settings, paths, membership, identity, state, clock, logger, resources } = context;
   const { libp2p: network, raft, proxy, submit, tokenClock } = context;
   const credentials = new Cell(context.credentials);
@@ -38,18 +39,7 @@ export function startTrust(
     now: () => clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });
-  const custody = { self, state, status: raft.status, keys: clusterKeys, clock };
-  const cipher = createKeyCipher(identity, context.credentials.clusterId);
-  const keyLoop = resources.use(
-    new ClusterKeyLoop({
-      ...custody,
-      exchange: new KeyExchange({ ...custody, network, cipher }),
-      firstRoot: activeRoot,
-      save: (keys) => saveHeldKeys(paths.data, keys),
-      saveState: () => raft.saveApplied(),
-      logger: logger.child({ part: "trust" }),
-    }),
-  );
+  const keyLoop = resources.use(startKeyCustody(context, clusterKeys, activeRoot));
   const certificateLoop = resources.use(
     startCertificateLoop({
       self,
@@ -78,4 +68,22 @@ export function startTrust(
     addKey: (key) => keyLoop.addKey(key),
     mayVote: (nodes, options) => keyLoop.mayVote(nodes, options),
   };
+}
+
+function startKeyCustody(
+  context: Context,
+  keys: Cell<readonly HeldKey[]>,
+  firstRoot: Trust["activeRoot"],
+): ClusterKeyLoop {
+  const { self, state, raft, libp2p: network, identity, paths, clock, logger } = context;
+  const shared = { self, state, status: raft.status, keys, clock };
+  const cipher = createKeyCipher(identity, context.credentials.clusterId);
+  return new ClusterKeyLoop({
+    ...shared,
+    exchange: new KeyExchange({ ...shared, network, cipher }),
+    firstRoot,
+    save: (changed) => saveHeldKeys(paths.data, changed),
+    saveState: () => raft.saveApplied(),
+    logger: logger.child({ part: "trust" }),
+  });
 }

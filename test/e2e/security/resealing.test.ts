@@ -16,7 +16,7 @@ const kubectlPath = findKubeTool("kubectl");
 const skip = kubectlPath === undefined && "needs kubectl: npm run setup:test";
 t.setTimeout(600_000);
 
-async function run(node: DemoNode, ...args: readonly string[]): Promise<string> {
+async function skein(node: DemoNode, ...args: readonly string[]): Promise<string> {
   const { status, stdout, stderr } = await node.skein(...args);
   assert(status === 0, `skein ${args.join(" ")} exited with ${status}: ${stderr}`);
   return stdout;
@@ -38,7 +38,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
     return join(directory, name);
   };
   const kubectl = async (node: DemoNode, ...args: readonly string[]) => {
-    const config = write("kubeconfig", await run(node, "kubeconfig"));
+    const config = write("kubeconfig", await skein(node, "kubeconfig"));
     const flags = [`--kubeconfig=${config}`, `--cache-dir=${directory}/cache`];
     const { status, stdout, stderr } = await capture(kubectlPath ?? "", [...flags, ...args], {});
     assert(status === 0, stderr);
@@ -50,27 +50,27 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
   await formCluster(n1, [n2, n3]);
   await until("three voters", () => areAllVoters(nodes));
   await kubectl(n1, "create", "secret", "generic", "db", "--from-literal=password=hunter2");
-  await run(n1, "notify", "add", "ops", `--url-file=${write("url", `${webhook.url}/sealed`)}`);
-  const ageKey = await run(n1, "source", "key");
+  await skein(n1, "notify", "add", "ops", `--url-file=${write("url", `${webhook.url}/sealed`)}`);
+  const ageKey = await skein(n1, "source", "key");
   const repository = join(directory, "repository");
   mkdirSync(repository);
   const repositorySecret = write("restic", "RESTIC_PASSWORD=open sesame\n");
-  await run(n1, "secret", "set", "off-site", repositorySecret);
-  await run(n1, "backup", `--to=${repository}`, "--secret=off-site");
+  await skein(n1, "secret", "set", "off-site", repositorySecret);
+  await skein(n1, "backup", `--to=${repository}`, "--secret=off-site");
   const backup = [join(directory, "before.json"), `--passphrase-file=${write("phrase", "a b c")}`];
-  await run(n1, "backup", ...backup);
+  await skein(n1, "backup", ...backup);
 
   await t.test(
     "the rotation waits for consent, which its caller's token cannot give",
     async (t) => {
       const token = write(
         "token",
-        await run(n1, "token", "create", "--role=admin", "--name=laptop"),
+        await skein(n1, "token", "create", "--role=admin", "--name=laptop"),
       );
       const paused = await n2.skein("node", "rotate-key");
       t.comment(paused.stderr);
       t.match(paused, { status: 2, stderr: /laptop.*the old key is still valid/s });
-      t.match(await run(n3, "node", "rotate-key", "--status"), /in progress.*laptop/s);
+      t.match(await skein(n3, "node", "rotate-key", "--status"), /in progress.*laptop/s);
       const remote = await n2.skein(
         "node",
         "rotate-key",
@@ -101,7 +101,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
       const survivor = leader === n1 ? n2 : n1;
       await leader.stop("SIGKILL");
       await until("a new leader", async () => ((await findLeader(survivor)) ?? leader) !== leader);
-      const report = await run(survivor, "node", "rotate-key", "--continue", "--yes");
+      const report = await skein(survivor, "node", "rotate-key", "--continue", "--yes");
       t.comment(report);
       t.match(report, /default\/db.*ageKey.*receiver\/ops.*Begin with the secret off-site/s);
       await leader.start(undefined);
@@ -113,11 +113,11 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
 
   await t.test("Secrets and credentials open, and an earlier backup restores", async (t) => {
     t.equal(await readSecret(n3), "hunter2");
-    t.equal(await run(n3, "source", "key"), ageKey);
-    await run(n3, "notify", "test", "ops");
+    t.equal(await skein(n3, "source", "key"), ageKey);
+    await skein(n3, "notify", "test", "ops");
     t.equal(webhook.requests.at(-1)?.path, "/sealed");
     await kubectl(n3, "delete", "secret", "db");
-    await run(n3, "restore", ...backup);
+    await skein(n3, "restore", ...backup);
     t.equal(await readSecret(n3), "hunter2");
     t.has(await n3.json<KeyRotationView>("node", "rotate-key", "--continue", "--yes"), {
       phase: "idle",
@@ -128,13 +128,13 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
   await t.test(
     "a later off-site backup rebuilds the cluster, which can rotate alone",
     async (t) => {
-      await run(n1, "backup", "--now");
+      await skein(n1, "backup", "--now");
       await Promise.all(nodes.map((node) => node.remove()));
       await rebuilt.start(undefined);
-      await run(rebuilt, "restore", `--from=${repository}`, `--secret-file=${repositorySecret}`);
-      await run(rebuilt, "node", "rotate-key", "--yes");
+      await skein(rebuilt, "restore", `--from=${repository}`, `--secret-file=${repositorySecret}`);
+      await skein(rebuilt, "node", "rotate-key", "--yes");
       t.equal(await readSecret(rebuilt), "hunter2");
-      t.equal(await run(rebuilt, "source", "key"), ageKey);
+      t.equal(await skein(rebuilt, "source", "key"), ageKey);
     },
   );
 });

@@ -77,6 +77,8 @@ export function listHeldKeys(file: KeyFile | undefined): readonly HeldKey[] {
 /** Replaces all keys on disk in one atomic step. */
 export function saveHeldKeys(directory: string, [first, ...others]: readonly HeldKey[]): void {
   if (first === undefined) dropClusterKey(directory);
+  else if (first.generation === 0 && others.length === 0)
+    saveClusterKey(directory, clusterKeySchema.parse(first));
   else saveClusterKey(directory, keyFileSchema.parse({ ...first, others }));
 }
 
