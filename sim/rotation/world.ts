@@ -16,7 +16,7 @@ import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
 import { RotationChecker } from "./checker.ts";
 import { firstRoot, KeyHost, privateKeyOf, sealSymbolically } from "./key-host.ts";
 
-const faultySeconds = 60;
+const faultySeconds = 44;
 const recoveryMs = 240_000;
 /** Longer than a rotation without faults. */
 const maxInFlightMs = 25_000;
@@ -30,7 +30,7 @@ function drawRotationSwarm(random: Random): ClusterSwarmConfig {
   const ofNodes = faults.filter((fault) => !/engine|container|proxy/.test(fault));
   return {
     ...drawClusterSwarm(random),
-    nodes: 3 + randomBelow(random, 4),
+    nodes: (random.next() < 0.8 ? 3 : 5) + randomBelow(random, 2),
     faults: ofNodes.filter(() => random.next() < 0.5),
     faultGapMs: 2_000 + randomBelow(random, 15_000),
     maxDownMs: 30_000,
@@ -116,6 +116,9 @@ class RotationWorld {
   }
 
   #finish(): boolean {
+    // Real peers disconnect a removed leader. The simulated Raft transport would let it lead forever.
+    for (const host of this.#cluster.hosts)
+      if (this.#checker.state.removedNodes.has(host.id)) host.crash({ losesPower: false });
     this.#checker.checkDisks();
     if (this.#checker.state.keyring === undefined) {
       this.#startRotation();
@@ -180,7 +183,7 @@ class RotationWorld {
     }
   }
 
-  /** Its daemon goes on running, and keeps asking for keys. */
+  /** Its daemon goes on running, and asks for keys until the faults end. */
   #removeVoter(): void {
     if (this.#voters.length < 3) return;
     this.#submit({ kind: "remove_node", nodeId: this.#context.pickOne(this.#voters) });
