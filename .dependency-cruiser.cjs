@@ -36,7 +36,7 @@ const mayImport = {
   "compose/load": ["lib", "model/spec", "compose/schema"],
   "compose/compile": ["lib", "model/spec", "compose/schema", "compose/load"],
   "compose/render": ["lib", "model/spec", "compose/schema", "compose/load", "compose/compile"],
-  compose: ["model/spec", "compose/schema", "compose/load", "compose/compile"],
+  compose: ["lib", "model/spec", "compose/schema", "compose/load", "compose/compile"],
   scheduler: ["lib", "model/reasons", "model/spec", "model/state"],
   "agent/runtime": ["lib", "model/reasons", "model/spec"],
   agent: ["lib", "model/reasons", "model/spec", "model/state", "agent/runtime"],

@@ -1,6 +1,6 @@
 import type { GossipTiming } from "../../src/gossip/index.ts";
 import type { Random } from "../../src/lib/index.ts";
-import { type FeedLimits } from "../../src/raft/followers/feed-server.ts";
+import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import type { RaftTiming, SnapshotPolicy } from "../../src/raft/index.ts";
 import type { SimClusterNetwork } from "../cluster-network.ts";
 import type { EventQueue } from "../event-queue.ts";

@@ -5,7 +5,7 @@ import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
 import { assert, seededRandom, serviceKey } from "../../src/lib/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import { apply, emptyClusterState, maxClusterVersion } from "../../src/model/state/index.ts";
-import { type FeedLimits } from "../../src/raft/followers/feed-server.ts";
+import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import { raftTimings } from "../../src/raft/index.ts";
 import { SimCluster } from "../cluster/cluster.ts";
 import { clusterId } from "../cluster/daemon.ts";

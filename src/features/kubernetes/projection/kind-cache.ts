@@ -1,6 +1,6 @@
 // The current objects of one kind, and their recent changes.
 
-import { type Logger } from "../../../lib/index.ts";
+import type { Logger } from "../../../lib/index.ts";
 import { diffMaps, pickEntries } from "../../../lib/persistent-map.ts";
 import {
   noObjects,

@@ -2,7 +2,7 @@
 
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
 import { deriveUuid, hashText } from "../../../lib/text-hash.ts";
-import { type TaskTemplate } from "../../../model/spec/index.ts";
+import type { TaskTemplate } from "../../../model/spec/index.ts";
 import { workloadKindOf } from "../../../model/spec/service-queries.ts";
 import {
   desiredReplicas,

@@ -16,7 +16,7 @@ import {
   type ValueReference,
 } from "../../../model/state/index.ts";
 import { secretObjectKey } from "../../../model/state/keys/sealed-name.ts";
-import { type ObjectName } from "../../../model/state/objects/stored-object.ts";
+import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import { valueSetsInBlobs } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";

@@ -6,7 +6,7 @@ import { type Abortable, codeOf, isFarAhead, type NodeId, pluralize } from "../.
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { type VolumeSettings } from "../../../model/spec/index.ts";
+import type { VolumeSettings } from "../../../model/spec/index.ts";
 import { isRehearsal } from "../../../model/state/backups/rehearsal.ts";
 import {
   allStorageMounts,

@@ -23,7 +23,7 @@ import {
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { protectionOf } from "../../../model/state/replication/desired-groups.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { type PrestartHook } from "../../../node/feature.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startStorageControllers } from "../storage-controllers.ts";

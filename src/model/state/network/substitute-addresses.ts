@@ -5,7 +5,7 @@ import {
   soleSubnet,
   type TaskTemplate,
 } from "../../spec/index.ts";
-import { type ClusterState } from "../cluster-state.ts";
+import type { ClusterState } from "../cluster-state.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { serviceAddress, taskAddress } from "./address-table.ts";

@@ -1,6 +1,6 @@
 // Garbage-collects unused versions of secrets, configs and registry credentials.
 
-import { type ServiceKey } from "../../../lib/index.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
 import { countIndex, deriveFromMap } from "../../../lib/map-index.ts";
 import { diffMaps, editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";

@@ -1,5 +1,5 @@
 import { serviceKey } from "../../../lib/index.ts";
-import { type ClusterState } from "../cluster-state.ts";
+import type { ClusterState } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 

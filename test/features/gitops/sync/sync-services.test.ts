@@ -1,7 +1,7 @@
 import t from "tap";
 import type { Rendered } from "../../../../src/features/gitops/render/rendered.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
-import type { ServiceSpec, MountSpec } from "../../../../src/model/spec/index.ts";
+import type { MountSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
 import { fingerprint } from "../../../../src/model/state/automation/source-fingerprints.ts";
 import { serviceSpec, template } from "../../../builders.ts";
 import { SyncedCluster } from "./synced-cluster.ts";
