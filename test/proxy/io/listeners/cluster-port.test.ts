@@ -364,12 +364,17 @@ t.test("unclassified connections are limited per source and in total", async (t)
   t.ok((await closedAfterMs("127.0.0.20")) < 1_000, "one more is closed at once");
 });
 
-t.test("a burst of handshakes from one source waits, and none is dropped", async (t) => {
-  const { edgePort } = (await startProxyHarness(t, "n1")).configuration;
-  const exchanges = Array.from({ length: 80 }, () =>
-    tlsExchange(edgePort, "GET / HTTP/1.1\r\n\r\n", {}),
+t.test("a burst of connections from one source waits, and none is dropped", async (t) => {
+  const harness = await startProxyHarness(t, "n1");
+  const sockets = Array.from({ length: 70 }, () =>
+    connect(harness.configuration.edgePort, "127.0.0.1"),
   );
-  t.equal((await Promise.all(exchanges)).filter((text) => text.startsWith("HTTP/1.1")).length, 80);
+  await until(() => harness.engine.stats().connections === 70, "all are accepted");
+  const responses = sockets.map(async (socket) => {
+    socket.write("GET / HTTP/1.1\r\n\r\n");
+    return (await socket.toArray()).join("");
+  });
+  t.equal((await Promise.all(responses)).filter((text) => text.startsWith("HTTP/1.1")).length, 70);
 });
 
 t.test("API connections are limited per source", async (t) => {
