@@ -21,6 +21,8 @@ import {
   certificateWarnings,
   redirectsToHttps,
 } from "../../../src/model/state/certificates/views.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import type {
   ClusterState,
@@ -184,23 +186,33 @@ t.test("a host name from before the upgrade is only ever redirected on request",
   t.ok(redirectsToHttps(state, rule("new.test"), 1));
 });
 
-t.test("the CA is never replaced, and its key is not granted to other nodes", async (t) => {
-  const make = (key: string): Command => {
-    const sealed = { key, box: "" };
-    return {
-      kind: "put_https",
-      shared: { authority: { rootPem: key, key: sealed }, account: sealed },
+t.test(
+  "the CA is replaced only on request, and its key is not granted to other nodes",
+  async (t) => {
+    const make = (key: string, replacesAuthority?: true): Command => {
+      const sealed = { key, box: "" };
+      return {
+        kind: "put_https",
+        shared: { authority: { rootPem: key, key: sealed }, account: sealed },
+        replacesAuthority,
+      };
     };
-  };
-  const state = routing(
-    [],
-    make("first"),
-    make("next"),
-    putHost(host, { certificate: certificate() }),
-  );
-  t.match(state.https, { authority: { rootPem: "first" }, account: { key: "first" } });
-  t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
-});
+    const state = routing(
+      [],
+      make("first"),
+      make("next"),
+      putHost(host, { certificate: certificate() }),
+    );
+    t.match(state.https, { authority: { rootPem: "first" }, account: { key: "first" } });
+    t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
+    const replace = make("next", true);
+    t.match(checkVersionGates(replace, facts({ ...state, rules: 7 })), "requires a newer version");
+    t.match(apply(state, state.index + 1, replace).state.https, {
+      authority: { rootPem: "next" },
+      account: { key: "first" },
+    });
+  },
+);
 
 t.test(
   "a custom certificate keeps its secret in use, and warns a month before expiry",
