@@ -51,10 +51,8 @@ export async function createBackedUpNode(t: Test) {
   world.submit(putSecret("key"));
   world.submit(update({ kind: "configure", spec }));
   world.submit(update({ kind: "record", status: { ...status, index: 1 } }));
-  // Its own schedule puts the host path into a batch of its own.
-  world.submit(
-    update({ kind: "cover", isOn: true, rules: [{ name: hostPath, cron: "@monthly" }] }),
-  );
+  // `stops` puts the host path into a batch of its own.
+  world.submit(update({ kind: "cover", isOn: true, rules: [{ name: hostPath, stops: true }] }));
   world.submit({ kind: "mark_storage", name: hostPath, nodeId: a.id, isMissing: false });
   settle();
 

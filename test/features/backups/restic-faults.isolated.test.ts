@@ -49,7 +49,7 @@ t.test("an incomplete backup counts only if the missing files were deleted", asy
 t.test("each command reports restic's failure, without the password", async (t) => {
   const restic = new ScriptedRestic(t);
   const { repository } = restic;
-  const commands = {
+  const commands: Record<string, () => Promise<unknown>> = {
     cat: () => repository.open(options),
     snapshots: () => repository.list({}, options),
     dump: () => repository.read(storedId, buffer, options),

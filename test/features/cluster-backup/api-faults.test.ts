@@ -80,7 +80,8 @@ t.test("what a token may not read is left out only without a passphrase", async 
 
 t.test("an object whose content is lost is named, and not saved as empty", async (t) => {
   const api = scriptApi({ ...complete, download: refusal("not_found") });
-  t.strictSame((await collectBackup(api, lock)).objects, []);
+  const backup = await collectBackup(api, lock);
+  t.strictSame("objects" in backup && backup.objects, []);
   t.match(api.notes.join(), /lacks .*db/);
 });
 

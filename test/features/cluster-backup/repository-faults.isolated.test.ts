@@ -93,12 +93,13 @@ t.test("a backup fails if the repository refuses an attachment, or is gone", asy
 
 t.test("a rebuild refuses a state that is absent, unreadable, cut or ambiguous", async (t) => {
   const restic = new ScriptedRestic(t);
-  const read = () => readState(scriptApi({}), restic.repository, {});
+  const read = (selection = {}) => readState(scriptApi({}), restic.repository, selection);
   await t.rejects(read(), /no backup of a cluster's state/);
   restic.setSnapshots([], storedId);
   await t.rejects(read(), /cannot be read/);
   restic.setSnapshots([stateSnapshot("00000001", "original"), stateSnapshot(storedId, "other")]);
   await t.rejects(read(), /several clusters/);
+  await t.rejects(read({ defaultCluster: "original", id: storedId }), /lacks backup/);
   restic.setSnapshots([stateSnapshot(storedId, "original")]);
   await t.rejects(read(), /no complete backup/);
   restic.on("dump", fail("timeout"));

@@ -9,7 +9,7 @@ import { SyncedCluster } from "./sync/synced-cluster.ts";
 const request = {
   params: { namespace: "shop" },
   query: {},
-  body: {},
+  body: undefined,
   author: "",
   signal: new AbortController().signal,
 };
