@@ -29,7 +29,7 @@ t.test("the network policy example allows the connections that its guide lists",
     ],
     clusterOf("n1"),
   );
-  const page = read("docs/how-to/network-policy.md");
+  const page = read("docs/how-to/connect-services.md");
   const rows = [...page.matchAll(/^\| `(\w+)` \| `(\w+)` \| (yes|no) /gm)];
   t.equal(rows.length, 5);
   for (const [row, caller, callee, expected] of rows) {

@@ -12,7 +12,7 @@ const termsByPage = {
   "how-to/access-control": ["access control", "RBAC", "role-based", "CI/CD", "audit log"],
   "how-to/autoscaling": ["autoscaling"],
   "how-to/backup-and-restore": ["backup", "restore"],
-  "how-to/connect-services": ["service discovery", "DNS"],
+  "how-to/connect-services": ["service discovery", "DNS", "network policy"],
   "how-to/inspect-services": ["dashboard", "web UI"],
   "how-to/compose": ["environment variable"],
   "how-to/high-availability": [
@@ -21,12 +21,10 @@ const termsByPage = {
     "network partition",
     "split brain",
   ],
-  "how-to/load-balancing": ["load balancing", "load balancer"],
   "how-to/monitoring": ["monitoring", "metrics", "observability"],
-  "how-to/network-policy": ["network policy"],
   "how-to/persistent-volumes": ["persistent volume", "persistent storage"],
   "how-to/production-checklist": ["production"],
-  "how-to/route-requests": ["ingress"],
+  "how-to/route-requests": ["ingress", "reverse proxy", "load balancing", "load balancer"],
   "how-to/run-jobs": ["sidecar"],
   "how-to/troubleshooting": ["troubleshooting"],
   "how-to/update-a-service": [
@@ -36,7 +34,6 @@ const termsByPage = {
     "readiness",
     "liveness",
   ],
-  "reference/proxy": ["reverse proxy"],
   "reference/requirements": ["requirements", "ports"],
 };
 
