@@ -64,11 +64,10 @@ function readChapters(): ReadonlyMap<string, ReadonlyMap<string, KeyStatus>> {
     for (const line of chapter.split("\n")) {
       if (line.startsWith("Accepted without effect")) list = "ignored";
       if (line.startsWith("Not supported yet")) list = "refused";
-      const row = /^\| `([^`]+)` \|/.exec(line)?.[1];
-      const item = /^- `([^`]+)`: /.exec(line)?.[1];
+      // A table row or list item begins with one or more keys.
+      const names = /^[|-] `(.+?)`(?: \||: )/.exec(line)?.[1]?.split("`, `") ?? [];
       const accepted = / Accepted: (.*)\.$/.exec(line)?.[1]?.replaceAll("`", "").split(", ") ?? [];
-      if (row !== undefined) keys.set(row, { verdict: "used" });
-      if (item !== undefined) keys.set(item, { verdict: list, accepted });
+      for (const name of names) keys.set(name, { verdict: list, accepted });
     }
     found.set(chapter.slice(0, chapter.indexOf("\n")), keys);
   }

@@ -1,51 +1,105 @@
-import { readFileSync, writeFileSync } from "node:fs";
 import { type Command, Help, type Option } from "commander";
 import t from "tap";
 import { addDaemonCommand } from "../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../src/cli/program.ts";
+import { checkGeneratedBlocks, code, codeList, renderTable } from "./generated.ts";
 
-const page = new URL("../../docs/reference/commands.md", import.meta.url);
 const help = new Help();
 const program = makeProgram("0.0.0");
 addDaemonCommand(program, { version: "0.0.0", mainPath: "" });
 
-function renderOptions(options: readonly Option[]): readonly string[] {
-  const rows = options
-    .filter(({ hidden }) => !hidden)
-    .map((option) => [`\`${option.flags}\``, help.optionDescription(option)])
-    .map((cells) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`);
-  return rows.length === 0 ? [] : [["| Flag | |", "|---|---|", ...rows].join("\n")];
-}
+/** A flag is described once if this many commands have it with the same meaning. */
+const minSharedUses = 4;
 
-function renderSections(parent: Command, path: readonly string[]): readonly string[] {
-  const commands = help.visibleCommands(parent).filter((each) => each.name() !== "help");
-  return commands
+/** Commands that take most flags of another, and list only the differences. */
+const baseCommands: Readonly<Record<string, string>> = {
+  install: "daemon",
+  "node add": "daemon",
+  "source set": "source add",
+};
+
+function listCommands(parent: Command): readonly Command[] {
+  return help
+    .visibleCommands(parent)
+    .filter((command) => command.name() !== "help")
     .toSorted((a, b) => a.name().localeCompare(b.name(), "en"))
-    .flatMap((command) => {
-      const words = [...path, command.name()];
-      const usage = [...words, command.usage().replace(/\[options\] ?/, "")].join(" ").trim();
-      return [
-        `#${"#".repeat(words.length)} ${words.join(" ")}`,
-        `\`${usage}\`: ${command.description()}`,
-        ...command.registeredArguments
-          .filter(({ description }) => description !== "")
-          .map((each) => `- \`${each.name()}\`: ${help.argumentDescription(each)}`),
-        ...renderOptions(command.options.filter((option) => !program.options.includes(option))),
-        ...renderSections(command, words),
-      ];
-    });
+    .flatMap((command) => [command, ...listCommands(command)]);
 }
 
-const text = `${[
-  "# Commands",
-  "Generated from the `--help` output. See also [exit statuses](exit-statuses.md). These global flags go before the command name, and most also work after it:",
-  ...renderOptions(program.options),
-  ...renderSections(program, []),
-].join("\n\n")}\n`;
+function pathOf(command: Command): string {
+  const { parent } = command;
+  return parent?.parent ? `${pathOf(parent)} ${command.name()}` : command.name();
+}
 
-if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, text);
+function flagsOf(command: Command): readonly Option[] {
+  return command.options.filter((flag) => !flag.hidden && !program.options.includes(flag));
+}
+
+const nameOf = (flag: Option) => flag.long ?? flag.flags;
+const describeFlag = (flag: Option) => `${code(flag.flags)}: ${help.optionDescription(flag)}`;
+
+function includesFlag(flags: readonly Option[], flag: Option): boolean {
+  return flags.map(describeFlag).includes(describeFlag(flag));
+}
+
+/** Shares only the most frequent meaning of a name, so that the name identifies its row. */
+function findSharedFlags(flags: readonly Option[]): readonly Option[] {
+  return [...Map.groupBy(flags, nameOf).values()]
+    .flatMap((sameName) => {
+      const meanings = [...Map.groupBy(sameName, describeFlag).values()];
+      const [uses = []] = meanings.toSorted((a, b) => b.length - a.length);
+      return uses.length >= minSharedUses ? uses.slice(0, 1) : [];
+    })
+    .toSorted((a, b) => nameOf(a).localeCompare(nameOf(b), "en"));
+}
+
+const commands = listCommands(program);
+const sharedFlags = findSharedFlags(commands.flatMap(flagsOf));
+
+function describeBase(command: Command, base: Command): string {
+  const names = flagsOf(command).map(nameOf);
+  const missing = flagsOf(base)
+    .map(nameOf)
+    .filter((name) => !names.includes(name));
+  const exceptions = missing.length > 0 ? `, except ${codeList(missing)}` : "";
+  return `the flags of ${code(pathOf(base))}${exceptions}`;
+}
+
+function renderCommand(command: Command): string {
+  const path = pathOf(command);
+  const base = commands.find((other) => pathOf(other) === baseCommands[path]);
+  const inherited = base ? flagsOf(base) : [];
+  const flags = flagsOf(command).filter((flag) => !includesFlag(inherited, flag));
+  const shared = flags.filter((flag) => includesFlag(sharedFlags, flag));
+  const usage = [
+    path,
+    ...shared.map((flag) => `[${nameOf(flag)}]`),
+    command.usage().replace(/\[options\] ?/, ""),
+  ];
+  const items = [
+    ...command.registeredArguments
+      .filter(({ description }) => description !== "")
+      .map((argument) => `${code(argument.name())}: ${help.argumentDescription(argument)}`),
+    ...flags.filter((flag) => !shared.includes(flag)).map(describeFlag),
+    ...(base ? [describeBase(command, base)] : []),
+  ];
+  const paragraphs = [
+    command.parent === program ? `## ${path}` : "",
+    `**${code(usage.join(" ").trim())}**: ${command.description()}`,
+    items.map((item) => `- ${item}`).join("\n"),
+  ];
+  return paragraphs.filter((paragraph) => paragraph !== "").join("\n\n");
+}
+
+function renderFlagTable(flags: readonly Option[]): string {
+  const rows = flags.map((flag) => [code(flag.flags), help.optionDescription(flag)]);
+  return renderTable(["Flag", "Meaning"], rows);
+}
 
 t.test("the command reference matches the CLI's help", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/commands.test.ts` to regenerate it.";
-  t.equal(readFileSync(page, "utf8"), text, hint);
+  checkGeneratedBlocks(t, "commands.md", {
+    global: renderFlagTable(program.options.filter(({ hidden }) => !hidden)),
+    shared: renderFlagTable(sharedFlags),
+    commands: commands.map(renderCommand).join("\n\n"),
+  });
 });

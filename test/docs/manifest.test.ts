@@ -4,15 +4,13 @@ import { formatProblem } from "../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { manifestSchema } from "../../src/compose/schema/json-schema.ts";
 import { keyTable } from "../../src/compose/schema/key-table.ts";
-import { renderSupportMatrix } from "../../src/compose/schema/support-matrix.ts";
-
-const page = new URL("../../docs/reference/manifest.md", import.meta.url);
+import { checkGeneratedBlocks } from "./generated.ts";
+import { renderManifestKeys } from "./manifest-keys.ts";
 
 const schema = new URL("../../docs/reference/manifest.schema.json", import.meta.url);
 
-// `SKEIN_WRITE_DOCS=1` regenerates the pages.
+// `SKEIN_WRITE_DOCS=1` regenerates the schema.
 if (process.env["SKEIN_WRITE_DOCS"] === "1") {
-  writeFileSync(page, renderSupportMatrix());
   writeFileSync(schema, `${JSON.stringify(manifestSchema(), undefined, 2)}\n`);
 }
 
@@ -23,16 +21,15 @@ t.test("the published JSON Schema matches the parser's key table", async (t) => 
 
 t.test("the manifest reference", async (t) => {
   t.test("matches the parser's key table", async (t) => {
-    const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/manifest.test.ts` to regenerate it.";
-    t.equal(readFileSync(page, "utf8"), renderSupportMatrix(), hint);
+    checkGeneratedBlocks(t, "manifest.md", { keys: renderManifestKeys() });
   });
 
   t.test("names every key of the table", async (t) => {
-    const text = renderSupportMatrix();
+    const text = renderManifestKeys();
     for (const key of Object.values(keyTable).flatMap((keys) => Object.keys(keys))) {
       t.ok(text.includes(`\`${key}\``), key);
     }
-    t.equal(text.match(/^## /gm)?.length, Object.keys(keyTable).length + 3);
+    t.equal(text.match(/^## /gm)?.length, Object.keys(keyTable).length);
   });
 });
 

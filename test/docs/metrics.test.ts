@@ -1,10 +1,10 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import t from "tap";
 import { parse } from "yaml";
 import { requestDurationHistogram } from "../../src/features/metrics/io/exposition.ts";
 import { metricFamilies } from "../../src/features/metrics/io/families.ts";
+import { checkGeneratedBlocks, code, codeList, renderTable } from "./generated.ts";
 
-const page = new URL("../../docs/reference/metrics.md", import.meta.url);
 const alerts = new URL("../../deploy/prometheus/alerts.yaml", import.meta.url);
 
 type Rule = {
@@ -14,54 +14,48 @@ type Rule = {
   readonly annotations: { readonly summary: string };
 };
 
-function renderPage(): string {
-  const buckets = requestDurationHistogram.boundsMs.map((ms) => ms / 1_000).join(", ");
-  const histogram = {
-    ...requestDurationHistogram,
-    help: `${requestDurationHistogram.help} Buckets: ${buckets}.`,
-  };
-  const after = metricFamilies.findLastIndex(({ name }) => name.startsWith("skein_http_")) + 1;
-  const rows = [...metricFamilies.slice(0, after), histogram, ...metricFamilies.slice(after)].map(
-    (each) => {
-      const type =
-        each === histogram ? "histogram" : /_total$/.test(each.name) ? "counter" : "gauge";
-      return `| \`${each.name}\` | ${type} | ${each.labelNames.join(", ")} | ${each.help} |`;
-    },
-  );
+type Family = {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+};
+
+const leaderNote = " Exported by the leader only.";
+
+function describeHistogram(): Family {
+  const { name, help, labelNames, boundsMs } = requestDurationHistogram;
+  const buckets = boundsMs.map((ms) => ms / 1_000).join(", ");
+  return { name, labelNames, help: `${help} A histogram with the buckets ${buckets}.` };
+}
+
+/** Renders one table for each set of labels. */
+function renderFamilies(families: readonly Family[]): string {
+  const byLabels = Map.groupBy(families, ({ labelNames }) => codeList(labelNames));
+  const tables = [...byLabels].map(([labels, group]) => {
+    const rows = group.map(({ name, help }) => [code(name), help.replace(leaderNote, "")]);
+    return renderTable([labels === "" ? "No labels" : `Labels: ${labels}`, "Meaning"], rows);
+  });
+  return tables.join("\n\n");
+}
+
+function renderAlerts(): string {
   const { groups } = parse(readFileSync(alerts, "utf8")) as { groups: { rules: Rule[] }[] };
-  const rules = groups
+  const rows = groups
     .flatMap((group) => group.rules)
     .map(({ alert, for: wait = "at once", labels, annotations: { summary } }) => {
       const plain = summary
         .replace(/\{\{ \$labels\.(\w+) \}\}/g, (_, name: string) => name.toUpperCase())
         .replace(/\{\{ \$value.*?\}\}/, "N %");
-      return `| ${alert} | ${labels.severity} | ${wait} | ${plain} |`;
+      return [alert, labels.severity, wait, plain];
     });
-  return `# Metrics
-
-The Prometheus metrics that each daemon serves at \`/metrics\`. [Monitoring](../how-to/monitoring.md) explains how to scrape them.
-This page is generated from the table of metrics.
-
-Each node reports on itself, its tasks, and the requests that entered the cluster through it: sum over \`node\` for a service or a route. Unknown values have no series. A route's series appear with its first request, and reset when the daemon restarts.
-
-| Name | Type | Labels | |
-|---|---|---|---|
-${rows.join("\n")}
-
-## Alerts
-
-These rules are in [\`deploy/prometheus/alerts.yaml\`](../../deploy/prometheus/alerts.yaml), which has their thresholds.
-
-| Alert | Severity | After | Summary |
-|---|---|---|---|
-${rules.join("\n")}
-`;
+  return renderTable(["Alert", "Severity", "After", "Summary"], rows);
 }
 
-// `SKEIN_WRITE_DOCS=1` regenerates the page.
-if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, renderPage());
-
 t.test("the metrics reference matches the table of metrics", async (t) => {
-  const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/metrics.test.ts` to regenerate it.";
-  t.equal(readFileSync(page, "utf8"), renderPage(), hint);
+  const families = [...metricFamilies, describeHistogram()];
+  checkGeneratedBlocks(t, "metrics.md", {
+    nodes: renderFamilies(families.filter(({ help }) => !help.endsWith(leaderNote))),
+    leader: renderFamilies(families.filter(({ help }) => help.endsWith(leaderNote))),
+    alerts: renderAlerts(),
+  });
 });

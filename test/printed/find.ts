@@ -2,6 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 import { root } from "../../scripts/run.ts";
+import { aliasTables } from "../../src/cli/compat/table/tools.ts";
 
 /** A command that appears in the docs or in a message. */
 export type PrintedCommand = {
@@ -37,11 +38,26 @@ export function findPrinted(): readonly PrintedCommand[] {
       .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
   return [
     ...each(["README.md", "CHANGELOG.md", "{docs,examples}/**/*.md"], findInPage),
+    ...findAliasReplacements(),
     ...each(["src/**/*.{ts,tsx,mjs}", "scripts/demo.ts"], findInSource),
     ...each(["bin/skein"], (file, text) =>
       findInSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),
     ),
   ];
+}
+
+/** The commands that aliases run or suggest. They count as part of the page on aliases. */
+function findAliasReplacements(): readonly PrintedCommand[] {
+  return aliasTables
+    .flatMap(({ aliases }) => aliases)
+    .filter(({ replacement }) => replacement)
+    .map(({ replacement }) => ({
+      text: `skein ${replacement}`,
+      file: "docs/reference/other-tools.md",
+      line: 1,
+      isInSentence: true,
+      manifests: [],
+    }));
 }
 
 export function findInPage(file: string, page: string): readonly PrintedCommand[] {
@@ -50,23 +66,17 @@ export function findInPage(file: string, page: string): readonly PrintedCommand[
     .filter(({ text }) => /^services:/m.test(text));
   let fence: string | undefined;
   let continued = "";
-  let isTranslating = false;
   return page.split("\n").flatMap((raw, index) => {
     const row = continued + raw.trim();
     continued = fence !== undefined && row.endsWith("\\") ? row.slice(0, -1) : "";
     if (continued !== "") return [];
     if (row.startsWith("```")) fence = fence === undefined ? row.slice(3) : undefined;
     else if (row.startsWith("#!")) fence = "script";
-    isTranslating = row.startsWith(isTranslating ? "|" : "| There | Here |");
-    // In the alias tables, the second column is a Skein command without `skein`.
-    const expanded = isTranslating
-      ? row.replace(/^\| `[^`]+` \| (`?)/, (_, tick) => tick && "`skein ")
-      : row;
     const manifests = [
       ...shown.filter(({ line }) => line <= index).reverse(),
       ...shown.filter(({ line }) => line > index),
     ].map(({ text }) => text);
-    return findInRow(expanded, fence).map((found) => ({
+    return findInRow(row, fence).map((found) => ({
       ...found,
       file,
       line: index + 1,

@@ -1,7 +1,7 @@
 export type EventType = "Normal" | "Warning";
 
 /**
- * Every event reason, with its type and description. `docs/reference/events.md` is generated from
+ * Every event reason, with its type and description. `docs/reference/codes.md` is generated from
  * this table.
  *
  * `committed-*.ts` derive events from the state before and after a Raft entry, and `observed-*.ts`

@@ -1,4 +1,4 @@
-/** The reason codes and their meanings. `docs/reference/reasons.md` lists these tables. */
+/** The reason codes and their meanings. `docs/reference/codes.md` lists these tables. */
 
 const unknown = "The sender gave no code that this version knows.";
 

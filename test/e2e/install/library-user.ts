@@ -5,7 +5,7 @@ import { capture, type DemoNode } from "../../../scripts/demo/cluster.ts";
 import { root } from "../../../scripts/run.ts";
 import { shortDirectory } from "../directory.ts";
 
-const page = readFileSync(join(root, "docs/how-to/use-the-api-from-a-program.md"), "utf8");
+const page = readFileSync(join(root, "docs/reference/api.md"), "utf8");
 const examples = [...page.matchAll(/^```js\n(.*?)^```/gms)].map(([, code = ""]) => code);
 
 /** Code that the compiler must accept or reject. */

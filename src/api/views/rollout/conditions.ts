@@ -8,7 +8,7 @@ type ServiceCondition = NonNullable<ServiceView["conditions"]>[number];
 
 /**
  * Every message is a constant. So a condition holds nothing to redact, and it causes a watch update
- * only when its reason changes. `docs/reference/conditions.md` lists these tables.
+ * only when its reason changes. `docs/reference/codes.md` lists these tables.
  */
 type Table<Reason extends string> = Readonly<
   Record<Reason, readonly [status: ServiceCondition["status"], message: string]>

@@ -51,7 +51,7 @@ export const storageVerdicts: Verdicts = {
   ...refused(
     "PersistentVolumeClaimSpec",
     "dataSource dataSourceRef",
-    "Skein has no snapshots or clones. Create an empty claim, and import an archive into its volume",
+    "a claim cannot be filled from another object. Create an empty claim, and import an archive into its volume",
   ),
   ...refused("PersistentVolumeClaimSpec", "volumeMode", noBlocks, ["Filesystem"]),
   ...warns("PersistentVolumeClaimSpec", "volumeAttributesClassName", noAttributes),

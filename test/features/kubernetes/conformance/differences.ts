@@ -54,7 +54,7 @@ export const differences: readonly Difference[] = [
       ),
   },
   {
-    text: "Valid settings that Skein cannot honor get 422: the refused fields below, and values such as a Job's `completions: 0` or more than 10,000 replicas.",
+    text: "Valid settings that Skein cannot honor get 422: the refused fields above, and values such as a Job's `completions: 0` or more than 10,000 replicas.",
     excuses: ({ real, skein }) =>
       real.code < 400 &&
       skein.causes.length > 0 &&
