@@ -97,7 +97,7 @@ t.test("only the legacy parser matches the text of Skein's messages", async (t) 
   t.strictSame(
     countMatches(Object.fromEntries(sources)),
     Object.fromEntries(listed),
-    "Add a reason code or a field instead: docs/reference/reasons.md",
+    "Add a reason code or a field instead: docs/reference/codes.md#reason-codes",
   );
 });
 
