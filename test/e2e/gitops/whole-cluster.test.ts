@@ -5,8 +5,8 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { stringify } from "yaml";
-import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
-import type { ServiceView } from "../../../src/api/contract/index.ts";
+import { capture, DemoNode, request } from "../../../scripts/demo/cluster.ts";
+import type { NodeView, ServiceView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { generateAgeKey, toRecipient } from "../../../src/features/gitops/render/io/age-key.ts";
 import { assert } from "../../../src/lib/index.ts";
@@ -97,10 +97,11 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
     flags,
   });
   t.teardown(async () => {
-    for (const name of ["cluster", "postgres"]) await node.skein("source", "rm", name);
-    for (const namespace of ["shop", "data", "tools"])
-      await node.skein("down", "-n", namespace, "--volumes", "--yes");
+    await node.skein("down", "-n", "shop");
+    const [self] = (await node.get<NodeView[]>("/v1/nodes")) ?? [];
     await node.remove();
+    const pods = await capture("docker", ["ps", "-aq", "--filter", `label=skein.node=${self?.id}`]);
+    await capture("docker", ["rm", "--force", ...pods.stdout.trim().split("\n")]);
   });
   await node.start(undefined);
   const skein = async (...args: readonly string[]) => {
