@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The cluster has no quorum. Tasks keep running, but nothing is replaced or changed.
+          summary: The cluster has no quorum. Nothing is replaced or changed, and fenced tasks stop.
           description: Bring the missing voters back. See `skein status`.
       # A node that reboots has ten minutes to return. Service discovery names instances after nodes.
       - alert: SkeinMachineDown

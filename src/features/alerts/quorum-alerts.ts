@@ -84,7 +84,7 @@ function noQuorumAlert(context: AlertContext): AlertCandidate {
   ).length;
   const queued =
     waiting === 0 ? "" : ` (${pluralize(waiting, "change")} queued on ${nodeName(state, self)})`;
-  const effect = `containers keep running on reachable nodes, but changes are blocked${queued}`;
+  const effect = `containers keep running on reachable nodes unless they are fenced, but changes are blocked${queued}`;
   const common = {
     ...clusterSubject("no_quorum"),
     severity: "broken",

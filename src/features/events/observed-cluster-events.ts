@@ -150,6 +150,6 @@ export function quorumEvent(
     : {
         reason: "QuorumLost",
         ...subject,
-        message: `${name} has lost the quorum. Containers keep running, but changes are blocked. See: skein status`,
+        message: `${name} has lost the quorum. Containers keep running unless they are fenced, but changes are blocked. See: skein status`,
       };
 }

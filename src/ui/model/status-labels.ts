@@ -52,7 +52,7 @@ export function describeConnection(live: WatchClient): Phrase {
     return { text: `${asOf}reconnecting`, tone: "warning" };
   }
   if (condition === "no_quorum")
-    return { text: "changes blocked; tasks keep running", tone: "warning" };
+    return { text: "changes blocked; fenced tasks stop", tone: "warning" };
   return { text: `live from ${mirror.cluster?.node}`, tone: "quiet" };
 }
 

@@ -54,7 +54,7 @@ t.test("the title summarizes the current health, never a stale one", async (t) =
   const quorum = { ...cluster.quorum, hasQuorum: false };
   await send(document("changes", { cluster: { ...cluster, quorum } }));
   t.equal(live.condition, "no_quorum");
-  t.equal(describeConnection(live).text, "changes blocked; tasks keep running");
+  t.equal(describeConnection(live).text, "changes blocked; fenced tasks stop");
   await send(new Error("reset"));
   t.equal(summary(), "disconnected: Disconnected");
   t.equal(live.mirror.services.all.length, 1, "the last rows are kept");

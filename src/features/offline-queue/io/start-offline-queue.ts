@@ -122,7 +122,7 @@ function formatQueuedMessage({ number, node, change }: QueuedChangeView): string
   return [
     `Queued: no quorum. "${change}" is stored on ${node} as change ${number}`,
     "and is applied once quorum returns; if the voters are permanently lost: skein recover.",
-    `Containers keep running. See: skein queue ls; to cancel: skein queue cancel ${number}`,
+    `Containers keep running unless they are fenced. See: skein queue ls; to cancel: skein queue cancel ${number}`,
   ].join(" ");
 }
 
