@@ -3,6 +3,7 @@
 
 import { startRotationLoop } from "../../src/features/key-rotation/rotation-loop.ts";
 import { assert, Cell, randomBelow, selectChanges, startController } from "../../src/lib/index.ts";
+import type { Command } from "../../src/model/state/index.ts";
 import type { TrustRoot } from "../../src/model/state/keys/keyring.ts";
 import { parseSealedKey } from "../../src/model/state/keys/sealed-key.ts";
 import { ClusterKeyLoop } from "../../src/node/pki/cluster-key-loop.ts";
@@ -51,6 +52,8 @@ export class KeyHost {
   readonly everHeld = new Set<string>();
   /** Called when the host has generated and stored a key, before any other has it. */
   onGenerated = (): void => undefined;
+  /** May return a write that overtakes the retirement which this host has just planned. */
+  onRetiring = (): Command | undefined => undefined;
   /** Until then, the key file cannot be written. */
   fullUntilMs = 0;
   readonly #context: StorageContext;
@@ -83,6 +86,12 @@ export class KeyHost {
     });
     startRotationLoop({
       ...shared,
+      submit: async (command, options) => {
+        const isRetiring = command.kind === "rotate_key" && command.step.kind === "retire";
+        const write = isRetiring ? this.onRetiring() : undefined;
+        if (write !== undefined) await node.submit(write, options);
+        return await node.submit(command, options);
+      },
       generate: async (generation) => {
         if (node.state.get().keyring?.next) this.#context.count("lost keys replaced");
         const root = { generation, clusterPublicKey: `key${this.#context.serial()}`, caPem: "" };

@@ -3,7 +3,8 @@
 
 import { rotationView } from "../../src/features/key-rotation/rotation-view.ts";
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
-import type { Command } from "../../src/model/state/index.ts";
+import type { ClusterState, Command } from "../../src/model/state/index.ts";
+import type { TrustRoot } from "../../src/model/state/keys/keyring.ts";
 import { formatSealedKey } from "../../src/model/state/keys/sealed-key.ts";
 import { sealedWrites } from "../../test/model/state/keys/sealed-writes.ts";
 import { SimCluster } from "../cluster/cluster.ts";
@@ -86,7 +87,10 @@ class RotationWorld {
     await this.#await("three voters", () => this.#voters.length >= 3);
     // It stays away until the faults end, usually for a whole rotation.
     if (context.chance(0.4)) context.pickOne(this.#cluster.hosts).crash({ losesPower: true });
-    for (const disk of this.#hosts) disk.onGenerated = () => this.#maybeLose(disk.host);
+    for (const disk of this.#hosts) {
+      disk.onGenerated = () => this.#maybeLose(disk.host);
+      disk.onRetiring = () => this.#maybeWriteLate();
+    }
     this.#nemesis.begin();
     for (let second = 0; second < faultySeconds; second += 1) {
       if (second === this.#removalAt) this.#removeVoter();
@@ -157,13 +161,24 @@ class RotationWorld {
     const state = context.pick(this.#cluster.awake)?.daemon?.store.state.get();
     if (state === undefined) return;
     const root = state.keyring?.active ?? firstRoot;
+    const command = this.#drawWrite(state, root);
+    const delayMs = context.chance(0.5) ? 0 : randomBelow(context.random, maxInFlightMs);
+    context.after(delayMs, () => this.#submit(command));
+  }
+
+  #maybeWriteLate(): Command | undefined {
+    const { state } = this.#checker;
+    const old = state.keyring?.previous[0];
+    return old && this.#context.chance(0.3) ? this.#drawWrite(state, old) : undefined;
+  }
+
+  #drawWrite(state: ClusterState, root: TrustRoot): Command {
+    const context = this.#context;
     const seal = () => {
       const sealed = sealSymbolically(`secret${context.serial()}`, root);
       return { key: formatSealedKey(sealed, root.generation), box: "" };
     };
-    const command = context.pickOne(sealedWrites(state, context.pickOne(["a", "b", "c"]), seal));
-    const delayMs = context.chance(0.5) ? 0 : randomBelow(context.random, maxInFlightMs);
-    context.after(delayMs, () => this.#submit(command));
+    return context.pickOne(sealedWrites(state, context.pickOne(["a", "b", "c"]), seal));
   }
 
   #changeVoters(): void {
