@@ -188,8 +188,15 @@ export class KindCache {
       this.#entries.delete(key);
       before = undefined;
     }
-    if (next === undefined) this.#candidates.delete(key);
-    if (next === undefined || (before && isUnchanged(before, next))) return;
+    if (next === undefined) {
+      this.#candidates.delete(key);
+      return;
+    }
+    if (before && isUnchanged(before, next)) {
+      // A key rotation changes a record without a new version, and the next write may reuse it.
+      if (before.stored !== next.stored) this.#entries.set(key, { ...before, stored: next.stored });
+      return;
+    }
     const version = this.#versions.next(index);
     const after = { ...next, object: withMetadata(next.object, { resourceVersion: `${version}` }) };
     this.#entries.set(key, after);
