@@ -11,6 +11,11 @@ import {
 } from "../../model/state/keys/rotation-progress.ts";
 import { parseSealedKey } from "../../model/state/keys/sealed-key.ts";
 import { listSealedKeys, type SealedEntry } from "../../model/state/keys/sealed-state.ts";
+import {
+  type StoredValueUser,
+  storedValueUsers,
+} from "../../model/state/secrets/stored-value-references.ts";
+import { storedValueKey } from "../../model/state/secrets/stored-values.ts";
 
 export function rotationView(facts: RotationFacts): KeyRotationView {
   const { state, nowMs } = facts;
@@ -39,9 +44,10 @@ function findPhase(keyring: Keyring | undefined): KeyRotationView["phase"] {
 /** A new value gets a new data key, so it leaves this list. */
 function listExposed(state: ClusterState): KeyRotationView["exposed"] {
   const backupSecret = state.clusterBackup?.spec?.secret;
+  const users = storedValueUsers(state);
   const exposed = new Map<string, KeyRotationView["exposed"][number]>();
   for (const entry of listSealedKeys(state)) {
-    if (!parseSealedKey(entry.key).wasResealed || isEarlierVersion(state, entry)) continue;
+    if (!parseSealedKey(entry.key).wasResealed || isUnusedVersion(state, entry, users)) continue;
     const { kind, name } = entry;
     const opensBackups = kind === "secret" && name === backupSecret;
     exposed.set(`${kind} ${name}`, { kind, name, opensBackups });
@@ -49,8 +55,19 @@ function listExposed(state: ClusterState): KeyRotationView["exposed"] {
   return [...exposed].sort(([a], [b]) => compareText(a, b)).map(([, entry]) => entry);
 }
 
-function isEarlierVersion(state: ClusterState, { kind, name, key }: SealedEntry): boolean {
+/** An earlier version still counts while a service uses it, as after a rollback. */
+function isUnusedVersion(
+  state: ClusterState,
+  { kind, name, key }: SealedEntry,
+  users: ReadonlyMap<string, readonly StoredValueUser[]>,
+): boolean {
   if (kind !== "secret" && kind !== "login") return false;
-  const current = findValueVersion(state, { kind, name })?.body;
-  return current?.kind === "sealed" && current.key !== key;
+  const current = findValueVersion(state, { kind, name });
+  const used = (users.get(storedValueKey({ kind, name })) ?? []).map(({ version }) =>
+    findValueVersion(state, { kind, name, version }),
+  );
+  const hasKey = [current, ...used].some(
+    (each) => each?.body?.kind === "sealed" && each.body.key === key,
+  );
+  return current?.body !== undefined && !hasKey;
 }

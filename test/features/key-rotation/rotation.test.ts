@@ -5,7 +5,7 @@ import { resealEntry } from "../../../src/features/key-rotation/io/reseal.ts";
 import { planRotation } from "../../../src/features/key-rotation/plan-rotation.ts";
 import { rotationView } from "../../../src/features/key-rotation/rotation-view.ts";
 import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
-import { assert, nodeId, silentLogger } from "../../../src/lib/index.ts";
+import { assert, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
 import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
   type ClusterState,
@@ -19,7 +19,7 @@ import { dataKeyId, formatSealedKey } from "../../../src/model/state/keys/sealed
 import type { SealedName } from "../../../src/model/state/keys/sealed-name.ts";
 import { listSealedKeys, replaceSealedKeys } from "../../../src/model/state/keys/sealed-state.ts";
 import { clusterKeySeed } from "../../../src/transport/io/pki/cluster-key.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { sealedWrites } from "../../model/state/keys/sealed-writes.ts";
 import { describeOutcome } from "../../model/state/states.ts";
 
@@ -230,6 +230,18 @@ t.test("what the old key could read is listed until it is set again", async (t) 
     "secret a",
   ]);
   t.strictSame(list(applyAll(sealedWrites(retired, "a", fresh.seal), retired)), permanent);
+
+  const values = [{ kind: "secret", name: "a", version: 1, target: "/a" } as const];
+  const specs = [serviceSpec({ template: template({ values }) })];
+  const deployed = applyAll([{ kind: "put_services", specs, nowMs: 1 }], retired);
+  const changed = applyAll(sealedWrites(deployed, "a", fresh.seal), deployed);
+  t.strictSame(list(changed), permanent, "an earlier revision does not count");
+  const rollback: Command = {
+    kind: "roll_back_service",
+    service: serviceKey("shop", "web"),
+    nowMs: 2,
+  };
+  t.strictSame(list(applyAll([rollback], changed)), [...permanent, "secret a"], "until a rollback");
 });
 
 t.test(
