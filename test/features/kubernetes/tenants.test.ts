@@ -108,6 +108,11 @@ t.test("in a full namespace, kubectl and Helm can scale, roll back and delete", 
   });
   t.match(await submit(secret({})), /^403 .*would hold/);
   t.equal(await submit(secret({ owner: "helm" })), "accepted");
+  const config = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } });
+  await kube.apply(secret({ owner: "helm", status: "pending-rollback" }));
+  t.equal(await submit(config("earlier")), "accepted", "an object that a rollback brings back");
+  await kube.apply(secret({ owner: "helm", status: "deployed" }));
+  t.match(await submit(config("later")), /^403 .*would hold/);
   await t.resolves(kube.delete("Deployment", "web"));
 });
 

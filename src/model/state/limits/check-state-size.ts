@@ -7,6 +7,7 @@ import type { CommandOf } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { clusterVersionOf, limitsMinVersion } from "../fsm/cluster-version.ts";
 import type { Command, Outcome } from "../fsm/command.ts";
+import { partitionObjects } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
 import { findStoredValue } from "../secrets/stored-values.ts";
 import { defaultLimits, type Limits, limitsOf } from "./limits.ts";
@@ -18,6 +19,10 @@ type SizeLimits = Pick<Limits, "namespaceBytes" | "clusterBytes">;
 
 const maxSmallEditBytes = 16 * 1_024;
 const reserveFactor = 1.5;
+
+const pendingHelmRollbacks = partitionObjects(({ namespace, labels }) =>
+  labels["owner"] === "helm" && labels["status"] === "pending-rollback" ? [namespace] : [],
+);
 
 export function checkStateSize(
   before: ClusterState,
@@ -77,6 +82,8 @@ function isMaintenance(state: ClusterState, command: Write, growth: number): boo
   const { object, spec, basedOn } = command;
   // Helm records a new revision before it rolls back.
   if (object.kind === "Secret" && object.labels["owner"] === "helm") return true;
+  // It then creates the objects that only the earlier revision has.
+  if (pendingHelmRollbacks(state, object.namespace).size > 0) return true;
   return basedOn > 0 && (isSmall || (spec !== undefined && isRollback(state, spec)));
 }
 

@@ -65,7 +65,7 @@ export function findObject({ objects }: WithObjects, name: ObjectName): StoredOb
  * Splits the objects into persistent maps, each of which keeps its identity while its members do.
  * Their order differs between nodes, so `apply` must not depend on it.
  */
-function partitionObjects(partsOf: (object: StoredObject) => readonly string[]) {
+export function partitionObjects(partsOf: (object: StoredObject) => readonly string[]) {
   type Parts = ReadonlyMap<string, StoredObjects>;
   const index = deriveFromMap<string, StoredObject, Parts>(new Map(), (previous, changes) => {
     const drafts = new Map<string, ReturnType<typeof editMap<string, StoredObject>>>();
