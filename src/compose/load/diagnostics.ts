@@ -4,6 +4,8 @@ import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts
 
 /** Further problems are dropped. They appear once these are fixed. */
 const maxProblems = 100;
+/** A message may quote a name or value of any length. */
+const maxMessageLength = 4_000;
 
 /** Formats one line: `compose.yaml:7:5: unknown key …; did you mean …?` */
 export function formatProblem(problem: ManifestProblem): string {
@@ -92,13 +94,24 @@ function formatPosition({ file, line, column }: Position): string {
 
 function add(
   target: Map<string, ManifestProblem>,
-  { position, message, hint }: Omit<ManifestProblem, "hint"> & { readonly hint: Hint | undefined },
+  {
+    position,
+    message: whole,
+    hint,
+  }: Omit<ManifestProblem, "hint"> & { readonly hint: Hint | undefined },
 ): void {
+  if (target.size >= maxProblems) return;
+  const message = shorten(whole);
   const id = formatProblem({ position, message });
   // An anchor's content is read once per alias, and would be reported each time.
-  if (target.size >= maxProblems || target.has(id)) return;
+  if (target.has(id)) return;
   const found = typeof hint === "function" ? hint() : hint;
   target.set(id, { position, message, ...(found !== undefined && { hint: found }) });
+}
+
+function shorten(message: string): string {
+  if (message.length <= maxMessageLength) return message;
+  return `${message.slice(0, maxMessageLength / 2)}…${message.slice(-maxMessageLength / 2)}`;
 }
 
 function sortByPosition(

@@ -100,14 +100,21 @@ export function resolveMiddlewares(
   owner: TraefikLabels,
   file: TraefikLabels,
   depth = 0,
+  visited = new Set<string>(),
 ): readonly Middleware[] {
   return listAt(owner, "middlewares").flatMap((name) => {
+    // A repeated name adds nothing, and nested chains would multiply it.
+    const visit = `${depth} ${localName(name)}`;
+    if (visited.has(visit)) return [];
+    visited.add(visit);
     const labels = labelsUnder(file, `http.middlewares.${localName(name)}`);
     const kind = namesIn(labels).join(", ") || undefined;
     const settings = labelsUnder(labels, kind ?? "");
     const isChain =
       kind === "chain" && listAt(settings, "middlewares").length > 0 && depth < maxChainDepth;
-    return isChain ? resolveMiddlewares(settings, file, depth + 1) : { name, kind, settings };
+    return isChain
+      ? resolveMiddlewares(settings, file, depth + 1, visited)
+      : { name, kind, settings };
   });
 }
 

@@ -146,3 +146,19 @@ t.test("a build is refused unless the source allows builds", options, async (t) 
   const files = { ...project({ build: "." }), "app/Dockerfile": "FROM scratch" };
   await t.rejects(render(files, { allowsBuilds: undefined }), /shop --allow-builds/);
 });
+
+t.test("configs cannot multiply one file, variable or text", options, async (t) => {
+  const { render } = await startRendering(t);
+  const long = "x".repeat(500_000);
+  const keys = Array.from({ length: 269 }, (_, index) => `c${index}`);
+  const manyConfigs = (source: object) =>
+    project({ configs: keys }, { configs: Object.fromEntries(keys.map((key) => [key, source])) });
+  const manyMounts = project(
+    { configs: keys.map((key) => ({ source: "c", target: `/${key}` })) },
+    { configs: { c: { content: long } } },
+  );
+  for (const files of [manyConfigs({ file: "f" }), manyConfigs({ environment: "A" }), manyMounts]) {
+    const message = await failureOf(render({ ...files, "app/f": long, "app/.env": `A=${long}` }));
+    t.match(message, "secrets and configs exceed 128 MiB");
+  }
+});

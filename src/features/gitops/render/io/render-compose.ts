@@ -19,6 +19,7 @@ import {
 } from "../../../../model/spec/index.ts";
 import { maxValueBytes } from "../../../../model/spec/storage/stored-value-spec.ts";
 import { listImages } from "../../../images/io/deploy/built-images.ts";
+import { createContentBudget } from "../../../secrets/content-budget.ts";
 import { checkWriters } from "../../../services/io/deploy/check-writers.ts";
 import { uploadDependencies } from "../../../services/io/deploy/prepare.ts";
 import { RenderError, type RenderedCompose } from "../rendered.ts";
@@ -34,10 +35,12 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
   const { files, manifest: parsed } = await loadCompose(outer);
   const context = { ...outer, directory: files.projectPath };
   const manifest = await readValues(context, confineBuilds(parsed, context.settings));
-  const describe = (file: FileSpec | undefined) => [
-    file,
-    file && readValue(file, files.environment),
-  ];
+  // The input of a digest has a copy of the content for each use.
+  const budget = createContentBudget(renderFailure);
+  const describe = (file: FileSpec | undefined) => {
+    if (file) budget.spend({ length: measureValue(file, files.environment) }, file.key);
+    return [file, file && readValue(file, files.environment)];
+  };
   const digests = digestBuilds(context, manifest.builds ?? [], (key) =>
     describe(manifest.secrets.find((each) => each.key === key)),
   );
@@ -141,6 +144,7 @@ async function readValues(context: RenderContext, manifest: Manifest): Promise<M
     ...manifest.services.flatMap((spec) => listValues(manifest, spec)),
     ...manifest.secrets.filter(({ key }) => ofBuilds?.includes(key)),
   ]);
+  const budget = createContentBudget(renderFailure);
   const readAll = (kind: "secret" | "config") =>
     Array.fromAsync(
       manifest[`${kind}s`].filter((file) => used.has(file)),
@@ -155,6 +159,7 @@ async function readValues(context: RenderContext, manifest: Manifest): Promise<M
             "render_failed",
             `${place}: ${path} is larger than ${formatBytes(maxValueBytes[kind])}. Split it.`,
           );
+        budget.spend({ length: bytes.length }, file.key);
         return { ...file, source: { ...file.source, read: () => bytes } };
       },
     );
@@ -164,6 +169,17 @@ async function readValues(context: RenderContext, manifest: Manifest): Promise<M
 function readValue({ source }: FileSpec, variables: Readonly<Record<string, string>>) {
   if (source.kind === "environment") return source.read?.() ?? variables[source.variable];
   return source.kind === "file" ? Buffer.from(source.read?.() ?? []).toString("base64") : undefined;
+}
+
+function measureValue(file: FileSpec, variables: Readonly<Record<string, string>>): number {
+  const { source } = file;
+  if (source.kind === "content") return source.text.length;
+  const content = source.kind === "file" ? source.read?.() : readValue(file, variables);
+  return content?.length ?? 0;
+}
+
+function renderFailure(message: string): RenderError {
+  return new RenderError("render_failed", message);
 }
 
 /** An absolute source is a host mount, on which admission decides. */

@@ -18,6 +18,7 @@ import {
   storedValueKey,
   type ValueMount,
 } from "../../../../model/spec/storage/stored-value-spec.ts";
+import { createContentBudget } from "../../content-budget.ts";
 import { refuseBlankSecrets } from "./blank-secrets.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
@@ -52,15 +53,7 @@ export async function stageSecrets(
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
     .filter((file) => used.has(storedValueKey(file)) || unmounted.has(storedValueKey(file)));
   // All are read before any is stored.
-  const contents = new Map<Declared, Buffer>();
-  const problems: string[] = [];
-  for (const file of declared) {
-    await readContent(context, file, files).then(
-      (bytes) => bytes && contents.set(file, bytes),
-      (error: unknown) => problems.push(messageOf(error)),
-    );
-  }
-  if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
+  const contents = await readContents(context, declared, files);
   const secrets = [...contents].filter(([{ kind }]) => kind === "secret");
   if (contents.size + unmounted.size > 0)
     await options.beforeStoring(new Map(secrets.map(([{ name }, bytes]) => [name, bytes])));
@@ -124,6 +117,25 @@ function describeReplacement({ services }: Manifest, file: Declared, isDryRun: b
 function describeSource({ source }: FileSpec): string {
   if (source.kind === "environment") return `the variable ${source.variable}`;
   return source.kind === "file" ? `the file ${source.path}` : "its `content`";
+}
+
+async function readContents(
+  context: DeployContext,
+  declared: readonly Declared[],
+  files: ParseManifestOptions,
+): Promise<ReadonlyMap<Declared, Buffer>> {
+  const budget = createContentBudget((message) => new DeployError("usage", message));
+  const contents = new Map<Declared, Buffer>();
+  const problems: string[] = [];
+  for (const file of declared) {
+    await readContent(context, file, files).then(
+      (bytes) => bytes && contents.set(file, bytes),
+      (error: unknown) => problems.push(messageOf(error)),
+    );
+    budget.spend({ length: contents.get(file)?.length ?? 0 }, file.key);
+  }
+  if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
+  return contents;
 }
 
 /** Returns undefined for an external secret or config. */
