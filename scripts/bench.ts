@@ -18,6 +18,7 @@ import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
 import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
 import { scaleBench } from "./bench/scale.ts";
+import { soakBench } from "./bench/soak.ts";
 import { uiBench } from "./bench/ui.ts";
 import { volumesBench } from "./bench/volumes.ts";
 import { wanBench } from "./bench/wan.ts";
@@ -38,6 +39,7 @@ const benches: readonly Bench[] = [
   imagesBench,
   kubernetesBench,
   leasesBench,
+  soakBench,
   neighborBench,
   volumesBench,
   watchBench,

@@ -1,0 +1,75 @@
+// The `soak` benchmark: what three nodes accumulate under continuous deploys, jobs and requests.
+
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
+import { buildPackage } from "../package.ts";
+import { type ClusterTestbed, startCluster } from "./cluster-testbed.ts";
+import { UnableToRun } from "./errors.ts";
+import { type Bench, type BenchOptions, type Case, compareWithLimit } from "./report.ts";
+import { readUsage, type Usage } from "./soak/usage.ts";
+import { runCycle, shopHost } from "./soak/workload.ts";
+
+const hostNumbers = [1, 2, 3];
+const requestIntervalMs = 50;
+
+export const soakBench: Bench = {
+  name: "soak",
+  summary: "heap, open files, nftables rules and disk use during an hour of deploys",
+  loads: ["deploys"],
+  defaults: { rounds: 6, seconds: 600 },
+  run,
+};
+
+async function run(options: BenchOptions): Promise<readonly Case[]> {
+  const unavailable = testHostsUnavailable();
+  if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
+  await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-soak-"));
+  const directory = temporary.path;
+  const skein = await buildPackage(directory);
+  await using hosts = await TestHosts.start(hostNumbers.length, { skein });
+  const load = join(import.meta.dirname, "soak/heap-probe.ts");
+  const testbed = { ...options, hosts, directory, skein, load };
+  const nodeOptions = process.env["NODE_OPTIONS"] ?? "";
+  process.env["NODE_OPTIONS"] = `${nodeOptions} --import=${load}`;
+  await startCluster(testbed, [[], [], []]);
+  process.env["NODE_OPTIONS"] = nodeOptions;
+  return await soak(testbed);
+}
+
+async function soak(testbed: ClusterTestbed): Promise<readonly Case[]> {
+  const { hosts, rounds, seconds, log } = testbed;
+  await runCycle(testbed, 0);
+  const targets = hostNumbers.map((host) => ({
+    host: hosts.address(host),
+    port: 80,
+    hostHeader: shopHost,
+  }));
+  const clients = hosts.startLoad({ targets, intervalMs: requestIntervalMs });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(async () => void (await clients.stop()));
+  const startMs = performance.now();
+  let cycles = 0;
+  let usage: Usage = new Map();
+  for (let round = 1; round <= rounds; round += 1) {
+    while (performance.now() < startMs + round * seconds * 1_000) {
+      cycles += 1;
+      await runCycle(testbed, cycles);
+    }
+    usage = await readLargestUsage(testbed);
+    log(`round ${round}, ${cycles} cycles: ${JSON.stringify(Object.fromEntries(usage))}`);
+  }
+  const samples = await clients.stop();
+  const failed = samples.filter(({ status }) => status !== 200);
+  log(`${failed.length} of ${samples.length} requests failed`);
+  return [...usage].map(([name, amount]) => compareWithLimit(name, "", [amount]));
+}
+
+async function readLargestUsage(testbed: ClusterTestbed): Promise<Usage> {
+  const largest = new Map<string, number>();
+  for (const host of hostNumbers)
+    for (const [name, amount] of await readUsage(testbed, host))
+      largest.set(name, Math.max(amount, largest.get(name) ?? 0));
+  return largest;
+}
