@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { systemDataDirectory } from "../lib/io/service-unit.ts";
 import { SettingsError } from "./settings.ts";
 
 /** The paths of a daemon's files and sockets. */
@@ -66,8 +67,6 @@ export type Paths = {
 
 /** The kernel's limit for a Unix socket path, including the terminating NUL. */
 const maxSocketPathBytes = 108;
-
-export const systemDataDirectory = "/var/lib/skein";
 
 /** The secret files of a node with a custom data directory, which has no /run/skein. */
 export function secretFilesPath(nodeId: string): string {

@@ -3,9 +3,10 @@
 import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
+import { systemDataDirectory } from "../lib/io/service-unit.ts";
 import type { NodeContext } from "./context.ts";
 import { grantSocketAccess } from "./operator-access.ts";
-import { resolveNodePaths, systemDataDirectory } from "./paths.ts";
+import { resolveNodePaths } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
 
 type ServerOptions = Parameters<typeof startApiServer>[0];

@@ -1,7 +1,8 @@
 // Decides which cluster the hosts are for, and keeps its context.
 
 import { existsSync } from "node:fs";
-import { resolveNodePaths, systemDataDirectory } from "../../node/paths.ts";
+import { systemDataDirectory } from "../../lib/io/service-unit.ts";
+import { resolveNodePaths } from "../../node/paths.ts";
 import { CliError } from "../session/cli-error.ts";
 import { findLocalSocket, parseSshUrl } from "../session/connection.ts";
 import { type Context, changeContexts, readContexts } from "../session/contexts/context-file.ts";

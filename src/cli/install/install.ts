@@ -10,12 +10,13 @@ import {
   startPodmanHint,
 } from "../../agent/runtime/io/docker/engine-socket.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
+import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { requestOverSocket } from "../../lib/io/socket-request.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
 import { assertNotRemoved } from "../../node/identity/removal.ts";
-import { type Paths, resolveNodePaths, systemDataDirectory } from "../../node/paths.ts";
+import { type Paths, resolveNodePaths } from "../../node/paths.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
 import { ControlConnection } from "../../proxy/io/control/control-connection.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";

@@ -8,6 +8,7 @@ import { Keepalived } from "../../features/public-address/io/keepalived.ts";
 import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { messageOf } from "../../lib/index.ts";
 import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
+import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
@@ -19,7 +20,6 @@ import {
   secretFilesPath,
   sharedMemoryPath,
   sharedPodFilesPath,
-  systemDataDirectory,
 } from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
 import { formatTableRemoval } from "../../proxy/discovery/index.ts";

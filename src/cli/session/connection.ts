@@ -1,6 +1,7 @@
 // Creates the API client for a command: over the local socket, TLS or SSH.
 
 import { accessSync, constants, existsSync } from "node:fs";
+import { resolve } from "node:path";
 import type { ApiClient } from "../../api/client/client.ts";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import {
@@ -11,7 +12,7 @@ import {
 import type { SshTarget } from "../../api/client/io/ssh-transport.ts";
 import { messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
-import { isInstalled } from "../../lib/io/service-unit.ts";
+import { isInstalled, systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { CliError } from "./cli-error.ts";
 import type { NamedContext } from "./contexts/select-context.ts";
 
@@ -27,21 +28,16 @@ const systemSocket = "/run/skein/skein.sock";
 const serviceRemedy =
   "Name another node with --host, or check the local service: it may still be starting, as in an upgrade, or the node was removed from its cluster.\nTo see why it exited: sudo journalctl -u skein\nIf it was only stopped: sudo systemctl start skein";
 
-/** Returns the possible paths of the local daemon's socket, in order of preference. */
-export function defaultSocketPaths(environment: NodeJS.ProcessEnv): readonly string[] {
-  const dataDirectory = environment["SKEIN_DATA_DIR"];
-  return [
-    ...(dataDirectory === undefined ? [] : [`${dataDirectory}/skein.sock`]),
-    systemSocket,
-    ...(environment["HOME"] === undefined
-      ? []
-      : [`${environment["HOME"]}/.local/share/skein/skein.sock`]),
-  ];
-}
-
 export function findLocalSocket(environment: NodeJS.ProcessEnv): string {
-  const paths = defaultSocketPaths(environment);
-  return paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? paths[0] ?? "";
+  const { SKEIN_DATA_DIR: dataDirectory, HOME: home } = environment;
+  // No fallback: a command for a stopped daemon must not reach another cluster on this host.
+  if (dataDirectory)
+    return resolve(dataDirectory) === systemDataDirectory
+      ? systemSocket
+      : `${dataDirectory}/skein.sock`;
+  const paths = [systemSocket];
+  if (home !== undefined) paths.push(`${home}/.local/share/skein/skein.sock`);
+  return paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? systemSocket;
 }
 
 /**

@@ -2,6 +2,9 @@ import { existsSync } from "node:fs";
 
 export const serviceUnit = "/etc/systemd/system/skein.service";
 
+/** A daemon with this data directory has its sockets in /run/skein. */
+export const systemDataDirectory = "/var/lib/skein";
+
 /** Whether `skein install` has created the systemd unit on this host. */
 export function isInstalled(): boolean {
   return existsSync(serviceUnit);

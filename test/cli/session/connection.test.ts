@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import t from "tap";
-import { connect } from "../../../src/cli/session/connection.ts";
+import { connect, findLocalSocket } from "../../../src/cli/session/connection.ts";
 import { encodeToken } from "../../../src/transport/index.ts";
 
 const token = encodeToken({
@@ -11,6 +11,13 @@ const token = encodeToken({
   clusterPublicKey: "k".repeat(43),
   caFingerprint: "0".repeat(64),
   expiresAtMs: 1,
+});
+
+t.test("SKEIN_DATA_DIR selects its own daemon, even if only another one runs", async (t) => {
+  const home = t.testdir({ ".local": { share: { skein: { "skein.sock": "" } } } });
+  const find = (directory: string) => findLocalSocket({ HOME: home, SKEIN_DATA_DIR: directory });
+  t.equal(find(join(home, "stopped")), join(home, "stopped/skein.sock"));
+  t.equal(find("/var/lib/skein/"), "/run/skein/skein.sock");
 });
 
 t.test("the token for a remote node comes from a file or the environment", async (t) => {
