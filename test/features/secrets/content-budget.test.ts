@@ -13,7 +13,7 @@ t.test("secrets that multiply one variable are refused before any is stored", as
       secrets: Object.fromEntries(keys.map((key) => [key, { environment: "LONG" }])),
     });
     return stageSecrets(quietSession({} as ApiClient), parseValid(text, { environment }), {
-      files: { files: [], environment, directoryName: "shop" },
+      files: { files: [], environment, directory: "shop" },
       isDryRun: false,
       beforeStoring: () => Promise.reject(new Error("all are read")),
     });

@@ -85,7 +85,7 @@ async function askForConsent(
 ): Promise<void> {
   session.note(formatLockouts(view));
   const waiting = "The rotation waits, and the old key is still valid.";
-  const refusal = `${waiting} To lock these out: skein node rotate-key --continue --yes`;
+  const refusal = `${waiting} To lock these out, run on a node or with a new token: skein node rotate-key --continue --yes`;
   if (!(await askYesNo(session, { yes, question: "Lock these out?", refusal })))
     throw new CliError("interrupted", `${waiting} ${continueHint}`);
   const ids = [...view.absentNodes, ...view.tokens].map(({ id }) => id);
