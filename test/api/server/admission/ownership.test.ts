@@ -3,14 +3,20 @@ import { foreignOwnerNotices } from "../../../../src/features/services/foreign-o
 import { Cell, nodeId, serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { toRetiredSpec } from "../../../../src/model/state/admission/admit.ts";
-import { volumeOwnership } from "../../../../src/model/state/admission/owners.ts";
+import {
+  newClaims,
+  ownersOf,
+  volumeOwnership,
+} from "../../../../src/model/state/admission/owners.ts";
 import { maxOwnedPerNamespace } from "../../../../src/model/state/admission/policies.ts";
-import type { Resource } from "../../../../src/model/state/admission/resource.ts";
+import { type Resource, resourceKey } from "../../../../src/model/state/admission/resource.ts";
+import { normalizeResource } from "../../../../src/model/state/admission/resource-uses.ts";
 import { maxOwners } from "../../../../src/model/state/fsm/apply-owners.ts";
 import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { ClusterStore, type Command, formatAuthor } from "../../../../src/model/state/index.ts";
 import { createSubmit } from "../../../../src/node/consensus/submit.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
+import { podsOf } from "../../../model/state/objects/frontend-builders.ts";
 import { AdmissionFixture, down, port, put, putSecret, volume } from "./fixture.ts";
 
 const web = (fields: Partial<TaskTemplate> = {}, more: Partial<ServiceSpec> = {}) =>
@@ -275,4 +281,37 @@ t.test("the table of owners is bounded, and never drops what is in use", async (
     [fixture.ownerOf("host a.example"), fixture.ownerOf("host h0")],
     ["blog", undefined],
   );
+});
+
+t.test("joining a network before its project is deployed does not take it", async (t) => {
+  const attachments = [{ key: "a", name: "blog_default", isExternal: true }];
+  const fixture = new AdmissionFixture().admin(
+    put(web({}, { namespace: "edge", network: { attachments } })),
+    put(site("blog")),
+  );
+  t.equal(fixture.ownerOf("network blog_default"), "blog");
+});
+
+t.test("only an image's name ends before its last colon", async (t) => {
+  const repository = { kind: "repository", name: "sftp:files.example:shop" } as const;
+  t.strictSame(normalizeResource(repository), repository);
+  t.equal(normalizeResource({ kind: "image", name: "shop-web:1" }).name, "shop-web");
+});
+
+t.test("a one-off, a pod and a name that differs by task claim no name", async (t) => {
+  const fixture = new AdmissionFixture().admin(
+    put(web({ hostname: "web{{.Task.Slot}}" })),
+    put(web({}, { name: "once", removedAtEnd: true })),
+  );
+  const pod = serviceSpec({ name: "pod", ...podsOf("pod") });
+  const claims = [...ownersOf(fixture.state).values(), ...newClaims(fixture.state, [pod])];
+  t.strictSame(claims.map(resourceKey), ["network shop_default", "dns shop_default/web"]);
+});
+
+t.test("below version 8, templates of any size are admitted, as in 0.3", async (t) => {
+  const entries = Array.from({ length: 40 }, (_, i) => [`K${i}`, "{{.Service.Labels.a}}"]);
+  const labels = { a: "x".repeat(500_000) };
+  const command = put(web({ environment: Object.fromEntries(entries) }, { labels }));
+  t.equal(new AdmissionFixture(7).commit(command), "");
+  t.match(new AdmissionFixture(8).commit(command), /templates of this request exceeds/);
 });

@@ -165,3 +165,9 @@ t.test("an upgrade restricts the namespaces that have a deploy token", async (t)
   );
   t.strictSame(cluster.state.restrictedNamespaces, ["shop"]);
 });
+
+t.test("below version 8, a token's port records no restriction, as in 0.3", async (t) => {
+  const cluster = new AdmissionFixture(7);
+  t.equal(cluster.commit(publish({ published: 81 })), "");
+  t.equal(cluster.state.restrictedNamespaces, undefined);
+});
