@@ -1,15 +1,18 @@
 import { rmSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import t from "tap";
 import { backUpAllData } from "../../../src/features/backups/io/back-up-all.ts";
 import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
 import { backUpVolume } from "../../../src/features/backups/io/backup-requests.ts";
 import { resolveHostPath } from "../../../src/features/backups/io/host-paths.ts";
-import { runMaintenance } from "../../../src/features/backups/io/maintain.ts";
+import { maintainRepository, runMaintenance } from "../../../src/features/backups/io/maintain.ts";
+import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
 import { requireData } from "../../../src/features/backups/io/read-data.ts";
 import { updateStatus } from "../../../src/features/backups/io/record-status.ts";
+import { startBackups } from "../../../src/features/backups/io/start-backups.ts";
 import { repositoryUsers, retentionsOf } from "../../../src/features/backups/repository-users.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
-import { assert } from "../../../src/lib/index.ts";
+import { assert, Cell } from "../../../src/lib/index.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
@@ -136,4 +139,45 @@ t.test("nothing is deleted from a repository that is damaged or incomplete", asy
   restic.on("check", "true");
   t.equal(await maintain(), undefined);
   t.strictSame(restic.callsOf("forget"), [`forget ${backup.id}`]);
+});
+
+t.test("a node leaves the maintenance of the cluster's repository to the leader", async (t) => {
+  const { restic, backups, deps, world } = await createBackedUpNode(t);
+  await backups.backUp("data", options);
+  const before = restic.callsOf("");
+  await maintainRepository(deps, volumeBackups(world.state), options);
+  t.strictSame(restic.callsOf(""), before);
+});
+
+t.test("a request for lost data names the loss", async (t) => {
+  const { a, restic, backups, deps, world, settle, hostPath } = await createBackedUpNode(t);
+  const context = { ...deps, backups: serveBackups(deps, async () => backups) };
+  a.store.probe = async () => undefined;
+  for (const name of ["data", hostPath])
+    world.submit({ kind: "mark_storage", name, nodeId: a.id, isMissing: true });
+  settle();
+  const request = { ...options, params: { volume: "data" }, query: {}, body: {}, author: "" };
+  const loss = /has disappeared from a/;
+  await t.rejects(Array.fromAsync(backUpVolume(context, request)), loss);
+  const steps = await Array.fromAsync(backUpAllData(context, options));
+  const warnings = steps.flatMap(({ warning }) => warning ?? []);
+  matchWhole(t, warnings, [loss, loss]);
+  t.strictSame(restic.callsOf("backup"), []);
+});
+
+t.test("no schedule runs while backups are paused, or before the node has settled", async (t) => {
+  const { deps, world } = await createBackedUpNode(t);
+  const { clusterBackup } = world.state;
+  assert(clusterBackup, "the backup is configured");
+  const takeRuns = t.capture(NodeBackups.prototype, "runDue");
+  const runsWith = async (changed: Partial<typeof deps>) => {
+    const feature = startBackups({ ...deps, isSettled: new Cell(true), ...changed });
+    await nextTurn();
+    await feature[Symbol.asyncDispose]();
+    return takeRuns().length > 0;
+  };
+  const paused = { ...world.state, clusterBackup: { ...clusterBackup, isPaused: true as const } };
+  t.ok(await runsWith({}));
+  t.notOk(await runsWith({ state: new Cell(paused) }));
+  t.notOk(await runsWith({ isSettled: new Cell(false) }));
 });

@@ -127,3 +127,10 @@ t.test("the lineage tells apart the data that two nodes had at one path", async 
     node: { name: "b" },
   });
 });
+
+t.test("a host path that the cluster has no record of is restored only as a volume", async (t) => {
+  const world = arrange();
+  const request = { volume: "/srv/other", node: world.state.nodes.get(a) };
+  t.throws(() => chooseRestoreTarget(world, request), /no record of \/srv\/other on a/);
+  t.equal(chooseRestoreTarget(world, { ...request, as: "copy" }).node.id, a);
+});
