@@ -11,6 +11,7 @@ import { ApiError } from "../../../src/api/contract/problem.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { CheckStorageSupport } from "../../../src/features/backups/storage-support.ts";
 import { apiPathOf } from "../../../src/features/kubernetes/api/discovery.ts";
+import type { Interceptor } from "../../../src/features/kubernetes/api/router.ts";
 import { createKubernetesApi } from "../../../src/features/kubernetes/io/create-api.ts";
 import type { KubernetesDeps } from "../../../src/features/kubernetes/io/deps.ts";
 import { createResources } from "../../../src/features/kubernetes/io/resources.ts";
@@ -186,8 +187,12 @@ export class KubeHarness implements AsyncDisposable {
   }
 
   /** Serves the same cluster with caches of its own, as another node does. Returns the URL. */
-  async startOtherNode(deps: Partial<KubernetesDeps> = {}): Promise<string> {
-    return await this.#listen({ kubernetes: createKubernetesApi({ ...this.deps, ...deps }) });
+  async startOtherNode(
+    deps: Partial<KubernetesDeps> = {},
+    intercept?: Interceptor,
+  ): Promise<string> {
+    const kubernetes = createKubernetesApi({ ...this.deps, ...deps }, intercept);
+    return await this.#listen({ kubernetes });
   }
 
   sync(): void {
