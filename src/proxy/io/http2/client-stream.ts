@@ -62,10 +62,7 @@ export class ClientStream implements ExchangeClient {
     this.#head = formatRequestHead({ headers, fields, hasBody, makeSocketKey });
     this.#response = new StreamResponse(stream, this.#kind);
     floodDetector.recordPayload(this.#head.length);
-    stream.on("drain", () => {
-      this.#stalledSinceMs = undefined;
-      this.#exchange?.clientDrained();
-    });
+    stream.on("drain", this.#onDrain);
     if (!hasBody) return;
     stream.once("trailers", (_headers, _flags, trailers: FieldList = []) => {
       this.#trailers = trailers;
@@ -96,11 +93,13 @@ export class ClientStream implements ExchangeClient {
     else this.#dispatch(head, bytes);
   }
 
-  /** Aborts the exchange, as when the stream has closed. */
-  abort(status?: number): void {
-    const exchange = this.#exchange;
-    this.#exchange = undefined;
-    exchange?.abort(status);
+  /**
+   * Aborts the exchange, and detaches from the stream. Node.js keeps streams in a `Map`, so a closed
+   * one survives until a major GC (see `Slab`), and scavenges copy all that it still refers to.
+   */
+  streamClosed(): void {
+    this.#stream.off("drain", this.#onDrain);
+    this.#abort();
   }
 
   checkDeadline(nowMs: number): void {
@@ -108,7 +107,7 @@ export class ClientStream implements ExchangeClient {
     const timeoutMs = this.#stallTimeoutMs();
     this.#stalledSinceMs = timeoutMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
     if (timeoutMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < timeoutMs) return;
-    this.abort(408);
+    this.#abort(408);
     if (!this.hasResponded)
       this.#refuse(408, "Timed out waiting for the request body. Send the request again.");
     else if (stream.state.localClose) closeStream(stream);
@@ -147,6 +146,17 @@ export class ClientStream implements ExchangeClient {
     // Every tunnel ends this way.
     if (this.#kind === "websocket" && this.#isReading) this.exchangeEnded();
     else this.#refuse(status, message, fields);
+  }
+
+  readonly #onDrain = (): void => {
+    this.#stalledSinceMs = undefined;
+    this.#exchange?.clientDrained();
+  };
+
+  #abort(status?: number): void {
+    const exchange = this.#exchange;
+    this.#exchange = undefined;
+    exchange?.abort(status);
   }
 
   #dispatch(head: RequestHead, headBytes: Buffer): void {

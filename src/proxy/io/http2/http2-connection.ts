@@ -168,10 +168,10 @@ export class Http2Connection implements ServedConnection {
     );
     if (!stream.endAfterHeaders) coalesceSmallFrames(stream, this.#admitSmallFrame);
     const index = this.#streams.add(request);
-    stream.on("close", () => {
+    stream.once("close", () => {
       if (isExtra) limit.release();
       this.#streams.remove(request, index);
-      request.abort();
+      request.streamClosed();
       this.#onClosed(stream, request);
     });
     if (this.#unstarted.at(-1)?.isClosed) this.#rapidResets += 1;

@@ -93,5 +93,7 @@ export class StreamResponse {
     fields.push(":status", `${status}`);
     this.#body = new BodyWriter(this.#stream, body);
     this.#stream.respond(fields, { endStream: body.isEmpty, waitForTrailers: body.isChunked });
+    // The stream keeps this list for `sentHeaders`, and its slices would retain the whole response.
+    fields.length = 0;
   }
 }

@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { constants } from "node:http2";
+import { constants, type ServerHttp2Stream } from "node:http2";
 import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
@@ -356,3 +357,20 @@ t.test(
     });
   },
 );
+
+t.test("a closed stream retains neither its request nor its response", async (t) => {
+  const { session } = await startWithHttp1Replica(t, (_request, response) => response.end("ok"));
+  const closed = Promise.withResolvers<ServerHttp2Stream>();
+  const onCreated = (message: unknown) => {
+    const { stream } = message as { stream: ServerHttp2Stream };
+    stream.once("close", () => closed.resolve(stream));
+  };
+  subscribe("http2.server.stream.created", onCreated);
+  t.teardown(() => unsubscribe("http2.server.stream.created", onCreated));
+
+  t.has(await http2Request(session), { headers: { "content-length": "2" }, body: "ok" });
+  const stream = await closed.promise;
+  t.equal(stream.listenerCount("drain"), 0);
+  t.equal(stream.listenerCount("close"), 0);
+  t.same(Object.keys(stream.sentHeaders), []);
+});
