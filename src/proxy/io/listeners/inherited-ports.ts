@@ -15,8 +15,12 @@ export type InheritedPort = { readonly server: Server; readonly waiting: Socket[
 export async function inheritPorts(): Promise<Map<string, InheritedPort>> {
   const ports = new Map<string, InheritedPort>();
   const { promise, resolve } = Promise.withResolvers<void>();
-  const send = process.send?.bind(process);
-  if (send === undefined) return ports;
+  if (process.send === undefined) return ports;
+  // The daemon disconnects if this process is slow to start, which then binds the ports itself.
+  const send = (message: string) =>
+    process.send?.(message, (error: Error | null) => {
+      if (error) resolve();
+    });
   // A parent with no ports to hand over may not implement this exchange.
   const timer = setTimeout(resolve, handoverTimeoutMs);
   const onMessage = (message: Handover, handle: unknown) => {
