@@ -78,3 +78,14 @@ t.test("a move whose target goes down ends, and unlocks the volume", async (t) =
   t.equal(cluster.group.outcome?.error, "n2 went down.");
   t.equal(cluster.state.volumeLocks, undefined);
 });
+
+t.test("an automatic failover ends if the primary returns before the promotion", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.setStatus(n1, "failed");
+  cluster.plan(25_000);
+  t.ok(cluster.step("offer", { node: n2, snapshot: snapshot(1, 7) }));
+  cluster.setStatus(n1, "alive");
+  cluster.plan();
+  t.equal(cluster.group.primary, n1);
+  t.equal(cluster.group.outcome?.error, "The primary came back in time.");
+});

@@ -53,7 +53,7 @@ export class TestNode {
     this.#cluster = cluster;
     this.store = new MemoryPoolStore(id);
     this.state = new Cell(cluster.state);
-    this.replicator = this.#start();
+    this.replicator = startReplicator(this.deps);
   }
 
   get pool() {
@@ -96,7 +96,7 @@ export class TestNode {
   async restart(state?: ClusterState): Promise<void> {
     await this.replicator[Symbol.asyncDispose]();
     if (state) this.state.set(state);
-    this.replicator = this.#start();
+    this.replicator = startReplicator(this.deps);
   }
 
   #reach(id: NodeId): TestNode {
@@ -105,9 +105,9 @@ export class TestNode {
     return node;
   }
 
-  #start(): Replicator {
+  get deps(): Parameters<typeof startReplicator>[0] {
     const { id: self, state, store } = this;
-    return startReplicator({
+    return {
       self,
       state,
       store,
@@ -139,7 +139,7 @@ export class TestNode {
           await node.replicator.standby.transfer(self, request, ...call);
         },
       },
-    });
+    };
   }
 }
 

@@ -2,8 +2,9 @@
 
 import t from "tap";
 import { PoolError } from "../../../../src/features/replication/pool.ts";
+import { LocalCopy } from "../../../../src/features/replication/replicator/local-copy.ts";
 import { refOf } from "../../../../src/features/replication/replicator/rules.ts";
-import { assert } from "../../../../src/lib/index.ts";
+import { assert, Cell } from "../../../../src/lib/index.ts";
 import { snapshotName } from "../../../../src/model/state/replication/groups.ts";
 import { n1, n2, n3 } from "../planner/planned-cluster.ts";
 import { options, protectedCluster, TestCluster } from "./cluster.ts";
@@ -162,4 +163,30 @@ t.test("a standby answers only its primary, and needs the base of a transfer", a
   const request = { group: id, epoch: 1, snapshot, base: "deleted" };
   const stream = a.pool.send(snapshot, undefined, options);
   await t.rejects(standby.transfer(n1, request, stream, options), /no longer has the base/);
+});
+
+t.test("only a candidate offers a snapshot, and only once", async (t) => {
+  const { cluster, clock } = await protectedCluster(t, [n2, n3]);
+  const offering: string[] = [];
+  cluster.beforeSubmit = (command) => {
+    if (command.kind === "update_volume_group" && command.change.kind === "offer")
+      offering.push(command.change.node);
+  };
+  await cluster.begin({ kind: "failover", candidates: [n2] });
+  await clock.advance(10_000);
+  t.strictSame(offering, [n2]);
+});
+
+t.test("a snapshot whose deletion has begun cannot be pinned", async (t) => {
+  const { clock, id, a } = await protectedCluster(t, []);
+  const snapshot = await a.replicator.takeSnapshot(id, options);
+  await a.replicator[Symbol.asyncDispose]();
+  const copy = new LocalCopy(a.deps, id, new Cell(true));
+  const disk = Promise.withResolvers<void>();
+  a.store.beforeChange = () => disk.promise;
+  const pruning = copy.prune(() => [snapshot], options);
+  await clock.advance(0);
+  t.throws(() => copy.pin(a.pool, snapshot), { code: "not_found" });
+  disk.resolve();
+  await pruning;
 });
