@@ -15,6 +15,7 @@ import {
   recordNameOf,
   usesOfVolume,
 } from "../../model/state/index.ts";
+import { describeUnschedulable } from "../../model/state/scheduling/schedulability.ts";
 
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
@@ -55,9 +56,10 @@ export function explainUnusedImport(
       if (unmet)
         return `a service that uses ${volume} may not run on ${node}: ${describeUnmetConstraint(unmet, known)}. Change that, or copy the volume to another node`;
     }
-    return target.eligibility === "active"
+    const closed = describeUnschedulable(target);
+    return closed === undefined
       ? undefined
-      : `${node} is draining, so no task starts on the import. Resume the node, or copy the volume to another`;
+      : `${node} is ${closed}, so no task starts on the import. Resume the node, or copy the volume to another`;
   }
   const replaced = locations.find(({ replacement }) => replacement === target.id);
   const [name, ...others] = new Set(

@@ -70,6 +70,15 @@ t.test("a copy stops the task, and restarts it on the target", async (t) => {
   );
 });
 
+t.test("a copy to a cordoned node is refused, since the task could not follow", async (t) => {
+  const fixture = await createVolumeFixture(t);
+  const { world, b, settle } = fixture;
+  world.submit({ kind: "cordon_node", nodeId: b.id, isCordoned: true });
+  settle();
+  await t.rejects(copy(fixture), /b is cordoned/);
+  t.strictSame(world.perNode(), { a: 1 });
+});
+
 t.test("a failed copy leaves the task on its node and records an event", async (t) => {
   const faults: Record<string, (fixture: VolumeFixture, client: AbortController) => void> = {
     "cannot be reached": ({ hub, b, c }) => hub.cut(b.id, c.id),

@@ -22,6 +22,8 @@ import {
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
+import { describeUnschedulable } from "../../../model/state/scheduling/schedulability.ts";
+import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { isLeftoverCopy } from "../deletion.ts";
 import { bindingsMovingWith, type StorageBinding } from "../storage-move.ts";
 import {
@@ -290,8 +292,10 @@ function checkTargetFree(
 }
 
 function checkCapacity(context: VolumeContext, to: ClusterNode, incoming: readonly Task[]): void {
-  if (to.eligibility !== "active")
-    throw conflict(`${to.name} is draining and accepts no tasks. Choose another node.`);
+  const closed = isShuttingDown(to) ? "shutting down" : describeUnschedulable(to);
+  // Data that no task uses may be put on a cordoned node in advance.
+  if (closed !== undefined && (closed !== "cordoned" || incoming.length > 0))
+    throw conflict(`${to.name} is ${closed} and accepts no tasks. Choose another node.`);
   const state = context.state.get();
   const capacity = context.observations.get().reports.get(to.id)?.capacity;
   const existing = state.tasks

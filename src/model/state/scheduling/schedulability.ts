@@ -16,3 +16,9 @@ export function schedulabilityCommands(
     commands.push({ kind: "cordon_node", nodeId, isCordoned: false });
   return commands;
 }
+
+/** Says why an operator has closed the node to new tasks, if so. */
+export function describeUnschedulable(node: ClusterNode): "draining" | "cordoned" | undefined {
+  if (node.eligibility !== "active") return "draining";
+  return node.isCordoned ? "cordoned" : undefined;
+}
