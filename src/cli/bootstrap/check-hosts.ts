@@ -48,7 +48,7 @@ export function checkHost(host: Host, request: AddRequest, findings: Findings): 
   if (host.isRemoved)
     findings.refuse(
       url,
-      `It was removed from its cluster. To add it as a new node, move ${host.dataDirectory} away.`,
+      `It was removed from its cluster. To add it as a new node, move ${host.dataDirectory} away, except for skein-pools.`,
     );
   if (!host.hasBtrfs) findings.warn(url, "The kernel lacks btrfs, which replicated volumes need.");
   checkPackages(host, request.flags.installMissing === true, findings);

@@ -133,7 +133,9 @@ export async function uninstall(
   session.print(pools.paths.map((path) => `Kept: pool ${path}\n`).join(""));
   if (resources !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
-    session.print(`Before this host joins a cluster again, move ${paths.data} away.\n`);
+    session.print(
+      `Before this host joins a cluster again, move ${paths.data} away, except for skein-pools.\n`,
+    );
   if (member && paths.data !== systemDataDirectory)
     session.print(`A later --purge finds its volumes and images by --data-dir ${paths.data}\n`);
 }

@@ -24,7 +24,7 @@ export function assertLogNotLost(
   if (!isEmpty || !existsSync(join(dataDirectory, markerName))) return;
   throw new CodedError(
     "corrupt_log",
-    `The Raft log in ${dataDirectory} is missing. Restore the directory, or move it away and join again with a new name (--name) and a new token.`,
+    `The Raft log in ${dataDirectory} is missing. Restore the directory, or move it away, except for skein-pools, and join again with a new name (--name) and a new token.`,
   );
 }
 

@@ -124,7 +124,7 @@ export function assertSameCluster(settings: Settings, saved: Credentials): void 
   if (clusterId === undefined || clusterId === saved.clusterId) return;
   throw new SettingsError(
     "usage",
-    `${dataDirectory} belongs to a member of cluster ${saved.clusterId}, but the token is for cluster ${clusterId}. To join that cluster, move the directory away first.`,
+    `${dataDirectory} belongs to a member of cluster ${saved.clusterId}, but the token is for cluster ${clusterId}. To join that cluster, first move the directory away, except for skein-pools.`,
   );
 }
 

@@ -10,7 +10,7 @@ const markerName = "removed";
 export function removedError(dataDirectory: string, by: string): NetworkError {
   return new NetworkError(
     "not_admitted",
-    `This node was removed from its cluster, according to ${by}, and its state is out of date. To rejoin as a new member: move ${dataDirectory} away, then install or start it with --join and a new token.`,
+    `This node was removed from its cluster, according to ${by}, and its state is out of date. To rejoin as a new member: move ${dataDirectory} away, except for skein-pools, then install or start it with --join and a new token.`,
   );
 }
 

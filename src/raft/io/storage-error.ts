@@ -24,7 +24,7 @@ export function corruptLogError(
   options?: ErrorOptions,
 ): StorageError {
   const remedy =
-    "This node cannot recover from it. Move its data directory away and join the cluster " +
+    "This node cannot recover from it. Move its data directory away, except for skein-pools, and join the cluster " +
     "again under a new name (skein daemon --name NEW --join ADDRESS --token TOKEN).";
   const message = `The Raft log is corrupt: ${path} at offset ${offset}: ${problem}. ${remedy}`;
   return new StorageError("corrupt_log", message, options);

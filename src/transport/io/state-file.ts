@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { CodedError } from "../../lib/index.ts";
 
 const rejoinRemedy =
-  "Restore the file, or move the whole data directory away and join again under a new name (--name), with a new token.";
+  "Restore the file, or move the data directory away, except for skein-pools, and join again under a new name (--name), with a new token.";
 
 /** Reads and parses a file. @throws CodedError `damaged_file`, with the path and a remedy. */
 export function readStateFile<Value>(
