@@ -156,6 +156,7 @@ async function run({ directory, index, members, httpPort }: RaftNodeConfig, sign
       transport,
       timing: raftTimings.lan,
       bootstrap: index === 0,
+      usesProposeMessages: () => true,
       onFatal,
     }),
   );

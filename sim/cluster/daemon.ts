@@ -154,6 +154,7 @@ export async function startSimDaemon(
     logger,
     timing: timing.raft,
     bootstrap: isFirst,
+    usesProposeMessages: () => true,
     extraSources: () => [...members()],
     knownHead,
     snapshots: timing.snapshots,

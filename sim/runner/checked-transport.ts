@@ -144,6 +144,7 @@ function describe(message: PeerMessage): string {
   switch (message.kind) {
     case "snapshot_offer":
       return `${message.kind} term ${message.term} of ${message.meta.index}.${message.meta.term}`;
+    case "propose":
     case "read_request":
     case "read_answer":
       return `${message.kind} ${message.round}`;

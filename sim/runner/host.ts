@@ -199,6 +199,7 @@ export class RunnerHost {
       logger: this.#logger(),
       timing,
       bootstrap: isFirst,
+      usesProposeMessages: () => true,
       extraSources: this.#others,
       knownHead,
       snapshots,

@@ -6,6 +6,7 @@ import { parseConfiguration } from "./configuration.ts";
 import { assertEntriesContiguous, entryToWire, parseEntries } from "./entry-codec.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { PeerMessage } from "./message.ts";
+import { forwardedProposalsSchema } from "./proposal.ts";
 import { malformedMessageError, RaftError } from "./raft-error.ts";
 
 /** The frame size limit of the peer network. */
@@ -65,6 +66,7 @@ const messageSchema = z.discriminatedUnion("kind", [
     bytes: natural,
   }),
   z.strictObject({ kind: z.literal("timeout_now"), term: position }),
+  forwardedProposalsSchema,
   z.strictObject({ kind: z.literal("read_request"), round: roundId }),
   z.strictObject({
     kind: z.literal("read_answer"),

@@ -119,10 +119,17 @@ export type ReadResponse = {
   readonly index: number | null;
 };
 
+/** Proposals for the leader. It has no response: the sender sees them in the log. */
+type ForwardedProposals = {
+  readonly kind: "propose";
+  readonly proposals: readonly Uint8Array[];
+};
+
 /** All messages on the wire: those of the core and those between runners. */
 export type PeerMessage =
   | Exclude<Message, SnapshotRequest>
   | SnapshotOffer
+  | ForwardedProposals
   | ReadRequest
   | ReadResponse;
 

@@ -51,8 +51,13 @@ const natural = z.int().nonnegative();
 /** An index or term that the log format can store. */
 const position = z.int().nonnegative().max(maxLogNumber);
 
+export const forwardedProposalsSchema = z.strictObject({
+  kind: z.literal("propose"),
+  proposals: z.array(bytes).max(maxForwarded),
+});
+
 const requestSchema = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("propose"), proposals: z.array(bytes).max(maxForwarded) }),
+  forwardedProposalsSchema,
   z.strictObject({ kind: z.literal("position") }),
   z.strictObject({
     kind: z.literal("snapshot_chunk"),

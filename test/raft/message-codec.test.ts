@@ -46,6 +46,7 @@ const messages: readonly PeerMessage[] = [
     bytes: 9,
   },
   { kind: "timeout_now", term: 4 },
+  { kind: "propose", proposals: [] },
   { kind: "read_request", round: "session:1" },
   { kind: "read_answer", round: "session:1", index: 9 },
   { kind: "read_answer", round: "session:2", index: null },

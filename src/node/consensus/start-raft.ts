@@ -2,6 +2,10 @@
 
 import { nodeId, type ReadableCell } from "../../lib/index.ts";
 import {
+  clusterVersionOf,
+  proposeMessagesMinVersion,
+} from "../../model/state/fsm/cluster-version.ts";
+import {
   createPeerTransport,
   type LogStorage,
   type RaftRunner,
@@ -48,6 +52,7 @@ export async function startNodeRaft(
       const nodes = state.get().nodes;
       return nodes.size > 0 ? [...nodes.keys()] : seeds;
     },
+    usesProposeMessages: () => clusterVersionOf(state.get()) >= proposeMessagesMinVersion,
     knownHead,
     onFatal,
   });

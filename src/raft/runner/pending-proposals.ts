@@ -16,6 +16,8 @@ import type { ProposeOptions } from "./runner-contract.ts";
 export const maxPendingProposals = 4_096;
 /** Ticks before a rejected or lost attempt is retried. */
 const retryTicks = 1;
+/** A larger batch gets a request of its own, so that it does not delay votes and acknowledgements. */
+const maxMessageBytes = 16 * 2 ** 10;
 
 /** A leader and its term. When either changes, proposals sent earlier may be lost. */
 export type Leadership = { readonly leader: NodeId; readonly term: number };
@@ -28,18 +30,23 @@ type Pending = {
   readonly reject: (error: unknown) => void;
   sentUnder: Leadership | undefined;
   notBeforeTick: number;
+  /** If it was last sent in a message, the tick at which that counts as lost. */
+  lostAtTick: number | undefined;
 };
 
 export type PendingProposalsOptions = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** Ticks after which an unanswered forwarding request is retried. */
+  /** Ticks after which an unanswered forwarding request or message is retried. */
   readonly responseTimeoutTicks: number;
   /** Unique per process across the cluster. */
   readonly session: string;
   readonly propose: (encoded: readonly Uint8Array[]) => ProposeResult;
   readonly request: (to: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>;
+  readonly usesMessages: () => boolean;
+  /** Sends a message on the open Raft stream, which is far cheaper than a request. */
+  readonly send: (to: NodeId, encoded: readonly Uint8Array[]) => void;
   /** Schedules a `flush`. */
   readonly wake: () => void;
 };
@@ -98,6 +105,7 @@ export class PendingProposals {
       reject,
       sentUnder: undefined,
       notBeforeTick: 0,
+      lostAtTick: undefined,
     });
     const abort = () => this.#fail(id, signal.reason);
     signal.addEventListener("abort", abort, { once: true });
@@ -128,8 +136,12 @@ export class PendingProposals {
         notBeforeTick <= this.#tick && !isSameLeadership(sentUnder, leadership),
     );
     for (const batch of splitIntoBatches(due)) {
-      for (const proposal of batch) proposal.sentUnder = leadership;
+      for (const proposal of batch) {
+        proposal.sentUnder = leadership;
+        proposal.lostAtTick = undefined;
+      }
       if (leadership.leader === this.#options.self) this.#append(batch);
+      else if (this.#fitsMessage(batch)) this.#send(batch, leadership);
       else void this.#forward(batch, leadership);
     }
   }
@@ -137,6 +149,7 @@ export class PendingProposals {
   /** Fails proposals that have timed out, or all of them after a long time without a leader. */
   tick({ isLeaderless }: { readonly isLeaderless: boolean }): void {
     this.#tick += 1;
+    this.#retry([...this.#pending.values()].filter(({ lostAtTick }) => lostAtTick === this.#tick));
     const now = this.#options.clock.monotonic();
     for (const { id, deadlineMs } of [...this.#pending.values()]) {
       if (isLeaderless) this.#fail(id, noQuorumError("no leader can be found"));
@@ -163,6 +176,22 @@ export class PendingProposals {
   #append(batch: readonly Pending[]): void {
     const result = this.#options.propose(batch.map(({ encoded }) => encoded));
     if (result.kind === "dropped") this.#retry(batch);
+  }
+
+  /** A retry uses a request, whose response tells a slow commit from a loss or a refusal. */
+  #fitsMessage(batch: readonly Pending[]): boolean {
+    const isRetry = batch.some(({ notBeforeTick }) => notBeforeTick > 0);
+    const bytes = batch.reduce((sum, { encoded }) => sum + encoded.byteLength, 0);
+    return !isRetry && bytes <= maxMessageBytes && this.#options.usesMessages();
+  }
+
+  #send(batch: readonly Pending[], { leader }: Leadership): void {
+    const { send, responseTimeoutTicks } = this.#options;
+    for (const proposal of batch) proposal.lostAtTick = this.#tick + responseTimeoutTicks;
+    send(
+      leader,
+      batch.map(({ encoded }) => encoded),
+    );
   }
 
   async #forward(batch: readonly Pending[], leadership: Leadership): Promise<void> {

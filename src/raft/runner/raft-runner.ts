@@ -168,6 +168,8 @@ class Runner implements RaftRunner {
       timeoutMs: proposalTimeoutMs,
       responseTimeoutTicks: timing.electionTicks,
       session: randomName(random, 16),
+      usesMessages: options.usesProposeMessages ?? (() => false),
+      send: (to, proposals) => transport.send(to, [{ kind: "propose", proposals }]),
       propose: (encoded) => this.#raft.propose(encoded),
       wake: () => this.#wake(),
     });
@@ -487,6 +489,9 @@ class Runner implements RaftRunner {
     switch (message.kind) {
       case "snapshot_offer":
         this.#handleSnapshotOffer(from, message);
+        break;
+      case "propose":
+        this.#appendForwarded(from, message.proposals);
         break;
       case "read_request":
         this.#reads.handleRequest(from, message);

@@ -22,7 +22,11 @@ const [leading, following] = [
 const respondWith = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
 
 /** Creates the pending proposals of node `a`. */
-function start({ respond = respondWith("accepted"), isDropped = false } = {}) {
+function start({
+  respond = respondWith("accepted"),
+  isDropped = false,
+  usesMessages = false,
+} = {}) {
   const clock = new VirtualClock();
   const sent: string[] = [];
   const requests: AbortSignal[] = [];
@@ -46,6 +50,8 @@ function start({ respond = respondWith("accepted"), isDropped = false } = {}) {
       requests.push(signal);
       return respond();
     },
+    usesMessages: () => usesMessages,
+    send: (to, encoded) => record(`message to ${to}`, encoded),
     wake: () => undefined,
   };
   const pending = new PendingProposals(options);
@@ -164,5 +170,22 @@ t.test(
       for (const id of "yz") propose({ id }, half);
       t.strictSame(await flush(following), expected);
     }
+  },
+);
+
+t.test(
+  "a small proposal goes to each leader in a message, and after a loss in a request",
+  async (t) => {
+    const { propose, flush, tick } = start({ usesMessages: true });
+    propose();
+    t.strictSame(await flush({ leader: c, term: 0 }), [`message to ${c} s:1`]);
+    tick();
+    t.strictSame(await flush(following), [`message to ${b} s:1`]);
+    for (const expected of [[], [], [`${b} s:1`], [], [], [], []]) {
+      tick();
+      t.strictSame(await flush(following), expected);
+    }
+    propose({}, 20_000);
+    t.strictSame(await flush(following), [`${b} s:2`], "a large one goes in a request");
   },
 );

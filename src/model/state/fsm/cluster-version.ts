@@ -51,6 +51,8 @@ export const acmeExtensionsMinVersion = 7;
 export const alertsMinVersion = 8;
 /** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
 export const acksMinVersion = 7;
+/** Small proposals reach the leader on the Raft stream. */
+export const proposeMessagesMinVersion = 8;
 /** The history notes changes of the container ports behind published ports and routes. */
 export const portTargetsMinVersion = 8;
 /** An eviction spares the last serving replica of a Compose service. */
