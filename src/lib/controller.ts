@@ -58,6 +58,8 @@ export function startController(options: ControllerOptions): Controller {
 }
 
 const retryInitialMs = 100;
+/** Shared, because an abort without a reason captures a stack trace each time. */
+const timerCancelled = new Error("The timer was cancelled.");
 
 class RunningController implements Controller {
   readonly #options: ControllerOptions;
@@ -111,7 +113,7 @@ class RunningController implements Controller {
   }
 
   #cancelTimer(): void {
-    this.#timer?.abort();
+    this.#timer?.abort(timerCancelled);
     this.#timer = undefined;
   }
 

@@ -71,7 +71,18 @@ export class AckTable implements Disposable {
       else if (!sameValue(merged, draft.get(node))) draft.set(node, merged);
     }
     const reports = draft.finish();
-    if (reports !== before.reports || members !== before.members)
+    if (members !== before.members || differsBeyondLogIndex(before.reports, reports))
       this.#observations.set({ members, reports });
+    else if (reports !== before.reports) this.#observations.setQuietly({ members, reports });
   }
+}
+
+/** Renewals advance only a node's log index, which its readers poll. They must wake no planner. */
+function differsBeyondLogIndex(
+  left: Observations["reports"],
+  right: Observations["reports"],
+): boolean {
+  return diffMaps(left, right).some(
+    ({ before, after }) => !sameValue({ ...before, logIndex: 0 }, { ...after, logIndex: 0 }),
+  );
 }

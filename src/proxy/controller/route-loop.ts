@@ -87,7 +87,7 @@ const problemRecheckMs = 1_500;
 const resyncMs = 10_000;
 
 export type RouteLoop = AsyncDisposable & {
-  /** Index of the cluster state whose routes this node's proxy has confirmed. */
+  /** Index of the cluster state whose routes this node's proxy has confirmed, apart from renewals. */
   readonly routesIndex: ReadableCell<number>;
   /** New tasks of rollouts that are not serving as of the confirmed table. */
   readonly awaited: ReadableCell<readonly TaskId[]>;
@@ -114,6 +114,11 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   /** The slices that remain of the current full pass. */
   let resyncSlices: (readonly ServiceKey[])[] = [];
   let resyncAtMs = clock.monotonic() + resyncMs;
+  /** Leaves out quiet changes, since confirming them would wake the leader's planners. */
+  let changedIndex = state.get().index;
+  const unsubscribe = state.subscribe(() => {
+    changedIndex = state.get().index;
+  });
 
   function takeResyncSlice(inputs: RoutingInputs): readonly ServiceKey[] | undefined {
     if (clock.monotonic() < resyncAtMs) return undefined;
@@ -157,6 +162,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     const routeUsers = options.routeUsers?.get();
     if (options.routeUsers && routeUsers === undefined) return;
     const { previous } = proxy;
+    const plannedIndex = changedIndex;
     const inputs = {
       state: state.get(),
       observations: observations.get(),
@@ -177,7 +183,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     await syncProxy({ signal });
     const notServing = listAwaitedTasks(inputs.state, inputs.observations);
     if (!sameValue(notServing, awaited.get())) awaited.set(notServing);
-    routesIndex.set(inputs.state.index);
+    routesIndex.set(plannedIndex);
     gate?.confirmed.set(inputs.starting);
   }
 
@@ -206,6 +212,9 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     routesIndex,
     awaited,
     problems,
-    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => {
+      unsubscribe();
+      return controller[Symbol.asyncDispose]();
+    },
   };
 }

@@ -273,3 +273,17 @@ t.test("any node gets the current load from the leader, or else the gossiped one
   hub.cut(idOf(2), idOf(0));
   t.strictSame(await read(), usage);
 });
+
+t.test("entries that advance only the log index wake nobody on the leader", async (t) => {
+  const { clock, node, nodes, reportOf } = await startCluster(t);
+  let wakeups = 0;
+  node(0).observations.subscribe(() => {
+    wakeups += 1;
+  });
+  for (const { log } of nodes) log.set({ ...log.get(), appliedIndex: 9 });
+  await clock.advance(4_000);
+  t.strictSame([reportOf(4)?.logIndex, wakeups], [9, 0]);
+  node(4).routesIndex.set(9);
+  await clock.advance(4_000);
+  t.equal(wakeups, 1);
+});

@@ -79,3 +79,19 @@ t.test("the periodic pass corrects a missed change, a slice at a time", async (t
     [1_000, 500, 0],
   );
 });
+
+t.test("a pass after a renewal confirms no new index", async (t) => {
+  const state = new Cell<ClusterState>({ ...clusterOf("n1"), index: 1 });
+  await using routes = startRouteLoop({
+    self: nodeId("n1"),
+    state,
+    observations: new Cell(noObservations),
+    proxy: { setTable: async () => ({ problems: [] }), problems: async () => [] },
+    isReady: new Cell(true),
+    clock,
+    logger: silentLogger,
+  });
+  state.set({ ...state.get(), index: 2 });
+  state.setQuietly({ ...state.get(), index: 3 });
+  t.equal(await whenCell(routes.routesIndex, (index) => index > 0, { signal }), 2);
+});
