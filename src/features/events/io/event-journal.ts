@@ -10,7 +10,7 @@ import {
   type NodeId,
   type ReadableCell,
 } from "../../../lib/index.ts";
-import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
+import { syncDirectory } from "../../../lib/io/atomic-file.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "../event.ts";
 import {
   defaultJournalLimits,
@@ -242,15 +242,16 @@ export class EventJournal implements AsyncDisposable {
 
   async #append(batch: readonly QueuedLine[]): Promise<void> {
     const file = this.#current();
-    this.#handle ??= await open(this.#pathOf(file.number), "a", 0o600);
+    const { isDurable, directory } = this.#options;
+    if (this.#handle === undefined) {
+      this.#handle = await open(this.#pathOf(file.number), "a", 0o600);
+      if (isDurable) await syncDirectory(directory);
+    }
     const text = batch.map(({ line }) => line).join("");
     await this.#handle.appendFile(text);
     file.bytes += Buffer.byteLength(text);
     for (const { atMs } of batch) if (atMs !== undefined) countEvent(file, atMs);
-    if (this.#options.isDurable && batch.some(({ atMs }) => atMs !== undefined)) {
-      await syncEntries([this.#pathOf(file.number)]);
-      await syncDirectory(this.#options.directory);
-    }
+    if (isDurable && batch.some(({ atMs }) => atMs !== undefined)) await this.#handle.sync();
     if (file.bytes >= this.#limits.fileBytes) await this.#rotate(file.number + 1);
   }
 
