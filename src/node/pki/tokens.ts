@@ -44,8 +44,19 @@ function matchesSecret(token: Token, secretHash: string): boolean {
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-function isValidProof({ id, publicKey }: Token, given: string, nodeId: string): boolean {
-  return publicKey !== undefined && verifyTokenProof(publicKey, { tokenId: id, nodeId }, given);
+/** Each token's last valid proof. A client repeats it in every request, and verifying it is slow. */
+const verifiedProofs = new WeakMap<Token, { readonly nodeId: string; readonly hash: string }>();
+
+function isValidProof(token: Token, given: string, nodeId: string): boolean {
+  const { id, publicKey } = token;
+  if (publicKey === undefined) return false;
+  // The time to compare hashes reveals nothing about the proof.
+  const hash = hashSecret(given);
+  const verified = verifiedProofs.get(token);
+  if (verified?.nodeId === nodeId && verified.hash === hash) return true;
+  const isValid = verifyTokenProof(publicKey, { tokenId: id, nodeId }, given);
+  if (isValid) verifiedProofs.set(token, { nodeId, hash });
+  return isValid;
 }
 
 /** Returns why a node may not join with this token, or undefined if it may. */

@@ -59,6 +59,9 @@ t.test("a proof of a token is valid only for the node that it was made for", asy
   );
   t.match(at(n1, stored.publicKey ?? ""), /not known/);
   t.equal(at(n2, secret), undefined, "older clients send the secret itself");
+  t.equal(at(n1, proof), undefined, "the proof can be repeated");
+  state.tokens.delete(stored.id);
+  t.match(at(n1, proof), /not known/, "but not after the token is revoked");
   const older = generateTokenSecret({ isKey: false });
   t.equal(older.stored.publicKey, undefined);
 });
