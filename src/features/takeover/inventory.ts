@@ -73,8 +73,11 @@ export async function takeInventory(
     const { isEmpty = false, shareId } = found;
     storage.push({ name, isEmpty, ...(shareId && { shareId }) });
   }
+  const anonymous = volumes.filter(
+    (each) => isAnonymousVolume(each) && !(containerLabels.clusterId in each.labels),
+  );
   // The engine does not label the volumes that it creates for the image of a task.
-  const users = await store.users(options);
+  const users = anonymous.length > 0 ? await store.users(options) : [];
   const attached = new Set([...all.flatMap(sourcesOf), ...users.map(({ volume }) => volume)]);
   const hasPaths = sources.some((source) => source.startsWith("/"));
   const remapsUsers = hasPaths && (await runtime.info(options)).remappedRoot !== undefined;
@@ -85,8 +88,7 @@ export async function takeInventory(
     composeVolumes: volumes
       .filter(({ labels }) => labels[composeLabels.project] === project)
       .map(({ name }) => name),
-    unattached: volumes
-      .filter((each) => isAnonymousVolume(each) && !(containerLabels.clusterId in each.labels))
+    unattached: anonymous
       .map(({ name }) => name)
       .filter((name) => !attached.has(name))
       .slice(0, maxUnattached),

@@ -1,7 +1,6 @@
 // Inspects a project's relative mount sources, so that the planner can sync them or use them in
 // place.
 
-import { execFile } from "node:child_process";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, relative } from "node:path";
 import { promisify } from "node:util";
@@ -101,6 +100,8 @@ async function classify(
   const [cwd, name] = kind === "file" ? [dirname(real), basename(real)] : [real, "."];
   // A container may have written a repository here, whose configuration must not run a program.
   const args = ["-c", "core.fsmonitor=", "--literal-pathspecs", "ls-files", "-z", "--", name];
+  // Loaded here, because every deploy imports this module.
+  const { execFile } = await import("node:child_process");
   try {
     const { stdout } = await promisify(execFile)("git", args, { cwd, env: environment, signal });
     return stdout
