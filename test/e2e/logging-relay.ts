@@ -40,6 +40,7 @@ export async function startLoggingRelay(path: string, socketPath: string) {
         response
           .on("error", () => undefined)
           .pipe(reply.writeHead(response.statusCode ?? 0, response.headers));
+        reply.flushHeaders();
       },
     );
     outgoing.on("error", () => reply.destroy());

@@ -1,0 +1,124 @@
+// Counts the work of one small deploy. Users wait for each step, so a new one needs a good reason.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { capture, DemoNode } from "../../../scripts/demo/cluster.ts";
+import { buildPackage } from "../../../scripts/package.ts";
+import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
+import type { RouteResponse, TaskView } from "../../../src/api/contract/index.ts";
+import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { shortDirectory } from "../directory.ts";
+import { type Exchange, startLoggingRelay } from "../logging-relay.ts";
+import { shell, whyNoNode } from "../one-node.ts";
+import { until } from "../process-cluster.ts";
+
+const maxLoadedFiles = 45;
+const inspectImage = "images/ID/json";
+
+/** A Node option that appends the URL of each loaded file to `path`. */
+function traceLoadsTo(path: string): string {
+  const script = `
+    import { appendFileSync } from "node:fs";
+    import { registerHooks } from "node:module";
+    registerHooks({ load(url, context, next) {
+      if (url.startsWith("file:")) appendFileSync(${JSON.stringify(path)}, url + " ");
+      return next(url, context);
+    } });`;
+  return `--import=data:text/javascript,${encodeURIComponent(script)}`;
+}
+
+/** The calls up to the container's start, without those that depend on a timer. */
+function listEngineCalls(exchanges: readonly Exchange[]): string[] {
+  const calls = exchanges
+    .filter(({ url }) => !url.searchParams.get("filters")?.includes("skein.node"))
+    .map(({ url }) => url.pathname.replace(/^\/v[\d.]+\//, "").replace(/\/.+\//, "/ID/"))
+    .filter((call) => !["images/json", "info", "_ping"].includes(call));
+  return calls.slice(
+    calls.findIndex((call) => call !== inspectImage),
+    calls.indexOf("containers/ID/start") + 1,
+  );
+}
+
+t.test(
+  "the cost of deploying one replica",
+  { skip: await whyNoNode(), timeout: 300_000 },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const skein = process.env["SKEIN_BUNDLED"] ?? (await buildPackage(directory));
+    const engineSocket = join(directory, "engine.sock");
+    using engine = await startLoggingRelay(
+      engineSocket,
+      engineSocketPath(process.env["DOCKER_HOST"]),
+    );
+    const program = ["env", `DOCKER_HOST=unix://${engineSocket}`, skein];
+    const node = new DemoNode({
+      name: "n1",
+      address: "127.0.150.1",
+      directory,
+      runtime: "docker",
+      program,
+    });
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => node.remove());
+    await node.start(undefined);
+    const apiSocket = join(directory, "api.sock");
+    using api = await startLoggingRelay(apiSocket, node.socketPath);
+    const readLogIndex = async () =>
+      (await node.get<RouteResponse<"getNode">>("/v1/nodes/n1"))?.logIndex ?? 0;
+
+    async function deploy(name: string) {
+      const file = join(directory, "compose.yaml");
+      const loads = join(directory, `${name}.loads`);
+      const web = { image: testImage, stop_grace_period: "1s", ...shell("sleep 600") };
+      writeFileSync(file, JSON.stringify({ name, services: { web } }));
+      const indexBefore = await readLogIndex();
+      api.exchanges.length = 0;
+      engine.exchanges.length = 0;
+      cleanup.defer(async () => void (await node.skein("down", "-n", name)));
+      const env = { SKEIN_HOST: apiSocket, NODE_OPTIONS: traceLoadsTo(loads) };
+      t.has(await capture(skein, ["up", "-d", "-f", file], { env }), { status: 0 });
+      await until("the task runs", async () => {
+        const tasks = await node.get<TaskView[]>(`/v1/tasks?namespace=${name}`);
+        return tasks?.[0]?.status === "running";
+      });
+      return {
+        files: readFileSync(loads, "utf8").trim().split(" ").length,
+        requests: api.exchanges.map(({ method, url }) => `${method} ${url.pathname}`),
+        entries: (await readLogIndex()) - indexBefore,
+        engineCalls: listEngineCalls(engine.exchanges),
+      };
+    }
+
+    // The first deploy also pins the image, and overlaps with the node's start.
+    await deploy("first");
+    const { files, requests, entries, engineCalls } = await deploy("shop");
+    t.ok(files <= maxLoadedFiles, `the CLI loads ${files} files`);
+    t.strictSame(requests, [
+      "GET /v1/status",
+      "POST /v1/namespaces/shop/takeover/plan",
+      "POST /v1/services",
+      "GET /v1/namespaces/shop/blocked-ports",
+      "GET /v1/namespaces/shop/nameless",
+    ]);
+    t.equal(entries, 2, "one Raft entry has the service, and one its task");
+    // With anonymous volumes in the engine, the takeover plan also asks which containers use them.
+    const volumes = engine.exchanges.find(({ url }) => url.pathname.endsWith("/volumes"));
+    const volumeUsers = /"Name":"[0-9a-f]{64}"/.test(volumes?.received ?? "")
+      ? ["containers/json"]
+      : [];
+    t.strictSame(
+      engineCalls.filter((call) => call !== inspectImage).sort(),
+      [
+        "containers/json",
+        "volumes",
+        ...volumeUsers,
+        "containers/create",
+        "containers/ID/start",
+      ].sort(),
+    );
+    // Two pin the image and two precede the start. The periodic check of its copies may add one.
+    const inspections = engineCalls.filter((call) => call === inspectImage).length;
+    t.ok(inspections <= 5, `the image is inspected ${inspections} times`);
+  },
+);
