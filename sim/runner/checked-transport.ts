@@ -145,6 +145,7 @@ function describe(message: PeerMessage): string {
     case "snapshot_offer":
       return `${message.kind} term ${message.term} of ${message.meta.index}.${message.meta.term}`;
     case "propose":
+      return `${message.kind} ${message.proposals.length}`;
     case "read_request":
     case "read_answer":
       return `${message.kind} ${message.round}`;
