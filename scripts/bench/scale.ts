@@ -66,6 +66,8 @@ async function byTasks(options: BenchOptions): Promise<readonly Case[]> {
         compareWithLimit(`${name}, idle: ${part} CPU`, "% of a core", [idlePercent]),
       );
     }
+    for (const [work, stallMs] of Object.entries(result.rareStallsMs))
+      cases.push(compareWithLimit(`${name}, longest stall: ${work}`, "ms", stallMs, 100));
   }
   return cases;
 }

@@ -1,21 +1,17 @@
 // Measures what scaling one service costs a real leader and its proxy, among simulated nodes.
 
-import { once } from "node:events";
-import { mkdirSync, readFileSync } from "node:fs";
-import { connect } from "node:net";
-import { join, resolve } from "node:path";
-import { text } from "node:stream/consumers";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { root } from "../../run.ts";
 import { SimulatedCluster } from "../watch/simulated-cluster.ts";
-import { findProxy, ip, type MeasurementOptions, readCpuMs, sum } from "./measurement.ts";
+import { findProxy, ip, type MeasurementOptions, readCpuMs } from "./measurement.ts";
+import { startProbe, untilQuiet } from "./observe.ts";
+import { measureRareStalls } from "./rare-stalls.ts";
 
 /** Replicas per service, and tasks per node. */
 const replicas = 50;
 const changesPerRound = 3;
-/** A change has ended when leader and proxy use under a tenth of a core for this long. */
-const quietMs = 400;
-const quietTimeoutMs = 120_000;
 
 export async function measureLargeState(options: MeasurementOptions) {
   const { size, rounds, seconds, signal, log } = options;
@@ -58,7 +54,9 @@ export async function measureLargeState(options: MeasurementOptions) {
     stallMs: await stopProbe[part](),
   });
   const proxyKb = samples.map(({ kB }) => kB);
-  return { proxyKb, leader: await summarize("leader"), proxy: await summarize("proxy") };
+  const leader = await summarize("leader");
+  const proxy = await summarize("proxy");
+  return { proxyKb, leader, proxy, rareStallsMs: await measureRareStalls(cluster, options) };
 }
 
 function startCluster({ size, directory }: MeasurementOptions): Promise<SimulatedCluster> {
@@ -87,24 +85,4 @@ function startCluster({ size, directory }: MeasurementOptions): Promise<Simulate
 /** Returns what a process has read from all its sockets, pipes and files. */
 function readInputKb(pid: number): number {
   return Number(/^rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]) / 1_000;
-}
-
-async function untilQuiet(pids: readonly number[]): Promise<void> {
-  for (let waitedMs = 0; waitedMs < quietTimeoutMs; waitedMs += quietMs) {
-    const beforeMs = sum(pids.map(readCpuMs));
-    await sleep(quietMs);
-    const isRunnable = pids.some((pid) => readFileSync(`/proc/${pid}/stat`).includes(") R "));
-    if (!isRunnable && sum(pids.map(readCpuMs)) - beforeMs < quietMs / 10) return;
-  }
-  throw new Error(`The leader or its proxy is still busy after ${quietTimeoutMs / 1_000} s.`);
-}
-
-/** Starts `stall-probe.ts` in a process. The result stops it and returns the longest stall. */
-async function startProbe(pid: number, name: string): Promise<() => Promise<number>> {
-  const profiles = process.env["BENCH_PROFILES"];
-  if (profiles) mkdirSync(profiles, { recursive: true });
-  const socket = connect(`/run/stall-probe.${pid}`);
-  socket.write(profiles ? resolve(profiles, `${name}.cpuprofile`) : "\n");
-  await once(socket, "data");
-  return async () => Number(await text(socket.end()));
 }

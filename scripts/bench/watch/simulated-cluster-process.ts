@@ -68,6 +68,7 @@ const commands = {
   },
   restartOne: async () => gossip.restartOne(),
   replaceOne: () => gossip.replaceOne(),
+  padLog: (bytes: number) => gossip.padLog(bytes),
   /**
    * Simulates ten seconds at a time: all nodes report, ten containers restart, a task is replaced.
    */

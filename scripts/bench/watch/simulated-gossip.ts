@@ -164,6 +164,12 @@ export class SimulatedGossip implements Gossip {
     await this.#submit({ kind: "update_tasks", ...nothing, stop });
   }
 
+  /** Commits an entry that is no command, and returns the index of the latest state digest. */
+  async padLog(bytes: number): Promise<number> {
+    await this.#log.propose(new Uint8Array(bytes), { signal });
+    return this.#store.digest?.index ?? 0;
+  }
+
   #anyTask(): Task {
     const candidates = [...this.#store.state.get().tasks.values()].filter(shouldRun);
     const task = candidates[randomBelow(this.#random, candidates.length)];
