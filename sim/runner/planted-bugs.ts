@@ -115,8 +115,8 @@ const snapshots: readonly Draft[] = [
     name: "leaves the table of proposals out of its snapshot",
     seeds: 30,
     file: runner,
-    find: "const data = this.#applied.encode(",
-    replace: "const data = new AppliedProposals().encode(",
+    find: "const proposals = this.#applied.encode(",
+    replace: "const proposals = new AppliedProposals().encode(",
   },
   {
     name: "retains no entries before its snapshot",

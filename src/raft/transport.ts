@@ -1,4 +1,5 @@
 import type { Abortable, NodeId } from "../lib/index.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { PeerStream, TrafficClass } from "../transport/index.ts";
 import type { PeerMessage } from "./message.ts";
 
@@ -27,6 +28,8 @@ export interface RaftStateMachine {
   /** Called in order and at most once per index. Must not throw for bad input. */
   apply(entry: { readonly index: number; readonly term?: number; readonly data: Uint8Array }): void;
   snapshot(): Uint8Array;
+  /** Used instead of `snapshot`, one step per turn. Returns the first step's state, in parts. */
+  snapshotInSteps?(): Steps<readonly Uint8Array[]>;
   restore(snapshot: Uint8Array, index: number): void;
   /** Validates a received snapshot before it is stored. Throws if `restore` would. */
   check?(snapshot: Uint8Array): void;

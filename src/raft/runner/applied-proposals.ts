@@ -65,7 +65,7 @@ export class AppliedProposals {
     }
   }
 
-  /** Builds a snapshot from this table and the state machine's bytes. */
+  /** Builds a snapshot from this table and the state machine's bytes, which may also be appended. */
   encode(state: Uint8Array): Uint8Array {
     const ids = this.#order.slice(-maxAppliedProposals);
     const table = packr.pack([ids, ids.map((id) => this.#indexes.get(id) ?? 0)]);

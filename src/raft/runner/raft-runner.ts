@@ -12,6 +12,7 @@ import {
   whenCell,
   withTimeout,
 } from "../../lib/index.ts";
+import type { Steps } from "../../lib/steps.ts";
 import {
   allMembers,
   allVoters,
@@ -714,7 +715,28 @@ class Runner implements RaftRunner {
     this.#applyMsSinceSnapshot = 0;
     const configuration = this.#raft.configurationAt(appliedIndex);
     const meta: SnapshotMeta = { index: appliedIndex, term, configuration };
-    const data = this.#applied.encode(this.#options.stateMachine.snapshot());
+    const steps = this.#encodeSnapshot();
+    const nextTurn = this.#options.nextTurn ?? setImmediate;
+    const advance = () => {
+      if (this.#stop.signal.aborted) return;
+      const step = steps.next();
+      if (step.done) this.#saveSnapshot({ meta, data: step.value }, policy);
+      else nextTurn(() => this.#guard(advance));
+    };
+    advance();
+  }
+
+  *#encodeSnapshot(): Steps<Uint8Array> {
+    const { stateMachine } = this.#options;
+    // Encoded first, since more proposals may be applied between the steps.
+    const proposals = this.#applied.encode(new Uint8Array());
+    const parts = stateMachine.snapshotInSteps
+      ? yield* stateMachine.snapshotInSteps()
+      : [stateMachine.snapshot()];
+    return Buffer.concat([proposals, ...parts]);
+  }
+
+  #saveSnapshot({ meta, data }: Snapshot, policy: SnapshotPolicy): void {
     const { storage } = this.#options;
     this.#enqueueWrite(async () => {
       this.#isSnapshotting = false;

@@ -1,7 +1,11 @@
 import t from "tap";
+import { taskId } from "../../../src/lib/index.ts";
+import { finishSteps } from "../../../src/lib/steps.ts";
 import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
+import { packPieces, packr } from "../../../src/model/state/fsm/pack-pieces.ts";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { DigestChain } from "../../../src/model/state/fsm/state-digest.ts";
-import { ClusterStore, type Command } from "../../../src/model/state/index.ts";
+import { ClusterStore, type Command, emptyClusterState } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, task } from "../../builders.ts";
 
 const first: readonly Command[] = [
@@ -89,7 +93,8 @@ t.test("digestAt returns recent digests, and nothing for other indexes", async (
 /** A chain after entries of these sizes, starting at index 1, over a constant state. */
 function chainAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestChain {
   const chain = new DigestChain();
-  for (const [i, bytes] of sizes.entries()) chain.recordEntry({ index: i + 1, bytes }, () => state);
+  for (const [i, bytes] of sizes.entries())
+    chain.recordEntry({ index: i + 1, bytes }, () => [state]);
   return chain;
 }
 
@@ -118,6 +123,69 @@ t.test("the last 64 digests are kept", async (t) => {
 t.test("a snapshot without a digest starts a new chain", async (t) => {
   const chain = chainAfter([4_096, 7]);
   chain.restore(undefined);
-  t.strictSame(chain.store(), { bytesSince: 0, stateBytes: 0, last: undefined });
+  t.strictSame(finishSteps(chain.store()), { bytesSince: 0, stateBytes: 0, last: undefined });
   t.equal(chain.at(1), undefined);
+});
+
+t.test(
+  "a large state is hashed over several entries, with the same indexes and values",
+  async (t) => {
+    const pieces = Array.from({ length: 1_000 }, (_, number) => Buffer.alloc(1_000, number));
+    const entryBytes = 10_000;
+    const whole = new DigestChain();
+    const split = new DigestChain();
+    let read = 0;
+    function* readPieces() {
+      for (const piece of pieces) {
+        read += 1;
+        yield piece;
+      }
+    }
+    let mostRead = 0;
+    for (let index = 1; index <= 250; index += 1) {
+      read = 0;
+      whole.recordEntry({ index, bytes: entryBytes }, () => [Buffer.concat(pieces)]);
+      split.recordEntry({ index, bytes: entryBytes }, readPieces);
+      mostRead = Math.max(mostRead, read);
+      // A restart while the second digest is pending.
+      if (index === 102) split.restore(finishSteps(split.store()));
+    }
+    t.ok(mostRead < 300, `one entry read ${mostRead} pieces`);
+    t.equal(split.last?.index, 201);
+    t.strictSame(finishSteps(split.store()), finishSteps(whole.store()));
+  },
+);
+
+t.test("a snapshot in steps ignores the entries that are applied between them", async (t) => {
+  const entries = Array.from({ length: 40 }, (_, number) => ({
+    index: number + 2,
+    data: encodeCommand(tokenCommand(number)),
+  }));
+  const tasks = Array.from({ length: 8_000 }, (_, number) => task({ id: taskId(`t${number}`) }));
+  const state = { ...emptyClusterState, tasks: new Map(tasks.map((one) => [one.id, one])) };
+  const [idle, busy] = [new ClusterStore(), new ClusterStore()] as const;
+  for (const store of [idle, busy]) {
+    store.restore(encodeState(state), 1);
+    for (const entry of entries.slice(0, 35)) store.apply(entry);
+  }
+  t.equal(busy.digest, undefined, "the digest is pending");
+  const steps = busy.snapshotInSteps();
+  for (const entry of entries.slice(35)) {
+    t.notOk(steps.next().done);
+    busy.apply(entry);
+  }
+  const { digest } = decodeState(idle.snapshot());
+  t.type(digest?.last?.value, "number");
+  t.equal(
+    Buffer.compare(Buffer.concat(finishSteps(steps)), encodeState(idle.state.get(), digest)),
+    0,
+  );
+});
+
+t.test("pieces add up to the bytes of one pack, for each form of list", async (t) => {
+  for (const length of [0, 15, 16, 65_535, 65_536]) {
+    const list = Array.from({ length }, (_, number) => number);
+    const value = { nested: { list, absent: undefined, none: null }, key: Buffer.of(1), text: "é" };
+    t.equal(Buffer.compare(Buffer.concat([...packPieces(value)]), packr.pack(value)), 0);
+  }
 });

@@ -2,12 +2,14 @@ import t from "tap";
 import type { MemoryLogStorage } from "../../../src/raft/index.ts";
 import { encodeLeaderRpc } from "../../../src/raft/proposal.ts";
 import { AppliedProposals } from "../../../src/raft/runner/applied-proposals.ts";
+import type { RaftStateMachine } from "../../../src/raft/transport.ts";
 import {
   b,
   c,
   configurationEntry,
   entry,
   makeConfiguration,
+  noAbort,
   storageWith,
   trackOutcome,
 } from "../builders.ts";
@@ -112,6 +114,23 @@ t.test(
     }
   },
 );
+
+t.test("proposals commit between the steps of a snapshot, and are replayed after it", async (t) => {
+  const snapshots = { everyEntries: 3, everyBytes: 1e9, retainedEntries: 4 };
+  const { runner, storage, stateMachine, clock } = await startScriptedRunner(t, "a", { snapshots });
+  const stepped: RaftStateMachine = stateMachine;
+  stepped.snapshotInSteps = function* () {
+    const bytes = stateMachine.snapshot();
+    for (let step = 0; step < 1_000; step += 1) yield;
+    t.strictSame(stateMachine.texts, ["u", "v"]);
+    return [bytes];
+  };
+  for (const id of "uv") await runner.propose(toBytes(id), { ...noAbort, id });
+  await clock.advance(100);
+  t.equal(storage.snapshotMeta()?.index, 3);
+  const restarted = await startScriptedRunner(t, "", { memory: storage });
+  t.strictSame(restarted.stateMachine.texts, ["u", "v"]);
+});
 
 t.test("by default, 8 MiB of entries trigger a snapshot", async (t) => {
   for (const [bytes, index] of [

@@ -1,6 +1,7 @@
 // Connects the state machine to Raft: holds this node's copy of the state and submits commands.
 
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
+import { finishSteps, type Steps } from "../../../lib/steps.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
 import { applyUnreadable } from "./apply.ts";
 import { applyEntry } from "./apply-entry.ts";
@@ -15,7 +16,7 @@ import {
 import { inferOutcome } from "./infer-outcome.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
 import { isRenewal } from "./renewals.ts";
-import { decodeState, encodeState } from "./snapshot.ts";
+import { decodeState, encodeStateInSteps, encodeStatePieces } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
 /** An accepted entry, with the state before and after it. */
@@ -97,7 +98,7 @@ export class ClusterStore implements StateMachine {
       const oldest = this.#outcomes.keys().next();
       if (!oldest.done) this.#outcomes.delete(oldest.value);
     }
-    this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeState(state));
+    this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeStatePieces(state));
     this.#proposedAtMs = entry?.atMs;
     if (entry && isRenewal({ before, after: state, ...entry })) this.#state.setQuietly(state);
     else this.#state.set(state);
@@ -107,8 +108,15 @@ export class ClusterStore implements StateMachine {
   }
 
   snapshot(): Uint8Array {
-    for (const each of this.#observers) each.snapshotTaken(this.#state.get().index);
-    return encodeState(this.#state.get(), this.#digests.store());
+    return Buffer.concat(finishSteps(this.snapshotInSteps()));
+  }
+
+  /** Encodes the state as of the first step. Entries may be applied between steps. */
+  *snapshotInSteps(): Steps<readonly Uint8Array[]> {
+    const state = this.#state.get();
+    for (const each of this.#observers) each.snapshotTaken(state.index);
+    const digest = yield* this.#digests.store();
+    return yield* encodeStateInSteps(state, digest);
   }
 
   check(snapshot: Uint8Array): void {

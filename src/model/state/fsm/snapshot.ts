@@ -1,8 +1,8 @@
 // Encodes and decodes Raft snapshots of the cluster state as MessagePack.
 
-import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { persistentMap } from "../../../lib/persistent-map.ts";
+import type { Steps } from "../../../lib/steps.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
@@ -14,9 +14,11 @@ import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
+import { packPieces, packr } from "./pack-pieces.ts";
 import type { StoredDigest } from "./state-digest.ts";
 
-const packr = new Packr({ useRecords: false });
+/** Encoding this much takes a few milliseconds. */
+const stepBytes = 256 * 2 ** 10;
 
 type Entries<M> =
   M extends ReadonlyMap<infer Key, infer Value> ? readonly (readonly [Key, Value])[] : never;
@@ -71,7 +73,39 @@ type StoredState = {
 
 /** Serializes the whole replicated state. */
 export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Array {
-  const stored: StoredState = {
+  return packr.pack(toStoredState(state, digest));
+}
+
+/** Yields the bytes of {@link encodeState} in small pieces, each encoded when it is requested. */
+export function encodeStatePieces(
+  state: ClusterState,
+  digest?: StoredDigest,
+): Iterable<Uint8Array> {
+  return packPieces(toStoredState(state, digest));
+}
+
+/** Returns the bytes of {@link encodeState} in parts. A small state takes one step. */
+export function* encodeStateInSteps(
+  state: ClusterState,
+  digest?: StoredDigest,
+): Steps<readonly Uint8Array[]> {
+  const parts: Uint8Array[] = [];
+  let pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for (const piece of encodeStatePieces(state, digest)) {
+    pieces.push(piece);
+    bytes += piece.byteLength;
+    if (bytes < stepBytes) continue;
+    parts.push(Buffer.concat(pieces));
+    pieces = [];
+    bytes = 0;
+    yield;
+  }
+  return [...parts, ...pieces];
+}
+
+function toStoredState(state: ClusterState, digest: StoredDigest | undefined): StoredState {
+  return {
     formatVersion: clusterVersionOf(state),
     index: state.index,
     clusterId: state.clusterId,
@@ -108,7 +142,6 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.podEdits && { podEdits: [...state.podEdits] }),
     ...(digest === undefined ? {} : { digest }),
   };
-  return packr.pack(stored);
 }
 
 /**
