@@ -79,7 +79,7 @@ function diffRules(chain: string, before: readonly string[], after: readonly str
 function diffElements(set: string, before: readonly string[], after: readonly string[]) {
   const [previous, next] = [new Set(before), new Set(after)];
   const removed = [...previous.difference(next)].map((element) => element.split(valueMark)[0]);
-  const added = [...next.difference(previous)];
+  const added = [...next].filter((element) => !previous.has(element));
   return [
     ...(removed.length === 0 ? [] : [`delete element ${set} { ${removed.join(", ")} }`]),
     ...(added.length === 0 ? [] : [`add element ${set} { ${added.join(", ")} }`]),

@@ -100,6 +100,8 @@ export function planNat(
 ): NatPlan {
   const { directory, policies, ports, deniedPairsMax: _, ...host } = inputs;
   const services = owners.flatMap((key) => directory.table.services.get(key) ?? []);
+  // The kernel forwards only to local containers.
+  const localServices = services.filter(({ tasks }) => tasks.some(({ here }) => here));
   const servicePorts = owners.flatMap((key) => ports.get(key) ?? []);
   return {
     ...host,
@@ -117,13 +119,13 @@ export function planNat(
     ),
     podFilters: planPodFilters(directory),
     deniedPorts: planDeniedPorts(inputs, owners, changedSources),
-    fastPaths: services
+    fastPaths: localServices
       .flatMap((service) => listFastPathPorts(service, ports.get(service.key)))
       .flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
     hairpins: [...directory.containers].flatMap(([address, { task }]) =>
       directory.listFrontendsOf(task.address).map((each) => ({ address, frontend: each.address })),
     ),
-    soleTargets: services.flatMap(listEntries).flatMap((entry) => {
+    soleTargets: localServices.flatMap(listEntries).flatMap((entry) => {
       if (entry.service.frontend) return [];
       const tasks = listEligibleTasks(entry);
       const targets = tasks.length === 1 && !entry.service.isMetered ? bridgeAddresses(tasks) : [];

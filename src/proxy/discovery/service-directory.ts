@@ -99,6 +99,14 @@ export class ServiceDirectory {
   }
 }
 
+/** Indexes the tasks of services ahead of time. A later directory then indexes only the rest. */
+export function prepareDirectory(services: IndexedDiscovery["services"]): void {
+  entriesByAddress(services);
+  tasksById(services);
+  servicesByHostname(services);
+  localTasksByService(services);
+}
+
 type ServiceGroups = ReadonlyMap<string, readonly DiscoveryService[]>;
 
 export function compareServices(a: DiscoveryService, b: DiscoveryService): number {

@@ -19,10 +19,11 @@ import type {
   ProxyStats,
   TrafficCounts,
 } from "../control-protocol.ts";
+import { prepareDirectory } from "../discovery/service-directory.ts";
 import { normalizeHostName } from "../http/client-hello.ts";
 import type { HostRoute, RouteTable } from "../route-table.ts";
 import type { ServingKeys } from "../serving-keys.ts";
-import { flattenTable, indexTable, withoutNodes } from "../table/indexed-table.ts";
+import { emptyTable, flattenTable, indexTable, withoutNodes } from "../table/indexed-table.ts";
 import {
   noTable,
   type PatchPart,
@@ -214,7 +215,21 @@ export class ProxyEngine implements AsyncDisposable {
   async patch(part: PatchPart): Promise<boolean> {
     const result = this.#patches.receive(this.#current, part);
     if (typeof result === "object") await this.#accept(result);
+    else this.#prepareFirstTable(part.version);
     return result !== "mismatch";
+  }
+
+  /**
+   * Builds the backends and indexes of a first table part by part, which would otherwise be one long
+   * stall at its end. No client sees the incomplete routes, since their ports are not open yet.
+   */
+  #prepareFirstTable(version: number): void {
+    const received = this.#patches.previewFirstTable();
+    if (received === undefined) return;
+    const { ports, hostRoutes, services } = received;
+    const table = { ...emptyTable, ports, hostRoutes };
+    this.#backends.applyTable({ version, table }, this.#frontends);
+    prepareDirectory(services);
   }
 
   async #accept(next: VersionedTable): Promise<void> {

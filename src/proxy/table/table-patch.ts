@@ -91,6 +91,14 @@ export class PatchReceiver {
     this.#pending = pending;
     return "incomplete";
   }
+
+  /**
+   * Returns the entries of a first table that have arrived. The complete table is derived from them.
+   * Undefined for later tables, where old and new entries may contradict each other.
+   */
+  previewFirstTable(): TableSections | undefined {
+    return this.#pending?.isFirst ? this.#pending.mergeUpdates() : undefined;
+  }
 }
 
 class PendingTable {
@@ -105,10 +113,12 @@ class PendingTable {
     services: new Map(),
     nodes: new Map(),
   };
+  #merged: TableSections;
   #parts = 0;
 
   constructor(current: VersionedTable, { base, version }: PatchPart) {
     this.#current = current;
+    this.#merged = current.table;
     this.#base = base === 0 ? noTable : current;
     this.#version = version;
     if (base !== 0) return;
@@ -116,6 +126,10 @@ class PendingTable {
     for (const section of sections) {
       for (const key of current.table[section].keys()) this.#updates[section].set(key, undefined);
     }
+  }
+
+  get isFirst(): boolean {
+    return this.#current.version === 0;
   }
 
   accepts(current: VersionedTable, { base, version, index }: PatchPart): boolean {
@@ -134,11 +148,16 @@ class PendingTable {
   }
 
   finish(head: ValuePatch): IndexedTable {
-    const current: TableSections = this.#current.table;
-    const update = <S extends Section>(section: S) =>
-      updateEntries<string, TableEntries[S]>(current[section], this.#updates[section]);
     return {
       head: headSchema.parse(patchValue(this.#base.table.head, head)),
+      ...this.mergeUpdates(),
+    };
+  }
+
+  mergeUpdates(): TableSections {
+    const update = <S extends Section>(section: S) =>
+      updateEntries<string, TableEntries[S]>(this.#merged[section], this.#updates[section]);
+    this.#merged = {
       ports: update("ports"),
       hostRoutes: update("hostRoutes"),
       local: update("local"),
@@ -146,6 +165,8 @@ class PendingTable {
       services: update("services"),
       nodes: update("nodes"),
     };
+    for (const section of sections) this.#updates[section].clear();
+    return this.#merged;
   }
 
   #patchEntry<S extends Section>(section: S, key: string, patch: ValuePatch | null): void {

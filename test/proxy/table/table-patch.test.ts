@@ -78,6 +78,21 @@ t.test("traffic sees a patch only once its last part has arrived", async (t) => 
   t.strictSame(bodies, ["old", "old", "old", "new"]);
 });
 
+t.test(
+  "a first table serves nothing until it is complete, and an abandoned one leaves no route",
+  async (t) => {
+    const { engine, configuration } = await startProxyHarness(t);
+    const [old, fresh] = [await startBackend(t, "old"), await startBackend(t, "new")];
+    const request = (host: string) => sendRequest(configuration.httpPort, { host });
+    const abandoned = [...diffTables(noTable, tableOf(1, 600, old.port))].slice(0, -1);
+    for (const part of abandoned) await engine.patch(part);
+    await t.rejects(request("h0.test"), /ECONNREFUSED/);
+    for (const part of diffTables(noTable, tableOf(1, 300, fresh.port))) await engine.patch(part);
+    for (const host of ["h0.test", "h299.test"]) t.equal(`${(await request(host)).body}`, "new");
+    t.equal((await request("h300.test")).status, 404);
+  },
+);
+
 t.test("an unchanged route is metered once its service is, on the same connection", async (t) => {
   const { engine, configuration, route } = await startProxyHarness(t);
   const server = await startBackend(t, "a");

@@ -2,6 +2,7 @@
 
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { AddressInfo, Server, Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { countIndex } from "../../../lib/map-index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
@@ -15,6 +16,9 @@ import { resolverLockPort } from "./resolver-lock.ts";
  * was not translated.
  */
 const listenerPorts = { first: resolverLockPort + 1, count: 997, tries: 16 };
+
+/** Most ports share an open listener, so nothing else would interrupt a large table. */
+const portsPerTurn = 1_000;
 
 /** The port range that the proxy uses for service connections. `end` is exclusive. */
 export const serviceListenerPorts = {
@@ -84,7 +88,13 @@ export class ServiceListeners implements Disposable {
   ): Promise<readonly ListenFailure[]> {
     const ports = editMap(this.#ports);
     const failures: ListenFailure[] = [];
+    let portsInTurn = 0;
     for (const [owner, servicePorts] of desired) {
+      if (portsInTurn >= portsPerTurn) {
+        await nextTurn();
+        portsInTurn = 0;
+      }
+      portsInTurn += servicePorts.length;
       const opened: NatPlan["servicePorts"][number][] = [];
       for (const servicePort of servicePorts) {
         const listener = await this.bind(servicePort);

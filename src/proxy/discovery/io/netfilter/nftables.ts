@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import type { NatPlan, NatUpdate } from "../../nat-plan.ts";
 import {
@@ -72,7 +73,13 @@ class Nftables implements DiscoveryFirewall {
   }
 
   async apply(natPlan: NatPlan): Promise<void> {
-    await nft(this.#buildTables(natPlan).flatMap((table) => diffNftTables(undefined, table)));
+    // In a large cluster, planning and each of these steps take tens of milliseconds.
+    await nextTurn();
+    const tables = this.#buildTables(natPlan);
+    await nextTurn();
+    const lines = tables.flatMap((table) => diffNftTables(undefined, table));
+    await nextTurn();
+    await nft(lines);
   }
 
   async update({ before, after }: NatUpdate): Promise<void> {
