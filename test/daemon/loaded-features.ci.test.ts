@@ -1,0 +1,93 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import t from "tap";
+import { shortDirectory } from "../e2e/directory.ts";
+
+const entry = new URL("../../src/main.mjs", import.meta.url).pathname;
+
+/**
+ * The most files of each feature that an empty node may load. Every node keeps them in memory, so
+ * import a new file on first use before you raise a number.
+ */
+const maxFiles: Readonly<Record<string, number>> = {
+  alerts: 36,
+  audit: 13,
+  autoscale: 12,
+  backups: 4,
+  capacity: 2,
+  certificates: 18,
+  "cluster-backup": 4,
+  diagnostics: 27,
+  events: 29,
+  exec: 4,
+  "file-sync": 22,
+  firewall: 17,
+  gitops: 5,
+  images: 24,
+  "key-rotation": 6,
+  kubernetes: 1,
+  logs: 18,
+  metrics: 8,
+  nodes: 14,
+  notifications: 2,
+  "offline-queue": 8,
+  "pod-api": 3,
+  "pod-inputs": 2,
+  policy: 3,
+  prestart: 3,
+  "public-address": 4,
+  replication: 5,
+  secrets: 20,
+  services: 38,
+  shutdown: 8,
+  takeover: 6,
+  upgrade: 21,
+  volumes: 25,
+  watch: 2,
+};
+
+/** Starts and stops a new cluster of one node, and returns the modules that its daemon loaded. */
+async function traceEmptyNode(directory: string): Promise<readonly string[]> {
+  const trace = join(directory, "modules");
+  const tracer = `
+    import { appendFileSync } from "node:fs";
+    import { registerHooks } from "node:module";
+    registerHooks({ load(url, context, next) {
+      appendFileSync(${JSON.stringify(trace)}, url + "\\n");
+      return next(url, context);
+    } });`;
+  const preload = `--import=data:text/javascript,${encodeURIComponent(tracer)}`;
+  const flags = ["--listen=127.0.96.2:7946", "--http-port=8080", "--runtime=process"];
+  const daemon = spawn(
+    process.execPath,
+    [preload, entry, "daemon", `--data-dir=${join(directory, "n1")}`, ...flags],
+    {
+      env: { ...process.env, SKEIN_NAMES: "off", SKEIN_ISSUER: "local" },
+      stdio: ["ignore", "pipe", "ignore"],
+    },
+  );
+  createInterface(daemon.stdout).on("line", (line) => {
+    if (line.includes("Created a new cluster.")) daemon.kill("SIGINT");
+  });
+  const [status] = await once(daemon, "exit");
+  if (status !== 0) throw new Error(`The daemon exited with status ${status}.`);
+  return [...new Set(readFileSync(trace, "utf8").split("\n"))];
+}
+
+t.test(
+  "an empty node loads only the listed part of each feature",
+  { timeout: 120_000 },
+  async (t) => {
+    const modules = await traceEmptyNode(shortDirectory(t));
+    const files = modules.flatMap((url) => url.split("/src/features/")[1] ?? []);
+    const byFeature = Map.groupBy(files, (file) => file.slice(0, file.indexOf("/")));
+    t.strictSame([...byFeature.keys()].sort(), Object.keys(maxFiles));
+    for (const [feature, loaded] of byFeature)
+      t.ok(loaded.length <= (maxFiles[feature] ?? 0), `${feature}: ${loaded.length} files`, {
+        loaded,
+      });
+  },
+);
