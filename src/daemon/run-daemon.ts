@@ -1,6 +1,5 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
-import { flushCompileCache } from "node:module";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
 import { execProgram } from "../features/upgrade/io/select-version.ts";
@@ -8,6 +7,7 @@ import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
 import { exposeChildrenToOomKiller, shieldFromOomKiller } from "../lib/io/oom-score.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";
+import { releaseStartupMemory } from "../lib/io/startup-memory.ts";
 import { systemClock } from "../lib/io/system.ts";
 import type { DaemonOptions } from "../node/context.ts";
 import { createDaemonLogger, DaemonLog } from "../node/log-output.ts";
@@ -80,8 +80,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     });
     hasStarted = true;
     isHostShuttingDown = daemon.isHostShuttingDown;
-    // Otherwise the compile cache is written only on a clean exit.
-    flushCompileCache();
+    releaseStartupMemory();
     using running = new DisposableStack();
     const { signal } = running.adopt(new AbortController(), (each) => each.abort());
     void returnFreedMemory(systemClock, signal);

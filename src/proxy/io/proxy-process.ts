@@ -8,6 +8,7 @@ import { LogLevelSwitch } from "../../lib/io/log-level.ts";
 import { shieldFromOomKiller } from "../../lib/io/oom-score.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
+import { releaseStartupMemory } from "../../lib/io/startup-memory.ts";
 import { systemRandom } from "../../lib/io/system.ts";
 import {
   type ControlRequest,
@@ -48,6 +49,7 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
   process.on("SIGTERM", proxy.requestStop);
   process.on("SIGINT", proxy.requestStop);
   log.info({ socketPath }, "proxy started");
+  releaseStartupMemory();
   await proxy.stopped;
   process.off("SIGTERM", proxy.requestStop);
   process.off("SIGINT", proxy.requestStop);
