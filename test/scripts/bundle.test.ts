@@ -19,7 +19,7 @@ function readWithImports(name: string): string {
 }
 
 t.test("the daemon loads the schemas of commands, and the proxy does not", async (t) => {
-  const hasSchemas = (name: string) => readWithImports(name).includes('"put_services"');
+  const hasSchemas = (name: string) => readWithImports(name).includes("const commandSchema =");
   t.strictSame(["run-daemon", "proxy-process"].map(hasSchemas), [true, false]);
 });
 
