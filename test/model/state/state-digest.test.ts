@@ -2,7 +2,7 @@ import t from "tap";
 import { taskId } from "../../../src/lib/index.ts";
 import { finishSteps } from "../../../src/lib/steps.ts";
 import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
-import { packPieces, packr } from "../../../src/model/state/fsm/pack-pieces.ts";
+import { packChunks, packr } from "../../../src/model/state/fsm/pack-chunks.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { DigestChain } from "../../../src/model/state/fsm/state-digest.ts";
 import { ClusterStore, type Command, emptyClusterState } from "../../../src/model/state/index.ts";
@@ -130,27 +130,27 @@ t.test("a snapshot without a digest starts a new chain", async (t) => {
 t.test(
   "a large state is hashed over several entries, with the same indexes and values",
   async (t) => {
-    const pieces = Array.from({ length: 1_000 }, (_, number) => Buffer.alloc(1_000, number));
+    const chunks = Array.from({ length: 1_000 }, (_, number) => Buffer.alloc(1_000, number));
     const entryBytes = 10_000;
     const whole = new DigestChain();
     const split = new DigestChain();
     let read = 0;
-    function* readPieces() {
-      for (const piece of pieces) {
+    function* readChunks() {
+      for (const chunk of chunks) {
         read += 1;
-        yield piece;
+        yield chunk;
       }
     }
     let mostRead = 0;
     for (let index = 1; index <= 250; index += 1) {
       read = 0;
-      whole.recordEntry({ index, bytes: entryBytes }, () => [Buffer.concat(pieces)]);
-      split.recordEntry({ index, bytes: entryBytes }, readPieces);
+      whole.recordEntry({ index, bytes: entryBytes }, () => [Buffer.concat(chunks)]);
+      split.recordEntry({ index, bytes: entryBytes }, readChunks);
       mostRead = Math.max(mostRead, read);
       // A restart while the second digest is pending.
       if (index === 102) split.restore(finishSteps(split.store()));
     }
-    t.ok(mostRead < 300, `one entry read ${mostRead} pieces`);
+    t.ok(mostRead < 300, `one entry read ${mostRead} chunks`);
     t.equal(split.last?.index, 201);
     t.strictSame(finishSteps(split.store()), finishSteps(whole.store()));
   },
@@ -182,10 +182,10 @@ t.test("a snapshot in steps ignores the entries that are applied between them", 
   );
 });
 
-t.test("pieces add up to the bytes of one pack, for each form of list", async (t) => {
+t.test("chunks add up to the bytes of one pack, for each form of list", async (t) => {
   for (const length of [0, 15, 16, 65_535, 65_536]) {
     const list = Array.from({ length }, (_, number) => number);
     const value = { nested: { list, absent: undefined, none: null }, key: Buffer.of(1), text: "é" };
-    t.equal(Buffer.compare(Buffer.concat([...packPieces(value)]), packr.pack(value)), 0);
+    t.equal(Buffer.compare(Buffer.concat([...packChunks(value)]), packr.pack(value)), 0);
   }
 });

@@ -16,7 +16,7 @@ import {
 import { inferOutcome } from "./infer-outcome.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
 import { isRenewal } from "./renewals.ts";
-import { decodeState, encodeStateInSteps, encodeStatePieces } from "./snapshot.ts";
+import { decodeState, encodeStateInSteps, encodeStateChunks } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
 /** An accepted entry, with the state before and after it. */
@@ -98,7 +98,7 @@ export class ClusterStore implements StateMachine {
       const oldest = this.#outcomes.keys().next();
       if (!oldest.done) this.#outcomes.delete(oldest.value);
     }
-    this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeStatePieces(state));
+    this.#digests.recordEntry({ index, bytes: data.byteLength }, () => encodeStateChunks(state));
     this.#proposedAtMs = entry?.atMs;
     if (entry && isRenewal({ before, after: state, ...entry })) this.#state.setQuietly(state);
     else this.#state.set(state);

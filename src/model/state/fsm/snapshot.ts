@@ -14,7 +14,7 @@ import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
-import { packPieces, packr } from "./pack-pieces.ts";
+import { packChunks, packr } from "./pack-chunks.ts";
 import type { StoredDigest } from "./state-digest.ts";
 
 /** Encoding this much takes a few milliseconds. */
@@ -76,12 +76,12 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
   return packr.pack(toStoredState(state, digest));
 }
 
-/** Yields the bytes of {@link encodeState} in small pieces, each encoded when it is requested. */
-export function encodeStatePieces(
+/** Yields the bytes of {@link encodeState} in small chunks, each encoded when it is requested. */
+export function encodeStateChunks(
   state: ClusterState,
   digest?: StoredDigest,
 ): Iterable<Uint8Array> {
-  return packPieces(toStoredState(state, digest));
+  return packChunks(toStoredState(state, digest));
 }
 
 /** Returns the bytes of {@link encodeState} in parts. A small state takes one step. */
@@ -90,18 +90,18 @@ export function* encodeStateInSteps(
   digest?: StoredDigest,
 ): Steps<readonly Uint8Array[]> {
   const parts: Uint8Array[] = [];
-  let pieces: Uint8Array[] = [];
+  let chunks: Uint8Array[] = [];
   let bytes = 0;
-  for (const piece of encodeStatePieces(state, digest)) {
-    pieces.push(piece);
-    bytes += piece.byteLength;
+  for (const chunk of encodeStateChunks(state, digest)) {
+    chunks.push(chunk);
+    bytes += chunk.byteLength;
     if (bytes < stepBytes) continue;
-    parts.push(Buffer.concat(pieces));
-    pieces = [];
+    parts.push(Buffer.concat(chunks));
+    chunks = [];
     bytes = 0;
     yield;
   }
-  return [...parts, ...pieces];
+  return [...parts, ...chunks];
 }
 
 function toStoredState(state: ClusterState, digest: StoredDigest | undefined): StoredState {

@@ -94,14 +94,14 @@ export class DigestChain {
 class PendingDigest {
   hashedBytes = 0;
   readonly #index: number;
-  readonly #pieces: Iterator<Uint8Array>;
+  readonly #chunks: Iterator<Uint8Array>;
   #left: number;
   #right: number;
   #result: StateDigest | undefined;
 
-  constructor(index: number, pieces: Iterable<Uint8Array>, seed: number) {
+  constructor(index: number, chunks: Iterable<Uint8Array>, seed: number) {
     this.#index = index;
-    this.#pieces = pieces[Symbol.iterator]();
+    this.#chunks = chunks[Symbol.iterator]();
     this.#left = 0xdeadbeef ^ (seed >>> 0);
     this.#right = 0x41c6ce57 ^ Math.floor(seed / 2 ** 32);
   }
@@ -109,9 +109,9 @@ class PendingDigest {
   /** Continues to this offset. Returns the digest once the state has ended. */
   hashUpTo(offset: number): StateDigest | undefined {
     while (this.#result === undefined && this.hashedBytes < offset) {
-      const piece = this.#pieces.next();
-      if (piece.done) this.#result = { index: this.#index, value: this.#finish() };
-      else this.#add(piece.value);
+      const chunk = this.#chunks.next();
+      if (chunk.done) this.#result = { index: this.#index, value: this.#finish() };
+      else this.#add(chunk.value);
     }
     return this.#result;
   }

@@ -1,4 +1,4 @@
-// Writes the MessagePack of a large object in pieces. Joined, they equal `packr.pack(object)`.
+// Writes the MessagePack of a large object in chunks. Joined, they equal `packr.pack(object)`.
 
 import { Packr } from "msgpackr";
 
@@ -8,8 +8,8 @@ const markers = { array16: 0xdc, array32: 0xdd, map16: 0xde };
 /** Shorter lists have another header, and are packed whole. */
 const minSplitLength = 16;
 
-/** Each item of a long list is one piece, and is packed when it is requested. */
-export function* packPieces(value: unknown): Generator<Uint8Array, undefined> {
+/** Each item of a long list is one chunk, and is packed when it is requested. */
+export function* packChunks(value: unknown): Generator<Uint8Array, undefined> {
   if (Array.isArray(value) && value.length >= minSplitLength) {
     yield value.length < 2 ** 16
       ? encodeHeader(markers.array16, value.length, 2)
@@ -21,7 +21,7 @@ export function* packPieces(value: unknown): Generator<Uint8Array, undefined> {
     yield encodeHeader(markers.map16, fields.length, 2);
     for (const [name, field] of fields) {
       yield packr.pack(name);
-      yield* packPieces(field);
+      yield* packChunks(field);
     }
   } else {
     yield packr.pack(value);
