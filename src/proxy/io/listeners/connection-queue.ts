@@ -2,6 +2,7 @@
 // connection for each object of a kind at once, and fails if one of them is closed.
 
 import type { Socket } from "node:net";
+import { longestTimerMs } from "../../../lib/io/system.ts";
 import { HandshakeLimiter, toSourceKey } from "../../handshake-limiter.ts";
 import { queuedConnections } from "../limits.ts";
 
@@ -34,10 +35,11 @@ export class ConnectionQueue {
     }
     const source = toSourceKey(remoteAddress);
     const waiters = this.#waiters.getOrInsertComputed(source, () => new Set());
-    const timer = setTimeout(() => {
+    const giveUp = () => {
       stopWaiting();
       refuse();
-    }, this.#limits.waitMs);
+    };
+    const timer = setTimeout(giveUp, Math.min(this.#limits.waitMs, longestTimerMs));
     const stopWaiting = () => {
       socket.off("close", stopWaiting);
       clearTimeout(timer);
