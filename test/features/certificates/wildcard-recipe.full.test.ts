@@ -49,8 +49,9 @@ function startBind(folder: string) {
   }
   writeFileSync(join(folder, "named.conf"), config);
   // Debian's AppArmor profile for the installed path would deny access to this folder.
-  copyFileSync("/usr/sbin/named", join(folder, "named"));
-  return spawn("./named", ["-g", "-4", "-c", "named.conf"], { cwd: folder, stdio: "ignore" });
+  const program = join(folder, "named");
+  copyFileSync("/usr/sbin/named", program);
+  return spawn(program, ["-g", "-4", "-c", "named.conf"], { cwd: folder, stdio: "ignore" });
 }
 
 async function startPebble(folder: string) {

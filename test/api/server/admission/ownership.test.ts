@@ -284,7 +284,7 @@ t.test("the table of owners is bounded, and never drops what is in use", async (
 });
 
 t.test("joining a network before its project is deployed does not take it", async (t) => {
-  const attachments = [{ key: "a", name: "blog_default", isExternal: true }];
+  const attachments = [{ key: "a", name: "blog_default", isExternal: true as const }];
   const fixture = new AdmissionFixture().admin(
     put(web({}, { namespace: "edge", network: { attachments } })),
     put(site("blog")),
