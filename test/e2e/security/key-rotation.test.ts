@@ -220,7 +220,7 @@ t.test(
       hosts.startDaemon(3, seed, `--token=${await cluster.skein("token", "create")}`);
       await watch.until("m3 votes", timeoutMs, async () => (await watch.voters(1)) === 3);
       await hosts.signalDaemon(3, "SIGTERM");
-      t.match(await cluster.skein("node", "rotate-key", "--yes"), /down: m3/);
+      t.match(await cluster.skein("node", "rotate-key", "--yes"), /until they have caught up: m3/);
       hosts.startDaemon(3);
       await watch.until("m3 has the new root", timeoutMs, async () => hasOnlyRoot(3, 2));
       await watch.until("m3 is ready", timeoutMs, () => watch.seesAllReady(3));
