@@ -19,7 +19,7 @@ import {
 } from "../../../../model/spec/index.ts";
 import { maxValueBytes } from "../../../../model/spec/storage/stored-value-spec.ts";
 import { listImages } from "../../../images/io/deploy/built-images.ts";
-import { createContentBudget } from "../../../secrets/content-budget.ts";
+import { createContentBudget } from "../../../secrets/io/deploy/content-budget.ts";
 import { checkWriters } from "../../../services/io/deploy/check-writers.ts";
 import { uploadDependencies } from "../../../services/io/deploy/prepare.ts";
 import { RenderError, type RenderedCompose } from "../rendered.ts";

@@ -18,8 +18,8 @@ import {
   storedValueKey,
   type ValueMount,
 } from "../../../../model/spec/storage/stored-value-spec.ts";
-import { createContentBudget } from "../../content-budget.ts";
 import { refuseBlankSecrets } from "./blank-secrets.ts";
+import { createContentBudget } from "./content-budget.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
 export type StageSecretsOptions = {

@@ -1,6 +1,6 @@
 // Limits the content of a project's secrets and configs. Many of them can name one file or variable.
 
-import { ExpansionBudget } from "../../lib/expansion-budget.ts";
+import { ExpansionBudget } from "../../../../lib/expansion-budget.ts";
 
 const maxContentBytes = 128 * 2 ** 20;
 
