@@ -34,7 +34,7 @@ t.test("each planted bug fails its check", async (t) => {
   const bugs = plantedFailoverBugs.filter(({ file }) => !notFull || file.startsWith("raft/"));
   const searches: BugSearch[] = [];
   const onResult = (search: BugSearch) => searches.push(search);
-  await findPlantedBugs({ name: "failover", bugs }, { threads, onResult });
+  await findPlantedBugs({ name: "failover", bugs }, { threads, requiresSection: true, onResult });
   t.ok(searches.length > 0);
   for (const { bug, failure } of searches)
     t.equal(failure?.why.split(":")[0], bug.section, bug.name);
