@@ -13,7 +13,10 @@ import { update } from "../cluster-backup/fixtures.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 import { ScriptedRestic } from "./scripted-restic.ts";
 
-export const options = { signal: new AbortController().signal, report: () => undefined };
+export const options: { signal: AbortSignal } = {
+  signal: new AbortController().signal,
+  report: () => undefined,
+};
 export const dayMs = 86_400_000;
 
 /**

@@ -16,7 +16,7 @@ import {
 import { inferOutcome } from "./infer-outcome.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
 import { isRenewal } from "./renewals.ts";
-import { decodeState, encodeStateInSteps, encodeStateChunks } from "./snapshot.ts";
+import { decodeState, encodeStateChunks, encodeStateInSteps } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
 /** An accepted entry, with the state before and after it. */
