@@ -13,7 +13,7 @@ import { update } from "../cluster-backup/fixtures.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 import { ScriptedRestic } from "./scripted-restic.ts";
 
-export const options: { signal: AbortSignal } = {
+export const options: { signal: AbortSignal; report(): void } = {
   signal: new AbortController().signal,
   report: () => undefined,
 };
