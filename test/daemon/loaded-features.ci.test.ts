@@ -60,7 +60,7 @@ async function traceEmptyNode(directory: string): Promise<readonly string[]> {
       return next(url, context);
     } });`;
   const preload = `--import=data:text/javascript,${encodeURIComponent(tracer)}`;
-  const flags = ["--listen=127.0.96.2:7946", "--http-port=8080", "--runtime=process"];
+  const flags = ["--listen=127.0.60.2:7946", "--http-port=8080", "--runtime=process"];
   const daemon = spawn(
     process.execPath,
     [preload, entry, "daemon", `--data-dir=${join(directory, "n1")}`, ...flags],
