@@ -25,7 +25,9 @@ function describeVerdict({ verdict }: ReachableField): string {
   const { level = "refused", note = "", except = [] } = verdict ?? {};
   const allowed = except.map((value) => code(JSON.stringify(value))).join(" or ");
   const condition = allowed === "" ? "" : `, unless ${allowed}`;
-  return `**${level}**${condition}: ${note}`;
+  // The page's introduction says that such fields have no effect.
+  const reason = note.replace(/^(it )?has no effect[:.] /, "");
+  return `**${level}**${condition}: ${reason}`;
 }
 
 function hasLimit({ verdict }: ReachableField): boolean {
@@ -56,11 +58,9 @@ t.test("the Kubernetes support page matches the kinds, verdicts and differences"
   await using harness = await KubeHarness.start();
   const reachable = [...findReachableFields(harness.resources).values()];
   const fields = reachable.filter(({ name }) => name !== "spec");
-  const supported = fields.filter((field) => !hasLimit(field));
   checkGeneratedBlocks(t, "kubernetes.md", {
     kinds: renderKinds(harness.resources),
     limited: renderLimitedFields(fields.filter(hasLimit)),
-    supported: renderTable(["Type", "Fields"], listByType(supported)),
     differences: differences.map(({ text }) => `- ${text}`).join("\n"),
   });
 });

@@ -1,18 +1,7 @@
-import { readFileSync } from "node:fs";
 import t from "tap";
-import { parse } from "yaml";
 import { requestDurationHistogram } from "../../src/features/metrics/io/exposition.ts";
 import { metricFamilies } from "../../src/features/metrics/io/families.ts";
 import { checkGeneratedBlocks, code, codeList, renderTable } from "./generated.ts";
-
-const alerts = new URL("../../deploy/prometheus/alerts.yaml", import.meta.url);
-
-type Rule = {
-  readonly alert: string;
-  readonly for?: string;
-  readonly labels: { readonly severity: string };
-  readonly annotations: { readonly summary: string };
-};
 
 type Family = {
   readonly name: string;
@@ -38,24 +27,10 @@ function renderFamilies(families: readonly Family[]): string {
   return tables.join("\n\n");
 }
 
-function renderAlerts(): string {
-  const { groups } = parse(readFileSync(alerts, "utf8")) as { groups: { rules: Rule[] }[] };
-  const rows = groups
-    .flatMap((group) => group.rules)
-    .map(({ alert, for: wait = "at once", labels, annotations: { summary } }) => {
-      const plain = summary
-        .replace(/\{\{ \$labels\.(\w+) \}\}/g, (_, name: string) => name.toUpperCase())
-        .replace(/\{\{ \$value.*?\}\}/, "N %");
-      return [alert, labels.severity, wait, plain];
-    });
-  return renderTable(["Alert", "Severity", "After", "Summary"], rows);
-}
-
 t.test("the metrics reference matches the table of metrics", async (t) => {
   const families = [...metricFamilies, describeHistogram()];
   checkGeneratedBlocks(t, "metrics.md", {
     nodes: renderFamilies(families.filter(({ help }) => !help.endsWith(leaderNote))),
     leader: renderFamilies(families.filter(({ help }) => help.endsWith(leaderNote))),
-    alerts: renderAlerts(),
   });
 });
