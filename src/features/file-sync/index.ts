@@ -13,9 +13,7 @@ export {
   SyncLayout,
 } from "./layout.ts";
 export {
-  decodeListing,
   defaultDirectory,
-  encodeListing,
   type FileEntries,
   type FileEntry,
   indexEntries,

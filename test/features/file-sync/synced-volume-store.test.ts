@@ -16,11 +16,8 @@ import type { VolumeStore } from "../../../src/agent/runtime/index.ts";
 import { DockerEngine } from "../../../src/agent/runtime/io/docker/docker-engine.ts";
 import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
-import {
-  decodeListing,
-  defaultDirectory,
-  encodeListing,
-} from "../../../src/features/file-sync/index.ts";
+import { defaultDirectory } from "../../../src/features/file-sync/index.ts";
+import { decodeListing, encodeListing } from "../../../src/features/file-sync/listing-format.ts";
 import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
 import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
 import {

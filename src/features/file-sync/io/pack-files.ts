@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
-import { encodeListing, type FileEntry } from "../listing.ts";
+import { encodeListing, type FileEntry } from "../listing-format.ts";
 import { joinSubpath } from "../paths.ts";
 import { digestContent } from "./digest.ts";
 import type { LocalEntry } from "./local-files.ts";

@@ -4,7 +4,8 @@ import { buffer } from "node:stream/consumers";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
-import { decodeListing, type FileEntry, FileSyncError } from "../index.ts";
+import { type FileEntry, FileSyncError } from "../index.ts";
+import { decodeListing } from "../listing-format.ts";
 
 export async function readListing(content: ContentService, blob: BlobRef, options: Abortable) {
   return decodeListing(await readBlob(content, blob, options));

@@ -6,7 +6,7 @@ import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
-import { encodeListing, type FileEntry } from "../index.ts";
+import { encodeListing, type FileEntry } from "../listing-format.ts";
 import { readListing } from "./read-packs.ts";
 import type { SyncStateStore } from "./sync-state.ts";
 

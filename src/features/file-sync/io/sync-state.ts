@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
-import { fileEntrySchema } from "../listing.ts";
+import { fileEntrySchema } from "../listing-format.ts";
 
 export const syncStateSchema = z.object({
   version: z.literal(1),
