@@ -11,8 +11,6 @@ const start = ["cli/program.ts", "cli/daemon-commands.ts"];
 const client = [...start, "cli/session/connection.ts"];
 const schemas = [
   "api/client/upgrade-response.ts",
-  "api/contract/cluster/cluster.ts",
-  "api/contract/storage/takeover.ts",
   "api/contract/workloads/services.ts",
   "api/contract/network/firewall.ts",
   "api/contract/network/connectivity.ts",

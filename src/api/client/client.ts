@@ -50,7 +50,14 @@ export type TransportResponse = {
   readonly bytes?: AsyncIterable<Uint8Array>;
 };
 
-type CallOptions<Name extends RouteName> = Partial<RouteInput<Name>> & Abortable;
+type CallOptions<Name extends RouteName> = Partial<RouteInput<Name>> &
+  Abortable & {
+    /**
+     * Returns the response as it was sent. Loading the first schema takes a fifth of a command's
+     * time. Only for callers that read fields which every daemon with this route sends.
+     */
+    readonly skipValidation?: boolean;
+  };
 
 /** Response length, in characters, from which compiling the schema makes validation faster. */
 const jitThresholdLength = 100_000;
@@ -142,7 +149,7 @@ export class ApiClient {
 
   async #open<Name extends RouteName>(
     name: Name,
-    { params, query, body, signal }: CallOptions<Name>,
+    { params, query, body, signal, skipValidation = false }: CallOptions<Name>,
   ): Promise<{ readonly lines: AsyncIterable<string>; readonly schema: ResponseParser }> {
     const { method, path } = this.#routes.endpoints[name];
     const text = body === undefined ? undefined : JSON.stringify(body);
@@ -156,6 +163,7 @@ export class ApiClient {
     }
     let loading: Promise<{ readonly response: ResponseParser }> | undefined;
     const loadSchema = async () => {
+      if (skipValidation) return passThroughParser;
       loading ??= this.#routes.loadContract?.(name);
       return (await loading)?.response ?? passThroughParser;
     };

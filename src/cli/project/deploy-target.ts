@@ -26,7 +26,7 @@ export async function announceDeployTarget(
   const { client, signal, workingDirectory, note } = session;
   const { namespace } = manifest;
   await checkTargetCluster(session, manifest.context);
-  const status = await client.call("status", { signal });
+  const status = await client.call("status", { signal, skipValidation: true });
   const cluster = describeCluster(status);
   const paths = files.map(({ name }) =>
     name === "-" ? "standard input" : resolve(workingDirectory, name),

@@ -16,13 +16,16 @@ import { until } from "../process-cluster.ts";
 const maxLoadedFiles = 45;
 const inspectImage = "images/ID/json";
 
-/** A Node option that appends the URL of each loaded file to `path`. */
+/** A Node option that appends the URL of each loaded file and each request to `path`. */
 function traceLoadsTo(path: string): string {
   const script = `
+    import { subscribe } from "node:diagnostics_channel";
     import { appendFileSync } from "node:fs";
     import { registerHooks } from "node:module";
+    const trace = (url) => appendFileSync(${JSON.stringify(path)}, url + " ");
+    subscribe("http.client.request.created", ({ request }) => trace(request.path));
     registerHooks({ load(url, context, next) {
-      if (url.startsWith("file:")) appendFileSync(${JSON.stringify(path)}, url + " ");
+      if (url.startsWith("file:")) trace(url);
       return next(url, context);
     } });`;
   return `--import=data:text/javascript,${encodeURIComponent(script)}`;
@@ -83,7 +86,7 @@ t.test(
         return tasks?.[0]?.status === "running";
       });
       return {
-        files: readFileSync(loads, "utf8").trim().split(" ").length,
+        urls: readFileSync(loads, "utf8").trim().split(" "),
         requests: api.exchanges.map(({ method, url }) => `${method} ${url.pathname}`),
         entries: (await readLogIndex()) - indexBefore,
         engineCalls: listEngineCalls(engine.exchanges),
@@ -92,8 +95,16 @@ t.test(
 
     // The first deploy also pins the image, and overlaps with the node's start.
     await deploy("first");
-    const { files, requests, entries, engineCalls } = await deploy("shop");
-    t.ok(files <= maxLoadedFiles, `the CLI loads ${files} files`);
+    const { urls, requests, entries, engineCalls } = await deploy("shop");
+    const files = urls.filter((url) => url.startsWith("file:"));
+    t.ok(files.length <= maxLoadedFiles, `the CLI loads ${files.length} files`);
+    const zod = files.find((url) => readFileSync(new URL(url), "utf8").includes('"$ZodType"'));
+    const submit = "/v1/services?queue=true";
+    t.strictSame(
+      urls.filter((url) => url === submit || url === zod),
+      [submit, zod],
+      "the services are submitted before a schema is loaded",
+    );
     t.strictSame(requests, [
       "GET /v1/status",
       "POST /v1/namespaces/shop/takeover/plan",

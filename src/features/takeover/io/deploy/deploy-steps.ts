@@ -110,7 +110,8 @@ async function requestPlan(
     isFromCompose: options.takeOver ?? false,
   };
   try {
-    return await client.call("planTakeover", { params: { namespace }, body, signal });
+    const params = { namespace };
+    return await client.call("planTakeover", { params, body, signal, skipValidation: true });
   } catch (cause) {
     if (codeOf(cause) !== "not_found") throw cause;
     if (!options.takeOver && !options.inPlace?.length) return undefined;
