@@ -1,6 +1,7 @@
 // The representation of large persistent maps. Use it through persistent-map.ts.
 
-export const chunkSize = 128;
+/** An edit copies one chunk and the list of all. Their sum is lowest here, at 50,000 entries. */
+export const chunkSize = 64;
 
 /**
  * The chunks to which each key has been appended, in any copy of a map. Copies share it and only

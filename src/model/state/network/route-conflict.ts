@@ -25,8 +25,11 @@ export function findRouteConflict(
 ): (ErrorFields & { readonly message: string }) | undefined {
   const ports = new PortClaims<ServiceKey>();
   const hosts = new Map<string, RouteClaim & { readonly key: ServiceKey }>();
+  const exposed = [...services].filter(
+    ([, { spec }]) => spec.ports.length + spec.ingress.length > 0,
+  );
   // Existing services come first and keep their addresses. Ties are broken by key.
-  const ordered = [...services].sort(
+  const ordered = exposed.sort(
     ([a], [b]) => Number(submitted.has(a)) - Number(submitted.has(b)) || compareText(a, b),
   );
   for (const [key, { spec }] of ordered) {
