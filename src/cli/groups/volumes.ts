@@ -16,9 +16,9 @@ const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
 const from = [
   "--from <REPOSITORY>",
-  "use the backups at this address; `backup` is that of x-backup",
+  "use the backups at this address; `backup` is the configured one",
 ] as const;
-const secret = ["--secret <NAME>", "the repository's secret, if not that of x-backup"] as const;
+const secret = ["--secret <NAME>", "the repository's secret, if not the configured one"] as const;
 const secretFile = ["--secret-file <FILE>", "read the repository's secret from this file"] as const;
 
 /** Declares `skein volume` and its subcommands. */
@@ -180,7 +180,7 @@ function addSnapshotCommands(volume: Command): void {
   clientAction(
     volume
       .command("backup")
-      .description("back up a volume with x-backup now")
+      .description("run the scheduled backup of a volume now")
       .argument("<VOLUME>")
       .option("--init", "start a new repository, after that of its earlier backups was lost")
       .option(...onNode)

@@ -89,7 +89,7 @@ const topKeys: SectionSchema = {
   volumes: supported(
     { kind: "named", section: "volume" },
     "{data: {}}",
-    "Volumes that outlive containers. Each node has its own copy of a volume.",
+    "Volumes that outlive containers. A volume stays on its node, unless it is replicated or shared.",
   ),
   version: noEffect("Obsolete."),
   include: supported(
