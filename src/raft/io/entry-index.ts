@@ -55,7 +55,10 @@ export class EntryIndex {
 
   /** Caches the entry that was just indexed. */
   cache(entry: Entry): void {
-    this.#tail.push(entry);
+    // The data is usually a view of a pooled 64 KiB buffer, all of which it would keep alive.
+    const data = Buffer.allocUnsafeSlow(entry.data.byteLength);
+    data.set(entry.data);
+    this.#tail.push({ ...entry, data });
     this.#tailBytes += entrySize(entry);
     if (this.#tailBytes <= this.#maxTailBytes) return;
     // Evict down to half the limit, so that the array is not shifted for every entry.
@@ -82,6 +85,8 @@ export class EntryIndex {
     if (count <= 0) return;
     this.#positions.splice(0, count);
     this.#firstIndex += count;
+    const dropped = this.#tail.splice(0, Math.max(0, this.#tail.length - this.#positions.length));
+    for (const entry of dropped) this.#tailBytes -= entrySize(entry);
   }
 
   #truncateTail(length: number): void {
