@@ -13,6 +13,8 @@ import { runCycle, shopHost } from "./soak/workload.ts";
 
 const hostNumbers = [1, 2, 3];
 const requestIntervalMs = 50;
+/** How far an amount may end above its peak in the first half of the run. */
+const maxGrowth = 1.2;
 
 export const soakBench: Bench = {
   name: "soak",
@@ -51,19 +53,30 @@ async function soak(testbed: ClusterTestbed): Promise<readonly Case[]> {
   cleanup.defer(async () => void (await clients.stop()));
   const startMs = performance.now();
   let cycles = 0;
-  let usage: Usage = new Map();
+  const history: Usage[] = [];
   for (let round = 1; round <= rounds; round += 1) {
     while (performance.now() < startMs + round * seconds * 1_000) {
       cycles += 1;
       await runCycle(testbed, cycles);
     }
-    usage = await readLargestUsage(testbed);
+    const usage = await readLargestUsage(testbed);
+    history.push(usage);
     log(`round ${round}, ${cycles} cycles: ${JSON.stringify(Object.fromEntries(usage))}`);
   }
   const samples = await clients.stop();
   const failed = samples.filter(({ status }) => status !== 200);
   log(`${failed.length} of ${samples.length} requests failed`);
-  return [...usage].map(([name, amount]) => compareWithLimit(name, "", [amount]));
+  return compareWithFirstHalf(history);
+}
+
+function compareWithFirstHalf(history: readonly Usage[]): readonly Case[] {
+  const firstHalf = history.slice(0, Math.ceil(history.length / 2));
+  return [...(history.at(-1) ?? [])].map(([name, amount]) => {
+    // Events, audit records and logs take days to reach their retention limits.
+    if (name.startsWith("directory")) return compareWithLimit(name, "", [amount]);
+    const peak = Math.max(...firstHalf.map((usage) => usage.get(name) ?? 0));
+    return compareWithLimit(name, "", [amount], peak * maxGrowth);
+  });
 }
 
 async function readLargestUsage(testbed: ClusterTestbed): Promise<Usage> {
