@@ -1,4 +1,4 @@
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import type { TestEngine } from "./engines/engines.ts";
 import type { TestJob } from "./test-jobs.ts";
 
@@ -13,7 +13,7 @@ const modes = ["isolated", "alone", "shared"] as const;
 const knownTags: readonly string[] = [...tiers, ...modes];
 
 /** Timeouts for a hanging job, far above what any takes on a busy host. */
-const timeoutSeconds = { fast: 600, ci: 900, full: 2_400, long: 7_200 } as const;
+const timeoutSeconds = { fast: 1_200, ci: 900, full: 2_400, long: 7_200 } as const;
 
 /** The tier that `--tier` and `--long` ask for. */
 export function chooseTier(flags: { readonly tier: string; readonly long: boolean }): Tier {
@@ -55,11 +55,20 @@ function phaseOf(file: string): Phase {
   return file.startsWith("test/sim/") && tierOf(file) !== "fast" ? "sim" : "unit";
 }
 
+/**
+ * The folder directly below `test/`. Loading the sources takes seconds, so smaller groups cost more
+ * than their tests. Kubernetes is apart, so that the features do not outlast all other jobs.
+ */
+function areaOf(file: string): string {
+  const kubernetes = "test/features/kubernetes";
+  return file.startsWith(`${kubernetes}/`) ? kubernetes : file.split("/", 2).join("/");
+}
+
 /** Files with the same job name run in one process. */
 function jobNameOf(file: string): string {
   if (hasTag(file, "shared")) return "test/e2e/**/*.shared.test.ts";
   const isGrouped = tierOf(file) === "fast" && phaseOf(file) === "unit";
-  return isGrouped && !hasTag(file, "isolated") ? dirname(file) : file;
+  return isGrouped && !hasTag(file, "isolated") ? areaOf(file) : file;
 }
 
 /** The jobs with the most files come first, so that no large one is left running at the end. */

@@ -1,3 +1,4 @@
+import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 
 /**
@@ -13,6 +14,8 @@ t.removeAllListeners("idle");
 for (const file of files) {
   const from = performance.now();
   await import(pathToFileURL(file).href);
+  // Node would write the cache at exit, too late for child processes and parallel jobs.
+  flushCompileCache();
   if (!t.idle) await new Promise<void>((done) => t.once("idle", done));
   // A file may have enabled parallel execution for its own cases.
   t.jobs = 1;

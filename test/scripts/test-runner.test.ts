@@ -30,15 +30,15 @@ t.test("a file's tag chooses its tier, and without a tag its folder does", async
 });
 
 t.test(
-  "only the fast files of one folder, and the shared ones, have a common process",
+  "only the fast files of one top folder, and the shared ones, have a common process",
   async (t) => {
     const path = (name: string) => `test/${name}.test.ts`;
     const expected = [
-      ["unit", "a/one", "a/two"],
+      ["unit", "a/b/one", "a/one", "a/two"],
       ["e2e", "e2e/x/one.shared", "e2e/y/two.shared"],
-      ["unit", "a/b/one"],
       ["unit", "a/four.full"],
       ["unit", "a/three.isolated"],
+      ["unit", "b/one"],
       ["e2e", "e2e/x/four"],
       ["alone", "e2e/x/three.alone"],
       ["sim", "sim/one.ci"],

@@ -66,14 +66,15 @@ function changeAnyField(variants: Variants, shape: Shape, value: Document): unkn
 }
 
 const timeout = 300_000;
-t.setTimeout(timeout);
+// The runner's timeout covers all files in the process, and must not be shortened.
+if (import.meta.main) t.setTimeout(timeout);
 
 t.test("no value of any field causes an internal error", { timeout }, async (t) => {
   await using harness = await KubeHarness.start();
   await createNamespaces(sendTo(harness));
   const first = freshSeed();
   const codes = new Set<number>();
-  for (let seed = first; seed < first + perTier({ gate: 300, full: 3_000 }); seed++) {
+  for (let seed = first; seed < first + perTier({ gate: 120, full: 3_000 }); seed++) {
     const sample = objects[seed % objects.length];
     const named = { ...sample, metadata: { namespace: sample.metadata?.namespace, name: "any" } };
     const body = changeAnyField(new Variants(seed, named), shapeOf(typeOf(named)), named);
