@@ -1,6 +1,7 @@
 // A fake cluster for scheduler tests: the real planner and state machine, with simulated nodes.
 
 import { deepStrictEqual } from "node:assert";
+import { isDeepStrictEqual } from "node:util";
 import {
   type NodeId,
   nodeId,
@@ -36,8 +37,10 @@ import {
 } from "../../src/model/state/index.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
+import type { SchedulerViewInput } from "../../src/scheduler/scheduler-view.ts";
 import { defaultSchedulerSettings } from "../../src/scheduler/scheduler-view.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
+import { perTier } from "../tier.ts";
 import { runSteps } from "./steps.ts";
 
 export const web = serviceKey("shop", "web");
@@ -72,6 +75,12 @@ export type FakeClusterOptions = {
 
 /** When the leader's monotonic clock began. */
 const bootedMs = 900_000;
+
+/**
+ * How often `run` plans while nothing changes and no timer is due. The gate uses the scheduler's own
+ * resync interval. The full suite plans at every step, which also finds caches that expire late.
+ */
+const idlePlanIntervalMs = perTier({ gate: 5_000, full: 0 });
 
 type FakeContainer = {
   readonly nodeId: NodeId;
@@ -117,6 +126,7 @@ export class FakeCluster {
   readonly #random: Random;
   readonly #options: FakeClusterOptions;
   #term = newTerm();
+  #lastInput: SchedulerViewInput | undefined;
   readonly #reports = new Map<NodeId, NodeReport>();
   #ids = 0;
 
@@ -206,6 +216,7 @@ export class FakeCluster {
    */
   changeLeader(): void {
     this.#term = newTerm();
+    this.#lastInput = undefined;
   }
 
   /**
@@ -222,6 +233,7 @@ export class FakeCluster {
     // The incremental planner may leave part of a large plan to its next pass.
     if ([create, stop, forget, results].flat().length < 50) deepStrictEqual(result, full);
     this.#ids += create.length;
+    this.#lastInput = input;
     this.lastPlan = result;
     this.lastPlanned = planned;
     return result;
@@ -256,13 +268,23 @@ export class FakeCluster {
   /** Plans and lets the nodes act, step by step, for `ms`; calls `check` at every step. */
   run(ms: number, check: () => void = () => undefined, stepMs = 250): void {
     for (let passed = 0; passed < ms; passed += stepMs) {
-      for (let round = 0; this.plan(); round += 1) {
+      for (let round = 0; this.#isPlanDue() && this.plan(); round += 1) {
         if (round > 50) throw new Error("The scheduler does not converge.");
         check();
       }
       this.advance(stepMs);
       check();
     }
+  }
+
+  #isPlanDue(): boolean {
+    const last = this.#lastInput;
+    const { command, nextWakeMs = Infinity } = this.lastPlan;
+    if (last === undefined || last.state !== this.state || command !== undefined) return true;
+    // The times below are comparable only on a steady clock.
+    if (this.#options.leaderAheadMs !== undefined || this.now < last.now) return true;
+    if (this.now >= Math.min(nextWakeMs, last.now + idlePlanIntervalMs)) return true;
+    return !isDeepStrictEqual(this.observations, last.observations);
   }
 
   tasks(key: ServiceKey = web): readonly Task[] {
