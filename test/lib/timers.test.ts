@@ -15,7 +15,12 @@ t.test("every direct use of a Node timer has a bounded delay", async (t) => {
   for await (const path of glob("src/**/*.ts", { cwd: root })) {
     const text = readFileSync(join(root, path), "utf8");
     // Parsing is slow, so skip files without timers or exported durations.
-    if (!/timeout|setInterval|timers\/promises|export const \w+Ms\b/i.test(text)) continue;
+    if (
+      !/setTimeout|AbortSignal\.timeout|setInterval|timers\/promises|export const \w+Ms\b/i.test(
+        text,
+      )
+    )
+      continue;
     files.push(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
   }
   const exported = files.flatMap((file) => [...collectConstants(file)]);

@@ -17,12 +17,10 @@ type Message = {
 
 /** Extracts a file's strings. `\ue000` marks each interpolation, whose code is in `parts`. */
 function extractMessages(path: string): readonly Message[] {
-  const source = ts.createSourceFile(
-    path,
-    readFileSync(path, "utf8"),
-    ts.ScriptTarget.Latest,
-    true,
-  );
+  const code = readFileSync(path, "utf8");
+  // Parsing is slow, so skip files without a command.
+  if (!/(?:[:;,] |[("'`])skein [a-z]/.test(code)) return [];
+  const source = ts.createSourceFile(path, code, ts.ScriptTarget.Latest);
   const found: Message[] = [];
   const add = (node: ts.Node, text: string, parts: readonly string[] = []) => {
     const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
@@ -82,10 +80,12 @@ function idleProgram(): Command {
   return program;
 }
 
+const parser = idleProgram();
+
 /** Returns the parser's error, if any. */
 async function problemWith(words: readonly string[]): Promise<string | undefined> {
   try {
-    await idleProgram().parseAsync([...words], { from: "user" });
+    await parser.parseAsync([...words], { from: "user" });
     return undefined;
   } catch (error) {
     if (error instanceof CommanderError)
