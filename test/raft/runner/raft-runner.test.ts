@@ -251,7 +251,9 @@ t.test(
 );
 
 t.test("leadership moves to another voter on request", async (t) => {
-  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+  // A transfer is abandoned after an election timeout, which a busy host must not reach.
+  const timing = { tickMs: 5, heartbeatTicks: 2, electionTicks: 400 };
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"], { timing });
   const old = findLeader(nodes);
   const next = await old.runner.transferLeadership(soon());
   t.ok(next !== undefined && next !== old.id);
