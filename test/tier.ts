@@ -17,6 +17,11 @@ export function perTier(counts: { gate: number; full: number; long?: number }): 
   return isLong ? (counts.long ?? counts.full) : counts.full;
 }
 
+/** The seeds from 1 to the tier's count. */
+export function seedsPerTier(counts: Parameters<typeof perTier>[0]): readonly number[] {
+  return Array.from({ length: perTier(counts) }, (_, index) => index + 1);
+}
+
 /**
  * A random seed in the full suite, and a fixed one in the gate, because a bug that a random seed
  * finds usually predates the change under test. `SIM_FROM` repeats a seed.

@@ -65,7 +65,7 @@ import { freshSeed, perTier } from "../tier.ts";
  * limit. Seeds are random and are printed.
  */
 
-const rounds = perTier({ gate: 500, full: 3_000 });
+const rounds = perTier({ gate: 200, full: 3_000 });
 /** Memory that one call may allocate beyond its input. */
 const maxGrowthBytes = 32 * 2 ** 20;
 

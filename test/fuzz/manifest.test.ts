@@ -19,7 +19,7 @@ import { freshSeed, notFull, perTier } from "../tier.ts";
 
 const folder = new URL("../compose/corpus/", import.meta.url);
 const corpus = readdirSync(folder).map((name) => readFileSync(new URL(name, folder), "utf8"));
-const rounds = perTier({ gate: 200, full: 1_000 });
+const rounds = perTier({ gate: 100, full: 1_000 });
 
 function pick<Value>(random: Random, values: readonly Value[]): Value {
   const value = values[randomBelow(random, values.length)];

@@ -69,7 +69,7 @@ async function overlap(web: Workload, seed: number): Promise<readonly string[]> 
 
 testParity(
   Array.from(
-    { length: perTier({ gate: 2, full: 25 }) },
+    { length: perTier({ gate: 1, full: 25 }) },
     (_, seed): Row => ({
       situation: `all replicas serve after overlapping operations (seed ${seed})`,
       alsoFor: ["Recreate"],

@@ -1,5 +1,6 @@
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
+import { seedsPerTier } from "../tier.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
 const names = ["n1", "n2", "n3", "n4"];
@@ -28,7 +29,7 @@ function injectFault(cluster: FakeCluster, random: ReturnType<typeof seededRando
   }
 }
 
-for (const seed of [1, 2, 3, 4, 5, 6]) {
+for (const seed of seedsPerTier({ gate: 2, full: 6 })) {
   t.test(
     `seed ${seed}: after random faults, exactly the desired replica count runs again`,
     async (t) => {

@@ -272,7 +272,7 @@ t.test("a fenced service", async (t) => {
     matchWhole(t, cluster.lastPlan.explanations.get(web), [{ cause: "waiting_for_stop" }]);
   });
 
-  for (const seed of Array.from({ length: perTier({ gate: 10, full: 40 }) }, (_, i) => i + 1)) {
+  for (const seed of Array.from({ length: perTier({ gate: 4, full: 40 }) }, (_, i) => i + 1)) {
     t.test(
       `seed ${seed}: never runs two tasks, across leader changes and reconnects`,
       async (t) => {

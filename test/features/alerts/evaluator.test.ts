@@ -10,6 +10,7 @@ import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/fake-cluster.ts";
+import { perTier } from "../../tier.ts";
 import { AlertHarness, leaderStatus } from "./alert-harness.ts";
 
 const GiB = 2 ** 30;
@@ -35,7 +36,7 @@ const pinnedTo = (name: string) => ({
 });
 
 t.test("starts, healthy updates, scaling and drains raise no alert", async (t) => {
-  for (let seed = 1; seed <= 12; seed += 1) {
+  for (let seed = 1; seed <= perTier({ gate: 6, full: 12 }); seed += 1) {
     const random = seededRandom(seed);
     const world = new FakeCluster(["n1", "n2", "n3"], { seed });
     const harness = new AlertHarness(world);

@@ -314,7 +314,7 @@ t.test(
   "with leader crashes and errors around any step, no host is booted in vain or left behind",
   async (t) => {
     const first = freshSeed();
-    for (let seed = first; seed < first + perTier({ gate: 4, full: 25, long: 200 }); seed += 1) {
+    for (let seed = first; seed < first + perTier({ gate: 2, full: 25, long: 200 }); seed += 1) {
       const random = seededRandom(seed);
       await using world = new HookWorld({ maxNodes: 5, joinTimeoutMs: 3_600_000 });
       world.bootMs = randomBelow(random, 60_000);

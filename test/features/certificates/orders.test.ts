@@ -1,7 +1,7 @@
 import t from "tap";
 import { importWithEdit, type SourceEdit } from "../../../sim/planted-source.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { isLong } from "../../tier.ts";
+import { perTier } from "../../tier.ts";
 import * as world from "./sim-world.ts";
 
 async function firstFailure({ runOrders }: typeof world, seeds: number) {
@@ -15,7 +15,7 @@ async function firstFailure({ runOrders }: typeof world, seeds: number) {
 t.test(
   "across leader changes, a host name is never ordered twice and gets its certificate",
   async (t) => {
-    t.equal(await firstFailure(world, isLong ? 3_000 : 60), undefined);
+    t.equal(await firstFailure(world, perTier({ gate: 10, full: 60, long: 3_000 })), undefined);
   },
 );
 

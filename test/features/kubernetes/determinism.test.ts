@@ -5,6 +5,7 @@ import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { decodeCommand, encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import { seedsPerTier } from "../../tier.ts";
 import { type Document, KubeHarness } from "./harness.ts";
 import { claim, deployment, localVolume, statefulSet, storageClass } from "./storage/manifests.ts";
 import { behaviourOf, cronJob, job } from "./workloads/manifests.ts";
@@ -63,7 +64,7 @@ function isDeterministic(before: ClusterState, proposed: Command): boolean {
   );
 }
 
-for (const seed of [1, 2]) {
+for (const seed of seedsPerTier({ gate: 1, full: 2 })) {
   t.test(
     `random changes to objects give the same state after a snapshot (seed ${seed})`,
     async (t) => {

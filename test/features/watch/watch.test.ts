@@ -15,6 +15,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { perTier } from "../../tier.ts";
 import { leaderStatus } from "../alerts/alert-harness.ts";
 import { Mirror } from "./mirror.ts";
 
@@ -317,7 +318,7 @@ t.test("a scoped token sees its namespaces, and the node rows that affect them",
 
 t.test("subscribers that stall, disconnect and resume converge on the true state", async (t) => {
   const kinds = new Set<string>();
-  for (let seed = 1; seed <= 8; seed += 1) {
+  for (let seed = 1; seed <= perTier({ gate: 2, full: 8 }); seed += 1) {
     const random = seededRandom(seed);
     const pick = <Item>(...items: readonly Item[]) => items[randomBelow(random, items.length)];
     const harness = new WatchHarness(seed, 40);

@@ -2,8 +2,12 @@ import t from "tap";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { apply, emptyClusterState, maxClusterVersion } from "../../../src/model/state/index.ts";
 import { applyAll } from "../../builders.ts";
+import { perTier } from "../../tier.ts";
 import { randomCommands } from "./random-commands.ts";
 import { putImage, stateAfter, web } from "./states.ts";
+
+/** A snapshot costs far more than a command. */
+const compareEvery = perTier({ gate: 10, full: 1 });
 
 for (const version of [6, maxClusterVersion]) {
   t.test(
@@ -15,12 +19,14 @@ for (const version of [6, maxClusterVersion]) {
         let state = emptyClusterState;
         for (const command of randomCommands(seed, version, () => state).take(250)) {
           const index = state.index + 1;
-          const cold = apply(decodeState(encodeState(state)).state, index, command);
+          const snapshot = index % compareEvery === 0 ? encodeState(state) : undefined;
           // A dry run must leave no trace.
           if (index % 3 === 0) apply(state, index, putImage("dry"));
           const warm = apply(state, index, command);
           state = warm.state;
           outcomes.add(warm.outcome.kind === "accepted" ? command.kind : warm.outcome.code);
+          if (snapshot === undefined) continue;
+          const cold = apply(decodeState(snapshot).state, index, command);
           if (Buffer.compare(encodeState(state), encodeState(cold.state)) !== 0)
             mismatches.push(`seed ${seed}, entry ${index}`);
         }

@@ -264,7 +264,7 @@ t.test("what-if shows which tasks would be preempted", async (t) => {
 t.test(
   "under random load, only lower priorities are preempted, planning converges, and nothing waits needlessly",
   async (t) => {
-    const seeds = perTier({ gate: 15, full: 60 });
+    const seeds = perTier({ gate: 8, full: 60 });
     let preempted = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {
       const random = seededRandom(seed);

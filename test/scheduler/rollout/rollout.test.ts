@@ -3,6 +3,7 @@ import { nodeId, randomBelow, seededRandom, taskId } from "../../../src/lib/inde
 import type { RolloutSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { seedsPerTier } from "../../tier.ts";
 import { all, FakeCluster, web } from "../fake-cluster.ts";
 
 function update(overrides: Partial<RolloutSpec> = {}): RolloutSpec {
@@ -16,7 +17,7 @@ function control(cluster: FakeCluster, action: "pause" | "resume"): void {
 const next = template({ image: "web:2" });
 
 t.test("a good update", async (t) => {
-  const seeds = [1, 2, 3, 4, 5, 6, 7, 8];
+  const seeds = seedsPerTier({ gate: 3, full: 8 });
   for (const order of ["start-first", "stop-first"] as const) {
     for (const seed of seeds) {
       t.test(`${order}, seed ${seed}, keeps its bounds and ends in the new revision`, async (t) => {

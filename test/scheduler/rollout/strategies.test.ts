@@ -3,6 +3,7 @@ import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import type { RolloutSpec, StrategySpec } from "../../../src/model/spec/index.ts";
 import { getsTraffic, type Task } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
+import { seedsPerTier } from "../../tier.ts";
 import { FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";
 
 /** Blue-green and canary updates: which tasks run and which get traffic at every step. */
@@ -57,7 +58,7 @@ function put(
 }
 
 t.test("blue-green", async (t) => {
-  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
+  for (const seed of seedsPerTier({ gate: 3, full: 8 })) {
     t.test(`seed ${seed}: all traffic switches at once to a full set of new tasks`, async (t) => {
       const replicas = 1 + randomBelow(seededRandom(seed), 6);
       const cluster = deploy(replicas, { seed, update: blueGreen });

@@ -1,5 +1,6 @@
 import t from "tap";
 import { serviceKey } from "../../../../src/lib/index.ts";
+import { perTier } from "../../../tier.ts";
 import { claimSpec, config, core, job, pod, published, secret, web } from "./manifests.ts";
 import { SyncedCluster } from "./synced-cluster.ts";
 
@@ -229,13 +230,16 @@ t.test("a write in flight is refused after a suspension, a removal or an electio
   }
 });
 
-for (const next of ["same", "previous"]) {
+/** In the gate, the two cases interrupt alternate writes. */
+const writeStride = perTier({ gate: 2, full: 1 });
+
+for (const [offset, next] of ["same", "previous"].entries()) {
   t.test(
     `a sync that is interrupted at any write is completed at the ${next} commit`,
     async (t) => {
       const first = [config("both"), config("old"), web(), job()];
       const second = [config("both", "2"), config("new"), web("web:2"), job("job:2")];
-      for (let allowed = 0, isDone = false; !isDone; allowed += 1) {
+      for (let allowed = offset % writeStride, isDone = false; !isDone; allowed += writeStride) {
         await using shop = await SyncedCluster.start();
         await shop.sync(first);
         let writes = 0;

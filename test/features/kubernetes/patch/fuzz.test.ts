@@ -14,7 +14,7 @@ import { listValues, Variants, withValue } from "../conformance/variants.ts";
 import type { Document } from "../harness.ts";
 import { write } from "./write.ts";
 
-const rounds = perTier({ gate: 200, full: 3_000, long: 30_000 });
+const rounds = perTier({ gate: 80, full: 3_000, long: 30_000 });
 const oddValues: unknown[] = [
   undefined,
   null,
