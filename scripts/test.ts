@@ -12,6 +12,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
+import { lazy } from "../src/lib/lazy.ts";
 import { stopProcessesIn } from "./demo/teardown.ts";
 import { engineUnavailable, parseEngine, type TestEngine } from "./engines/engines.ts";
 import { ensureHostEngine, startUnpackedEngine } from "./engines/start.ts";
@@ -138,6 +139,14 @@ function useScratchDirectory(cleanup: AsyncDisposableStack): void {
   mkdirSync(env["HOME"]);
 }
 
+/** End-to-end tests run the bundle: users install it, and its daemon starts in half the time. */
+const provideBundle = lazy(async () => {
+  if (!jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) return;
+  const directory = join(reports, "package");
+  rmSync(directory, { recursive: true, force: true });
+  env["SKEIN_BUNDLED"] = await buildPackage(directory);
+});
+
 async function runAll(): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   mkdirSync(reports, { recursive: true });
@@ -152,13 +161,10 @@ async function runAll(): Promise<void> {
     wrappers.set(engine, await startUnpackedEngine(engine, engineOptions(engine)));
   // Simulations use virtual time, so they can run whenever other tests are idle.
   const simulating = runPhase("sim", 1);
+  // The tests of the bundle would build their own.
+  if (tier === "fast") await provideBundle();
   await runPhase("unit", Math.max(2, Math.floor(availableParallelism() / 2)));
-  if (jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) {
-    // The bundle is what users install, and its daemon starts in half the time.
-    const directory = join(reports, "package");
-    rmSync(directory, { recursive: true, force: true });
-    env["SKEIN_BUNDLED"] = await buildPackage(directory);
-  }
+  await provideBundle();
   // Each job runs up to five nodes. With less than one core per job, daemons miss heartbeats.
   await runPhase("e2e", Math.min(3, availableParallelism()));
   await simulating;
