@@ -37,8 +37,10 @@ import {
 } from "../../src/model/state/index.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
-import type { SchedulerViewInput } from "../../src/scheduler/scheduler-view.ts";
-import { defaultSchedulerSettings } from "../../src/scheduler/scheduler-view.ts";
+import {
+  defaultSchedulerSettings,
+  type SchedulerViewInput,
+} from "../../src/scheduler/scheduler-view.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 import { perTier } from "../tier.ts";
 import { runSteps } from "./steps.ts";

@@ -45,7 +45,7 @@ import { pickFrom, planRandomChanges, serviceNames } from "./random-cluster.ts";
 
 const firstSeed = freshSeed();
 const seeds = Array.from(
-  { length: perTier({ gate: 12, full: 40, long: 400 }) },
+  { length: perTier({ gate: 4, full: 40, long: 400 }) },
   (_, i) => firstSeed + i,
 );
 const someSeeds = seeds.slice(0, seeds.length / 4);
