@@ -17,7 +17,6 @@ import { DockerEngine } from "../../../src/agent/runtime/io/docker/docker-engine
 import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import { defaultDirectory } from "../../../src/features/file-sync/index.ts";
-import { decodeListing, encodeListing } from "../../../src/features/file-sync/listing-format.ts";
 import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
 import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
 import {
@@ -29,6 +28,7 @@ import { SafePathResolver } from "../../../src/features/file-sync/io/safe-path-r
 import { SyncStateStore } from "../../../src/features/file-sync/io/sync-state.ts";
 import { serveSyncState } from "../../../src/features/file-sync/io/sync-state-rpc.ts";
 import { SyncedVolumeStore } from "../../../src/features/file-sync/io/synced-volume-store.ts";
+import { decodeListing, encodeListing } from "../../../src/features/file-sync/listing-format.ts";
 import { assert, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { contractOwner } from "../../agent/runtime/container-runtime.contract.ts";
