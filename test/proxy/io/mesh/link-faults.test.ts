@@ -163,7 +163,9 @@ for (const [side, other] of [
     async (t) => {
       const { a, clusterPort, dial } = await startMeshPair(t);
       const port = await startEcho(t);
-      const { client } = await dial(port);
+      const { client, failure } = await dial(port);
+      // A client that was never connected would wait for its reset forever.
+      if (!t.equal(failure, undefined)) return;
       if (side === "a") a.updateNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
       else clusterPort.refuse([nodeId(other)]);
       t.equal(await untilEnded(client), "ECONNRESET");
