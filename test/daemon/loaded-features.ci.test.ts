@@ -23,7 +23,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   diagnostics: 27,
   events: 29,
   exec: 4,
-  "file-sync": 22,
+  "file-sync": 23,
   firewall: 17,
   gitops: 5,
   images: 24,
