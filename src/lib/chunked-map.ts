@@ -1,6 +1,6 @@
 // The representation of large persistent maps. Use it through persistent-map.ts.
 
-/** An edit copies one chunk and the list of all. Their sum is lowest here, at 50,000 entries. */
+/** An edit copies one chunk and the list of chunks. This size balances both at 50,000 entries. */
 export const chunkSize = 64;
 
 /**

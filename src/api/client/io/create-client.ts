@@ -10,7 +10,7 @@ const sleep: Clock["sleep"] = async (ms, options) => {
   await systemClock.sleep(ms, options);
 };
 
-/** Creates a client that validates each response against its schema, and honours `Retry-After`. */
+/** Creates a client that validates responses unless a call opts out, and honours `Retry-After`. */
 export function createApiClient(transport: ApiTransport): ApiClient {
   return new ApiClient(withRetries(transport, { sleep }), { endpoints, loadContract: loadDecoder });
 }
