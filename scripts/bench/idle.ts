@@ -6,10 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeView, ServiceView } from "../../src/api/contract/index.ts";
-import { testImage, whyNoDocker } from "../../test/agent/runtime/docker-fixture.ts";
+import { testImage } from "../../test/agent/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
+import { useHostEngine } from "./host-engine.ts";
 import { cpuSeconds, residentMib, timesWoken } from "./processes.ts";
 import {
   type Bench,
@@ -78,13 +79,11 @@ async function runLoad(
 ): Promise<readonly Case[]> {
   const { program, options } = parts;
   const { signal, log } = options;
-  const unavailable = load.tasksPerNode > 0 ? await whyNoDocker() : undefined;
-  if (unavailable !== undefined)
-    throw new UnableToRun(`This load has containers, but ${unavailable}.`);
   const directory = join(parts.directory, load.name);
   const nodes = makeNodes(load, { directory, program });
   await mkdir(directory);
   await using started = new AsyncDisposableStack();
+  if (load.tasksPerNode > 0) await useHostEngine(started, signal);
   await startNodes(nodes, started);
   if (load.tasksPerNode > 0) await runTasks(nodes, load, { directory, signal, started });
   await sleep(settleMs, undefined, { signal });

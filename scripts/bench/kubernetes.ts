@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { testImage, whyNoDocker } from "../../test/agent/runtime/docker-fixture.ts";
+import { testImage } from "../../test/agent/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { ReferenceServer } from "../kubernetes/reference-server.ts";
 import { requireKubeTool } from "../kubernetes/tools.ts";
 import { buildPackage } from "../package.ts";
-import { UnableToRun } from "./errors.ts";
+import { useHostEngine } from "./host-engine.ts";
 import { readUsage, until } from "./idle.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad, toCase } from "./report.ts";
@@ -36,9 +36,8 @@ export const kubernetesBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const unavailable = await whyNoDocker();
-  if (unavailable !== undefined) throw new UnableToRun(`Pods need an engine, but ${unavailable}.`);
   await using stack = new AsyncDisposableStack();
+  await useHostEngine(stack, options.signal);
   const { path: directory } = stack.use(await mkdtempDisposable(join(tmpdir(), "skein-kube-")));
   const reference = stack.use(await ReferenceServer.start({ withControllers: true }));
   const program = ["/usr/bin/env", "-u", "NODE_EXTRA_CA_CERTS", await buildPackage(directory)];

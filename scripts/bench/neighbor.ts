@@ -4,9 +4,10 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { OneNode, shell, shortTimeouts, whyNoNode } from "../../test/e2e/one-node.ts";
+import { OneNode, shell, shortTimeouts } from "../../test/e2e/one-node.ts";
 import { request } from "../demo/cluster.ts";
 import { UnableToRun } from "./errors.ts";
+import { useHostEngine } from "./host-engine.ts";
 import {
   type Bench,
   type BenchOptions,
@@ -49,8 +50,8 @@ export const neighborBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const unavailable = await whyNoNode();
-  if (unavailable) throw new UnableToRun(`This benchmark has containers, but ${unavailable}.`);
+  await using cleanup = new AsyncDisposableStack();
+  await useHostEngine(cleanup, options.signal);
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-neighbor-"));
   await using one = await OneNode.start(directory.path, target.host);
   const cases: Case[] = [];

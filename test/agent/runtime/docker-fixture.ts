@@ -23,7 +23,7 @@ export async function whyNoDocker(): Promise<string | undefined> {
   try {
     await docker("version", "--format", "{{.Server.Version}}");
   } catch (error) {
-    return `no container engine responds: ${messageOf(error).split("\n").at(-1)}`;
+    return `no container engine responds: ${messageOf(error).trim().split("\n").at(-1)}`;
   }
   try {
     await buildTestImage();
