@@ -48,6 +48,14 @@ export const classicStore = { features: { "containerd-snapshotter": false } };
 /** The hosts' router, which is in no cluster. Commands run there as on a test host. */
 export const neighbour = { number: 254, address: `${subnet}.254` } as const;
 
+/**
+ * MAC addresses are fixed, so that no ARP entry goes stale. A host would otherwise get a new one at
+ * each boot, and the bridge would follow its ports as hosts are cut off and return.
+ */
+function macOf(number: number): string {
+  return `02:00:0a:62:00:${number.toString(16).padStart(2, "0")}`;
+}
+
 const tools = ["dockerd", "docker", "ip", "unshare", "nsenter", "setpriv", "busybox", "tar"];
 
 /** Returns why test hosts cannot be created here, or undefined if they can. */
@@ -388,7 +396,8 @@ export class TestHosts implements AsyncDisposable {
     const namespace = this.#namespace(0);
     ip("netns", "add", namespace);
     ip("-n", namespace, "link", "set", "lo", "up");
-    ip("-n", namespace, "link", "add", "lan", "type", "bridge");
+    const mac = macOf(neighbour.number);
+    ip("-n", namespace, "link", "add", "lan", "address", mac, "type", "bridge");
     ip("-n", namespace, "addr", "add", `${neighbour.address}/24`, "dev", "lan");
     ip("-n", namespace, "link", "set", "lan", "up");
   }
@@ -414,9 +423,7 @@ export class TestHosts implements AsyncDisposable {
     const namespace = this.#namespace(number);
     const [lan, link] = [this.#namespace(0), `m${number}`];
     ip("netns", "add", namespace);
-    // The MAC address is fixed: after a power loss, peers would otherwise use a stale ARP entry.
-    const mac = `02:00:0a:62:00:${number.toString(16).padStart(2, "0")}`;
-    const peer = ["peer", "name", "eth0", "netns", namespace, "address", mac];
+    const peer = ["peer", "name", "eth0", "netns", namespace, "address", macOf(number)];
     ip("-n", lan, "link", "add", link, "type", "veth", ...peer);
     ip("-n", lan, "link", "set", link, "master", "lan", "up");
     ip("-n", namespace, "link", "set", "lo", "up");
