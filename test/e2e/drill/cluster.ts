@@ -3,6 +3,7 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
+import { deliveryToolsPath } from "../../../scripts/delivery-tools.ts";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import { s3Unavailable, startS3 } from "../../features/backups/servers.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
@@ -55,6 +56,8 @@ export class DrillCluster {
 
   /** Starts a cluster of the program `skein`. It is torn down with the test. */
   static async start(t: Test, skein: string): Promise<DrillCluster> {
+    // The leader runs Helm to render the chart of a Git source.
+    process.env["PATH"] = deliveryToolsPath;
     const openPorts = [80, 443, ...formats.map((format) => addresses[format].databasePort)];
     const storage = await StorageCluster.start(t, {
       skein,
