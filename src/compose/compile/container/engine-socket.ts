@@ -18,11 +18,11 @@ const replacements: readonly (readonly [image: RegExp, hint: string])[] = [
   [/watchtower|ouroboros|shepherd|diun/, "`skein up --pull always` updates images"],
   [/autoheal/, "Skein restarts unhealthy containers itself"],
   [/ofelia|cron/, "`x-schedule` runs jobs on a schedule"],
-  [/backup/, "`x-export` backs up a volume, and a job with `x-schedule` can dump a database"],
+  [/backup/, "`x-backup` backs up a volume, and a job with `x-schedule` can dump a database"],
   [/portainer|dozzle|visualizer|dockge/, "`skein ui --web` shows containers and logs of all nodes"],
 ];
 const generalHint =
-  "reach services by name over the network or with `skein exec`, use `x-ingress` for routes, `x-schedule` for jobs and `x-export` for backups, or watch every node with `deploy.mode: global`";
+  "reach services by name over the network or with `skein exec`, use `x-ingress` for routes, `x-schedule` for jobs and `x-backup` for backups, or watch every node with `deploy.mode: global`";
 
 /** Reports what a service will not find through the engine's socket, and what replaces it. */
 export function reportEngineSocket({ spec, section }: CompiledService): void {
