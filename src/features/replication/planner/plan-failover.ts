@@ -76,16 +76,19 @@ function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, reque
 }
 
 function choose(
-  { hasLasted }: PlanInput,
+  { state, hasLasted }: PlanInput,
   { inSync }: VolumeGroup,
   { id, request, offers = [] }: Failover,
 ): GroupChange | undefined {
-  const [best] = offers
+  // The operation still lists a candidate that was removed, and its offer.
+  const candidates = request.candidates.filter((node) => state.nodes.has(node));
+  const answers = offers.filter(({ node }) => candidates.includes(node));
+  const [best] = answers
     .flatMap(({ node, snapshot }) => (snapshot === undefined ? [] : { node, snapshot }))
     .filter(({ node }) => request.acceptsLoss || inSync.includes(node))
     .sort((a, b) => compareSnapshots(b.snapshot, a.snapshot));
   const waitMs = best === undefined ? offerTimeoutMs : offerWaitMs;
-  const isComplete = offers.length === request.candidates.length;
+  const isComplete = answers.length === candidates.length;
   if (!isComplete && !hasLasted(`operation ${id} is choosing`, waitMs)) return undefined;
   if (best !== undefined) return { kind: "promote", operation: id, ...best };
   return { kind: "abort", operation: id, error: "No standby offered a usable copy." };

@@ -50,6 +50,31 @@ t.test("a failover in which no standby offers a snapshot promotes none", async (
   t.match(cluster.group.outcome?.error, "No standby offered");
 });
 
+t.test("a failover ends if its only candidate is removed", async (t) => {
+  for (const hasOffered of [true, false]) {
+    const cluster = new PlannedCluster().protect();
+    cluster.change({ kind: "begin", request: { ...request, acceptsLoss: true } });
+    cluster.step("fenced");
+    if (hasOffered) cluster.step("offer", { node: n2, snapshot: snapshot(1, 7) });
+    cluster.commit({ kind: "remove_node", nodeId: n2 });
+    cluster.plan();
+    t.equal(cluster.group.primary, n1);
+    t.equal(cluster.group.operation, undefined, `after an offer: ${hasOffered}`);
+  }
+});
+
+t.test("a failover passes over the newest offer if its node is removed", async (t) => {
+  const cluster = new PlannedCluster(database({ count: 3 })).protect();
+  const candidates = [n2, n3];
+  cluster.change({ kind: "begin", request: { ...request, candidates, acceptsLoss: true } });
+  cluster.step("fenced");
+  cluster.step("offer", { node: n2, snapshot: snapshot(1, 8) });
+  cluster.step("offer", { node: n3, snapshot: snapshot(1, 7) });
+  cluster.commit({ kind: "remove_node", nodeId: n2 });
+  cluster.plan();
+  t.equal(cluster.group.primary, n3);
+});
+
 t.test("a candidate that stays silent delays a promotion by five seconds", async (t) => {
   const cluster = new PlannedCluster(database({ count: 3 })).protect();
   cluster.change({ kind: "begin", request: { ...request, candidates: [n2, n3] } });
