@@ -49,6 +49,7 @@ export class VirtualTime {
 
 /** Drains the microtask queue, including chained promises. */
 function drainMicrotasks(): Promise<void> {
-  // A tick queued from a microtask runs after all microtasks, without an event loop turn.
-  return new Promise((resolve) => process.nextTick(resolve));
+  // A tick queued from a microtask runs after all microtasks, without an event loop turn. One
+  // queued from a callback, such as a worker's message handler, would run before them.
+  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }
