@@ -123,7 +123,15 @@ function applyRemedies(scenario: Scenario, project: Project): void {
     const paths = hosts
       .flatMap((each) => blockerOn(each) ?? [])
       .filter((name) => name.startsWith("/") && !locate(name));
-    const candidates = hosts.filter((each) => !paths.some((path) => path === blockerOn(each)));
+    // Another service may recreate a shared volume elsewhere, so start where the most data is.
+    const countVolumes = (host: StorageHost) =>
+      locations.filter(({ name }) => locate(name) === host.name).length;
+    const candidates = hosts
+      .filter((each) => {
+        const blocker = blockerOn(each);
+        return blocker !== undefined && !paths.includes(blocker);
+      })
+      .sort((a, b) => countVolumes(b) - countVolumes(a));
     const hasFiles = ({ engine }: StorageHost) =>
       paths.every((path) => engine.disk.find(path)?.writes.size);
     const host = candidates.find(hasFiles) ?? candidates[0] ?? hosts[0];
