@@ -32,7 +32,9 @@ t.test(
       script,
     ]);
     t.equal(status, 0, "every command succeeds", { stderr });
-    t.notMatch(stderr, /warning/i);
+    // Helm sometimes logs that it has cancelled a watch of its own.
+    const cancelledWatch = /^.*watch ended with error.*context canceled.*$/gm;
+    t.notMatch(stderr.replace(cancelledWatch, ""), /warning/i);
     t.match(
       stdout,
       /m1 +Ready.*namespace: shop.*hello from hello-.*removed Deployment.*Succeeded.*uninstalled/s,
