@@ -85,3 +85,6 @@ export function longPackagesMissing(): string | undefined {
   const missing = findMissingPackages("long");
   return missing.length === 0 ? undefined : `needs Debian's ${missing.join(", ")}`;
 }
+
+/** An sshd option. Without it, Bash runs the user's `.bashrc` before each remote command. */
+export const sshdWithoutHome = "SetEnv=HOME=/nonexistent";

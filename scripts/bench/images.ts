@@ -9,6 +9,7 @@ import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
 import { buildPackage } from "../package.ts";
+import { sshdWithoutHome } from "../test-tools.ts";
 import { UnableToRun } from "./errors.ts";
 import { findPrograms } from "./processes.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad, toCase } from "./report.ts";
@@ -130,7 +131,7 @@ async function buildImage(
 async function startSsh(testbed: Testbed, sshd: string): Promise<void> {
   const key = join(testbed.directory, "key");
   await shell(testbed, 1, "ssh-keygen -t ed25519 -N '' -f key");
-  const settings = `-f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no -o PasswordAuthentication=no`;
+  const settings = `-f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no -o PasswordAuthentication=no -o ${sshdWithoutHome}`;
   for (const number of receivers)
     await shell(testbed, number, `mkdir -p /run/sshd && ${sshd} ${settings}`);
 }

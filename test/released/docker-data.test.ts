@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { skein } from "../../scripts/run.ts";
-import { isInstalled } from "../../scripts/test-tools.ts";
+import { isInstalled, sshdWithoutHome } from "../../scripts/test-tools.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { skip as poolsUnavailable } from "../e2e/replication/cluster.ts";
 import { matchWhole } from "../match-whole.ts";
@@ -64,7 +64,10 @@ t.test("the data of 98ce1d67 loads completely", { skip, timeout }, async (t) => 
   const { hosts, watch } = cluster;
   // The cluster adds to its repository, and deletes backups by their age.
   await cluster.sh(1, "cp --archive volume-backups recorded-backups");
-  await cluster.sh(1, "mkdir /run/sshd; /usr/sbin/sshd -f /run/shared/sshd_config");
+  await cluster.sh(
+    1,
+    `mkdir /run/sshd; /usr/sbin/sshd -f /run/shared/sshd_config -o ${sshdWithoutHome}`,
+  );
   await Promise.all(
     cluster.numbers.map(async (number) => {
       await cluster.sh(

@@ -1,4 +1,5 @@
 import t from "tap";
+import { sshdWithoutHome } from "../../../scripts/test-tools.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
 import { host, password, registry } from "../registry/private-registry.ts";
 import { composeFile, startRegistryCluster, whyNoCluster } from "./registry-cluster.ts";
@@ -33,7 +34,7 @@ t.test(
     await using git = await startGitServer();
     const repository = await git.createRepository("shop");
     // The test hosts cannot reach this process, so one of them serves the repository.
-    const sshd = `mkdir -p /run/sshd; exec /usr/sbin/sshd -De -f /dev/null -h ${git.root}/host_key -o StrictModes=no -o AuthorizedKeysFile=${git.root}/ssh_key.pub`;
+    const sshd = `mkdir -p /run/sshd; exec /usr/sbin/sshd -De -f /dev/null -h ${git.root}/host_key -o StrictModes=no -o AuthorizedKeysFile=${git.root}/ssh_key.pub -o ${sshdWithoutHome}`;
     kube.hosts.spawn(1, ["sh", "-c", sshd], { logFile: at("sshd.log") });
     await run(1, `until ssh-keyscan ${host} > known_hosts; do sleep 0.1; done`);
     const remote = `ssh://root@${host}${repository.directory} --ssh-key ${git.root}/ssh_key --known-hosts known_hosts`;

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import t from "tap";
 import { requireKubeTool } from "../../../scripts/kubernetes/tools.ts";
 import { skein as program } from "../../../scripts/run.ts";
-import { isInstalled } from "../../../scripts/test-tools.ts";
+import { isInstalled, sshdWithoutHome } from "../../../scripts/test-tools.ts";
 import { s3Unavailable, startS3 } from "../../features/backups/servers.ts";
 import { kubeClusterUnavailable } from "../kubernetes/cluster.ts";
 import { collect, neighbour } from "../test-hosts.ts";
@@ -27,7 +27,7 @@ const restoreNamespace = (name: string) =>
   );
 const scaleQueue = (replicas: number) =>
   `helm upgrade --install --create-namespace --wait queue ./chart --set replicas=${replicas}`;
-const startGitServer = "mkdir -p /run/sshd; /usr/sbin/sshd -f $PWD/sshd_config";
+const startGitServer = `mkdir -p /run/sshd; /usr/sbin/sshd -f $PWD/sshd_config -o ${sshdWithoutHome}`;
 
 const readApplication = `
   skein exec shop/db psql -Atc 'select count(*) from commits'

@@ -10,6 +10,7 @@ import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
+import { sshdWithoutHome } from "../../../scripts/test-tools.ts";
 
 /** Contents by path. `null` deletes a file or directory. */
 export type Files = Readonly<
@@ -170,6 +171,7 @@ async function createSshServer(
     "AuthenticationMethods=publickey",
     "StrictModes=no",
     "DisableForwarding=yes",
+    sshdWithoutHome,
     'ForceCommand=git-shell -c "$SSH_ORIGINAL_COMMAND"',
   ];
   const args = ["-i", "-f", "/dev/null", ...options.flatMap((each) => ["-o", each])];
