@@ -80,6 +80,19 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
 
   await cluster.clear();
 
+  // Doctor checks the whole cluster, so no other fault may be active.
+  await t.test("doctor lists an alert as a warning, and succeeds", async (t) => {
+    const resources = { reservations: { cpus: "1000" } };
+    await cluster.up("huge", { web: program(sleepCommand, { deploy: { resources } }) });
+    await cluster.expectAlert(t, {
+      object: "service/huge/web",
+      reason: "no_place",
+      cause: /reserves 1000 CPUs/,
+    });
+    t.match(await cluster.run("skein doctor"), /warning: .* service\/huge\/web \(no_place\)/);
+    await cluster.clear();
+  });
+
   await t.test("a drain that cannot finish raises drain_blocked", long, async (t) => {
     const placement = { constraints: ["node.hostname == n2"] };
     await cluster.up("tied", { db: program(sleepCommand, { deploy: { placement } }) });

@@ -34,7 +34,6 @@ export const serviceFaults: readonly Fault[] = [
         remedy: /^Reserve less/,
       });
       t.equal(alert.tasks, 3);
-      t.match(await cluster.run("skein doctor"), /warning: .* service\/big\/web \(no_place\)/);
       await cluster.up("big", { web: withReservation("0.01") });
       await cluster.expectCleared(t, alert);
     },
