@@ -80,10 +80,18 @@ export class ClusterObserver {
     return await this.#query(from, (api, signal) => api.call("listNodes", { signal }));
   }
 
-  /** Whether this host's daemon responds and sees every node as ready. */
+  /** A starting daemon is ready and votes, in the others' view, shortly before its API opens. */
+  async allRespond(): Promise<boolean> {
+    const views = await Promise.all(this.#numbers.map((from) => this.nodes(from)));
+    return views.every((view) => view.length > 0);
+  }
+
+  /** Whether this host's daemon sees every node as ready, and every daemon responds. */
   async seesAllReady(from: number): Promise<boolean> {
     const list = await this.nodes(from);
-    return list.length === this.#numbers.length && list.every(({ status }) => status === "ready");
+    const isComplete = list.length === this.#numbers.length;
+    const areReady = list.every(({ status }) => status === "ready");
+    return isComplete && areReady && (await this.allRespond());
   }
 
   /** The number of voters, including the leader. */

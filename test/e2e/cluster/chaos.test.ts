@@ -159,6 +159,7 @@ t.test(
       );
     }
     await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
+    await watch.until("every daemon responds", 30_000, () => watch.allRespond());
     const file = join(shortDirectory(t), "compose.yaml");
     writeFileSync(file, manifest);
     const up = await watch.skein(2, "up", "--detach", "--no-queue", "-f", file);

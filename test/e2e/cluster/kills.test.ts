@@ -108,6 +108,7 @@ async function startCluster(t: Test, hosts: TestHosts, watch: ClusterObserver): 
     hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
   }
   await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
+  await watch.until("every daemon responds", 30_000, () => watch.allRespond());
   const file = join(shortDirectory(t), "compose.yaml");
   writeFileSync(file, manifest);
   const up = await watch.skein(2, "up", "-f", file);

@@ -219,6 +219,7 @@ t.test(
     await t.test("a new voter joins, misses a second rotation and returns", async (t) => {
       hosts.startDaemon(3, seed, `--token=${await cluster.skein("token", "create")}`);
       await watch.until("m3 votes", timeoutMs, async () => (await watch.voters(1)) === 3);
+      await watch.until("every daemon responds", timeoutMs, () => watch.allRespond());
       await hosts.signalDaemon(3, "SIGTERM");
       t.match(await cluster.skein("node", "rotate-key", "--yes"), /until they have caught up: m3/);
       hosts.startDaemon(3);

@@ -39,6 +39,7 @@ t.test("file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
   for (const n of [2, 3])
     hosts.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
   await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
+  await watch.until("every daemon responds", 30_000, () => watch.allRespond());
 
   const pages = Array.from({ length: 3_000 }, (_, i) => [
     `html/${i % 50}/${i}`,
