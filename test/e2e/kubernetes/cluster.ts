@@ -132,6 +132,12 @@ export class KubeCluster {
     return JSON.parse(await this.kubectl(`get ${words} -o json`));
   }
 
+  /** The log lines of the selected pods, sorted: kubectl reads the pods in random order. */
+  async sortedLogs(selector: string): Promise<readonly string[]> {
+    const output = await this.kubectl("logs --selector", selector);
+    return output.split("\n").sort();
+  }
+
   /** Runs a shell script in a pod. `target` may have flags: `web -c init -n shop`. */
   async sh(target: string, script: string): Promise<string> {
     return await this.kubectl(`exec ${target} -- sh -c`, script);

@@ -55,7 +55,7 @@ t.test(
     t.strictSame((await pods("spec.nodeName")).split(" ").sort(), ["m1", "m2"]);
     await cluster.kubectl("wait job/failing --for=condition=Failed", wait);
     await cluster.kubectl("wait job/indexed --for=condition=Complete", wait);
-    t.equal(await cluster.kubectl("logs -l job-name=indexed"), "0\n1");
+    t.strictSame(await cluster.sortedLogs("job-name=indexed"), ["0", "1"]);
 
     await cluster.kubectl("rollout restart statefulset/db");
     await cluster.kubectl("rollout status statefulset/db", wait);

@@ -112,7 +112,7 @@ t.test("Kubernetes workloads", { skip: kubeClusterUnavailable() ?? false, timeou
     await cluster.apply(job({ completions: 2, completionMode: "Indexed", template: own }));
     await waitFor("job/now job/web --for=condition=Complete");
     t.equal(await kubectl("logs job/now"), "ran");
-    t.equal(await kubectl("logs -l job-name=web"), "0 web-0\n1 web-1");
+    t.strictSame(await cluster.sortedLogs("job-name=web"), ["0 web-0", "1 web-1"]);
   });
 
   await scenario("a native service is scaled, restarted and entered as a Deployment", async (t) => {
