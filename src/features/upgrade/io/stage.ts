@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import {
@@ -13,9 +13,11 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import type { ReleasePackage } from "../../../api/contract/cluster/upgrade.ts";
 import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
-import { messageOf } from "../../../lib/index.ts";
+import { backoffMs, messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { UpgradeError } from "../index.ts";
 import { formatExitCause } from "./exit-cause.ts";
@@ -23,6 +25,10 @@ import { nodePackage, programPath, readPackageManifest } from "./package.ts";
 import { readTarballFiles } from "./tarball.ts";
 
 const versionTimeoutMs = 30_000;
+/** The shell's exit status if `bin/skein` finds its Node.js, but cannot execute it. */
+const cannotExecuteStatus = 126;
+const maxBusyRetries = 7;
+const busyBackoff = { initialMs: 50, maxMs: 3_200 };
 
 export type ReadBlob = (blob: BlobRef) => Bytes;
 
@@ -110,16 +116,31 @@ async function addNode(root: string, tarball: Bytes | undefined): Promise<void> 
   if (!existsSync(node)) throw new Error("its Node.js package has no bin/node");
 }
 
-/** Runs the package's `skein --version`. */
-export function queryPackageVersion(root: string): Promise<string> {
-  const { promise, resolve, reject } = Promise.withResolvers<string>();
+/**
+ * Runs the package's `skein --version`.
+ *
+ * Linux refuses to execute a file that is open for writing. A process that was forked while the
+ * package was unpacked holds such a descriptor until its own `exec` completes, so the refusal can
+ * outlast our `close`. It is retried for about six seconds.
+ */
+export async function queryPackageVersion(root: string): Promise<string> {
   const options = { timeout: versionTimeoutMs, killSignal: "SIGKILL" } as const;
-  execFile(programPath(root), ["--version"], options, (error, stdout, stderr) => {
-    if (error === null) resolve(stdout.trim());
-    else if (error.killed) reject(new Error("running it with --version timed out"));
-    else if (error.code === "EACCES")
-      reject(new Error("programs cannot be executed there (mount it without noexec)"));
-    else reject(new Error(`running it with --version failed${formatExitCause(stderr)}`));
-  });
-  return promise;
+  for (let retry = 0; ; retry += 1) {
+    try {
+      const { stdout } = await promisify(execFile)(programPath(root), ["--version"], options);
+      return stdout.trim();
+    } catch (cause) {
+      const failure = cause as ExecFileException;
+      const mayBeBusy = failure.code === "ETXTBSY" || failure.code === cannotExecuteStatus;
+      if (!mayBeBusy || retry === maxBusyRetries)
+        throw new Error(describeVersionFailure(failure), { cause });
+    }
+    await sleep(backoffMs(retry, busyBackoff));
+  }
+}
+
+function describeVersionFailure({ killed, code, stderr, message }: ExecFileException): string {
+  if (killed) return "running it with --version timed out";
+  if (code === "EACCES") return "programs cannot be executed there (mount it without noexec)";
+  return `running it with --version failed${formatExitCause(String(stderr ?? message))}`;
 }
