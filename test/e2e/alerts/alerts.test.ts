@@ -7,6 +7,7 @@ import t from "tap";
 import type { EventView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
+import { isSlowDiskAlert } from "../slow-disk.ts";
 import { AlertCluster, program, sleepCommand } from "./alert-cluster.ts";
 import { serviceFaults } from "./service-faults.ts";
 
@@ -321,7 +322,8 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
     await cluster.expectCleared(t, alert);
     await cluster.up("after", { web: program(sleepCommand) });
     await cluster.waitUntilServing("after/web");
-    t.strictSame(cluster.mirror.rows("attention"), []);
+    const remaining = cluster.mirror.rows("attention").filter((alert) => !isSlowDiskAlert(alert));
+    t.strictSame(remaining, []);
   });
 });
 

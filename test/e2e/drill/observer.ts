@@ -4,14 +4,13 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { numbers, type StorageCluster } from "../replication/cluster.ts";
+import { isSlowDiskAlert } from "../slow-disk.ts";
 import { neighbour } from "../test-hosts.ts";
 import { Checker, type Observation, type Observed, type Period } from "./checker.ts";
 import { addresses, floatingAddress } from "./release.ts";
 
 export const receiver = { host: neighbour.address, port: 9093 };
 
-/** All nodes share one disk, so this warning is true whenever it appears. */
-const slowDiskWarning = ":a-write-to-the-replicated-log";
 const pollMs = 1_000;
 const queryTimeoutMs = 15_000;
 const waitTimeoutMs = 180_000;
@@ -114,7 +113,7 @@ export class Observer implements Disposable {
       try {
         const api = this.#cluster.api(node);
         const listed = await api.call("listAttention", { signal });
-        const alerts = listed.filter(({ id }) => !id.includes(slowDiskWarning));
+        const alerts = listed.filter((alert) => !isSlowDiskAlert(alert));
         this.record({ kind: "alerts", via, atMs: Date.now(), alerts });
         const volumes = await api.call("listProtectedVolumes", { signal });
         this.record({ kind: "volumes", via, atMs: Date.now(), volumes });

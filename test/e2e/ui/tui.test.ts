@@ -10,6 +10,8 @@ import { Tmux, whyNoTmux } from "./tmux.ts";
 /** The terminal UI in a real terminal, connected to one node while the tasks run on another. */
 
 const skip = whyNoTmux || (await whyNoNode());
+/** With a faster preset, an alert about the shared disk would replace the state of a node. */
+const flags = ["--timing=wan"];
 const onOther = { placement: { constraints: ["node.hostname == n2"] } };
 
 function web(line: string) {
@@ -19,11 +21,12 @@ function web(line: string) {
 
 t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
-  await using one = await OneNode.start(join(directory, "n1"), "127.0.215.1");
+  await using one = await OneNode.start(join(directory, "n1"), "127.0.215.1", flags);
   const { node } = one;
   mkdirSync(join(directory, "n2"));
   const other = new DemoNode({
     ...{ name: "n2", address: "127.0.215.2", directory: join(directory, "n2"), runtime: "docker" },
+    flags,
   });
   t.teardown(async () => await other.remove());
   const token = (await node.skein("token", "create")).stdout.trim();
