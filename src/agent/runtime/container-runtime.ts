@@ -318,7 +318,10 @@ export interface ContainerRuntime extends AsyncDisposable {
    * not exist yet: its start waits for this call, which resolves when it starts.
    */
   attach(taskId: TaskId, options: AttachOptions): Promise<ContainerSession>;
-  /** Streams the container's logs until it exits, it is removed or the signal aborts. */
+  /**
+   * Streams the container's logs until it exits, it is removed or the signal aborts. Fails with
+   * `not_found` if its removal has already begun.
+   */
   logs(containerId: string, options: ContainerLogOptions): AsyncIterable<ContainerLogLine>;
   /**
    * Calls `listener` on every engine event that may have changed a container, whatever its cause.

@@ -594,6 +594,19 @@ export async function containerRuntimeContract(
     await t.rejects(reading, { code: "not_found" });
   });
 
+  await t.test("during a removal, logs are read or fail with not_found", async (t) => {
+    const id = await runtime.run(shell("failing"), { signal });
+    await exitCodeOf(id);
+    const timeout = shortTimeout();
+    async function readUntilFailure() {
+      while (!timeout.aborted) await collect(runtime.logs(id, { follow: false, signal: timeout }));
+    }
+    await Promise.all([
+      t.rejects(readUntilFailure(), { code: "not_found" }),
+      runtime.remove(id, { signal }),
+    ]);
+  });
+
   await t.test("exec returns the exit code and output", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
     t.same(await runtime.exec(id, ["sh", "-c", "echo fine; exit 5"], { signal }), {

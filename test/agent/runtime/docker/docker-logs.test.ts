@@ -1,6 +1,10 @@
 import { Readable } from "node:stream";
 import t from "tap";
-import { readLogLines } from "../../../../src/agent/runtime/io/docker/streams/docker-logs.ts";
+import {
+  openLogStream,
+  readLogLines,
+} from "../../../../src/agent/runtime/io/docker/streams/docker-logs.ts";
+import { openFakeEngine } from "./fake-engine.ts";
 
 t.test(
   "a character split between frames is restored, or with json-file becomes one U+FFFD",
@@ -20,3 +24,19 @@ t.test(
     t.strictSame(await line(Buffer.from("a"), Buffer.from("\ufffd\ufffdb\n")), ["a\ufffd\ufffdb"]);
   },
 );
+
+t.test("a container that is being removed counts as not found", async (t) => {
+  const { engine, options } = await openFakeEngine(t, {
+    "/containers/removing/logs": [
+      409,
+      { message: "can not get logs from container which is dead or marked for removal" },
+    ],
+    "/containers/unlogged/logs": [
+      501,
+      { message: "configured logging driver does not support reading" },
+    ],
+  });
+  const open = (id: string) => openLogStream(engine, id, { follow: false, ...options });
+  await t.rejects(open("removing"), { code: "not_found", message: /is being removed/ });
+  await t.rejects(open("unlogged"), { code: "engine_failed", message: /logging driver/ });
+});

@@ -4,7 +4,8 @@ import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { type FrameFormat, FrameReader } from "../../../../../lib/frames.ts";
 import type { ContainerLogLine, ContainerLogOptions } from "../../../container-runtime.ts";
-import type { DockerEngine } from "../docker-engine.ts";
+import { RuntimeError } from "../../../errors.ts";
+import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 
 /** Docker splits long lines into fragments of this size. Podman's fragments vary. */
 const fragmentBytes = 16 * 1024;
@@ -36,12 +37,19 @@ export async function openLogStream(
   }: Omit<ContainerLogOptions, "tail"> & { readonly tail?: number | "all" },
 ): Promise<Readable> {
   const options = { follow, stdout: true, stderr: true, timestamps: true, tail };
-  return await engine.stream(
-    `Cannot read the logs of container ${containerId}`,
-    (abortSignal) =>
-      engine.dial(`/containers/${containerId}/logs?`, { options, isStream: true, abortSignal }),
-    { signal },
-  );
+  try {
+    return await engine.stream(
+      `Cannot read the logs of container ${containerId}`,
+      (abortSignal) =>
+        engine.dial(`/containers/${containerId}/logs?`, { options, isStream: true, abortSignal }),
+      { signal },
+    );
+  } catch (error) {
+    // Docker responds with a conflict from the start of a removal, and with 404 only after it.
+    if (engineStatusOf(error) !== 409) throw error;
+    const message = `Container ${containerId} is being removed from this node.`;
+    throw new RuntimeError("not_found", message, { cause: error });
+  }
 }
 
 export type LogFrame = { readonly stream: ContainerLogLine["stream"]; readonly payload: Buffer };
