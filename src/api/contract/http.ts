@@ -26,7 +26,7 @@ export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
 }
 
-export const userAgent = "skein/0.4";
+export const userAgent = "skein/0.5";
 
 export type LegacyRelease = "0.1" | "0.2" | "0.3";
 

@@ -27,8 +27,9 @@ import type { Command } from "./command.ts";
  * 6: the same if no earlier revision had run.
  * 7: storage records, recorded ownership and the new settings of release 0.3.
  * 8: alert records, reserved ports, and container ports in the history; release 0.4.
+ * 9: codes for stop reasons; release 0.5.
  */
-export const maxClusterVersion = 8;
+export const maxClusterVersion = 9;
 /** Services have addresses from this cluster version on. */
 export const discoveryMinVersion = 3;
 /** All members support images that are pinned by content. */
@@ -101,6 +102,8 @@ export const namedQuotasMinVersion = 8;
 export const terminationLogMinVersion = 8;
 /** The HTTP probes of new templates follow redirects. */
 export const probeRedirectsMinVersion = 8;
+/** A task records why it was stopped as a code with fields. */
+export const stopCodesMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
