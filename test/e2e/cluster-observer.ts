@@ -1,26 +1,19 @@
-import { availableParallelism, loadavg } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
+import { formatLogTail, until, type WaitOptions } from "../until.ts";
 import type { TestScope } from "./directory.ts";
+import { untilMembersReady } from "./readiness.ts";
 import type { CommandResult, TestHosts } from "./test-hosts.ts";
 
-const pollMs = 100;
 const requestTimeoutMs = 5_000;
 export const defaultSocket = "/run/skein/skein.sock";
 
-/**
- * Scales a time limit for dedicated hosts by the CPU overload of this host, which simulates them
- * all.
- */
-export function allowedMs(nominalMs: number): number {
-  const [load = 0] = loadavg();
-  return nominalMs * Math.max(1, load / availableParallelism());
-}
+/** Daemon flags: the same on every host, or by host number. */
+type DaemonFlags = readonly string[] | ((number: number) => readonly string[]);
 
-/** Observes a cluster on test hosts from outside, as an operator would. */
+/** Starts a cluster on test hosts, and observes it from outside, as an operator would. */
 export class ClusterObserver {
   readonly #t: TestScope;
   readonly #hosts: TestHosts;
@@ -43,29 +36,59 @@ export class ClusterObserver {
   }
 
   /**
-   * Polls until `test` holds, and returns the elapsed ms. After the load-scaled timeout, it prints
-   * the daemons' logs and throws.
+   * Starts a daemon on each of the `members`, and waits until their cluster is ready. The first
+   * member creates the cluster.
    */
+  async startCluster(
+    options: { readonly flags?: DaemonFlags; readonly members?: readonly number[] } = {},
+  ): Promise<void> {
+    const { flags = [], members = this.#numbers } = options;
+    const [first, ...others] = members;
+    if (first === undefined) throw new Error("a cluster needs at least one host");
+    this.#hosts.startDaemon(first, ...flagsFor(first, flags));
+    await this.untilReady([first]);
+    if (others.length > 0) await this.joinCluster([first], others, { flags });
+  }
+
+  /** Joins the `newcomers` through the first of the `members`, and waits until all are ready. */
+  async joinCluster(
+    members: readonly number[],
+    newcomers: readonly number[],
+    { flags = [] }: { readonly flags?: DaemonFlags } = {},
+  ): Promise<void> {
+    const [seed] = members;
+    if (seed === undefined) throw new Error("there is no member to join through");
+    const { status, stdout, stderr } = await this.skein(seed, "token", "create");
+    if (status !== 0) throw new Error(`skein token create on m${seed}: ${stderr}`);
+    const joining = ["--join", `${this.#hosts.address(seed)}:7946`, "--token", stdout.trim()];
+    for (const number of newcomers) {
+      this.#hosts.startDaemon(number, ...flagsFor(number, flags), ...joining);
+    }
+    await this.untilReady([...members, ...newcomers]);
+  }
+
+  /** Waits until the cluster consists of the `members` and is ready: see `untilMembersReady`. */
+  async untilReady(members: readonly number[] = this.#numbers): Promise<void> {
+    await untilMembersReady(
+      members.map((number) => ({ name: `m${number}`, listNodes: () => this.nodes(number) })),
+      { describe: () => this.#describeLogs([...this.#numbers, ...members]) },
+    );
+  }
+
+  /** Waits with the shared `until`, and adds the hosts' logs to a timeout. Returns the elapsed ms. */
   async until(
     what: string,
     timeoutMs: number,
     test: () => boolean | Promise<boolean>,
+    options: Omit<WaitOptions, "timeoutMs"> = {},
   ): Promise<number> {
     const from = performance.now();
-    for (;;) {
-      if (await test()) {
-        const tookMs = Math.round(performance.now() - from);
-        this.#t.comment(`${what}: after ${tookMs} ms`);
-        return tookMs;
-      }
-      if (performance.now() - from > allowedMs(timeoutMs)) {
-        for (const number of this.#numbers) {
-          this.#t.comment(`m${number}: ${this.#hosts.daemonLog(number).slice(-3_000)}`);
-        }
-        throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`);
-      }
-      await sleep(pollMs);
-    }
+    const describe = async () =>
+      `${(await options.describe?.()) ?? ""}\n${this.#describeLogs(this.#numbers)}`.trim();
+    await until(what, test, { ...options, timeoutMs, describe });
+    const tookMs = Math.round(performance.now() - from);
+    this.#t.comment(`${what}: after ${tookMs} ms`);
+    return tookMs;
   }
 
   /** Runs the CLI on a host. */
@@ -144,6 +167,12 @@ export class ClusterObserver {
     return [...this.containers(on).values()].flat();
   }
 
+  #describeLogs(numbers: readonly number[]): string {
+    return [...new Set(numbers)]
+      .map((number) => formatLogTail(`m${number}`, this.#hosts.daemonLog(number)))
+      .join("\n");
+  }
+
   /** Queries the daemon's socket directly, which avoids a CLI process per request. */
   async #query<T>(
     from: number,
@@ -153,4 +182,8 @@ export class ClusterObserver {
     const api = createApiClient(socketTransport(path));
     return await request(api, AbortSignal.timeout(requestTimeoutMs)).catch(() => []);
   }
+}
+
+function flagsFor(number: number, flags: DaemonFlags): readonly string[] {
+  return typeof flags === "function" ? flags(number) : flags;
 }

@@ -1,8 +1,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { testImage, whyNoDocker } from "../agent/runtime/docker-fixture.ts";
+import { until } from "../until.ts";
+import { startCluster } from "./process-cluster.ts";
 
 /** Why tests cannot use a real engine here, or false if they can. */
 export async function whyNoNode(): Promise<string | false> {
@@ -33,7 +34,7 @@ export class OneNode implements AsyncDisposable {
   ): Promise<OneNode> {
     mkdirSync(directory, { recursive: true });
     const one = new OneNode(directory, address, flags);
-    await one.node.start(undefined);
+    await startCluster([one.node]);
     return one;
   }
 
@@ -52,12 +53,7 @@ export class OneNode implements AsyncDisposable {
   }
 
   async until(what: string, timeoutMs: number, test: () => Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + timeoutMs;
-    while (!(await test())) {
-      if (performance.now() > deadline)
-        throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`);
-      await sleep(100);
-    }
+    await until(what, test, { timeoutMs });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

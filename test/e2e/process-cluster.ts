@@ -1,9 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { DemoNode } from "../../scripts/demo/cluster.ts";
 import { stopProcessesIn } from "../../scripts/demo/teardown.ts";
 import type { NodeView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
+import { untilMembersReady } from "./readiness.ts";
 
 /** A directory for daemons with the process runtime. They and their replicas end with the test. */
 export function clusterDirectory(t: Test): string {
@@ -12,13 +12,41 @@ export function clusterDirectory(t: Test): string {
   return directory;
 }
 
-export async function until(what: string, test: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 100_000;
-  while (!(await test())) {
-    if (performance.now() > deadline) throw new Error(`timed out waiting for: ${what}`);
-    await sleep(100);
-  }
+/** Starts the nodes and waits until their cluster is ready. The first node creates the cluster. */
+export async function startCluster(nodes: readonly DemoNode[]): Promise<void> {
+  const [first, ...others] = nodes;
+  if (first === undefined) throw new Error("a cluster needs at least one node");
+  await first.start(undefined);
+  await untilReady([first]);
+  if (others.length > 0) await joinCluster([first], others);
 }
+
+/** Joins the `newcomers` through the first of the `members`, and waits until all are ready. */
+export async function joinCluster(
+  members: readonly DemoNode[],
+  newcomers: readonly DemoNode[],
+): Promise<void> {
+  const [seed] = members;
+  if (seed === undefined) throw new Error("there is no member to join through");
+  const { status, stdout, stderr } = await seed.skein("token", "create");
+  if (status !== 0) throw new Error(`skein token create on ${seed.name}: ${stderr}`);
+  const joining = { seed: `${seed.address}:7946`, token: stdout.trim() };
+  await Promise.all(newcomers.map((node) => node.start(joining)));
+  await untilReady([...members, ...newcomers]);
+}
+
+/** Waits until the cluster consists of the `nodes` and is ready: see `untilMembersReady`. */
+export async function untilReady(nodes: readonly DemoNode[]): Promise<void> {
+  await untilMembersReady(
+    nodes.map((node) => ({
+      name: node.name,
+      listNodes: async () => (await node.get<readonly NodeView[]>("/v1/nodes")) ?? [],
+    })),
+  );
+}
+
+// The rest is being replaced: use `startCluster`, `untilReady` and test/until.ts.
+export { until } from "../until.ts";
 
 /** Whether every node sees all of them as ready voters. */
 export async function areAllVoters(nodes: readonly DemoNode[]): Promise<boolean> {
@@ -31,10 +59,6 @@ export async function areAllVoters(nodes: readonly DemoNode[]): Promise<boolean>
   });
 }
 
-/** Starts the first node, joins the others to it and waits until all vote. */
 export async function formCluster(first: DemoNode, others: readonly DemoNode[]): Promise<void> {
-  await first.start(undefined);
-  const token = (await first.skein("token", "create")).stdout.trim();
-  await Promise.all(others.map((node) => node.start({ seed: `${first.address}:7946`, token })));
-  await until("all nodes vote", () => areAllVoters([first, ...others]));
+  await startCluster([first, ...others]);
 }

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { NodeView, ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { allowedMs, ClusterObserver } from "../cluster-observer.ts";
+import { allowedMs } from "../../until.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { type Sample, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 

@@ -3,7 +3,8 @@ import { join } from "node:path";
 import t from "tap";
 import type { NodeHookView } from "../../../src/api/contract/cluster/capacity.ts";
 import type { RouteResponse } from "../../../src/api/contract/routes.ts";
-import { allowedMs, ClusterObserver } from "../cluster-observer.ts";
+import { allowedMs } from "../../until.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 

@@ -1,6 +1,6 @@
 import type { Test } from "tap";
 import { listSharedLibraries } from "../../../scripts/demo/image.ts";
-import { allowedMs } from "../cluster-observer.ts";
+import { allowedMs } from "../../until.ts";
 import { neighbour } from "../test-hosts.ts";
 import { numbers, type ProbeCluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";

@@ -4,7 +4,7 @@ import { request } from "../../../scripts/demo/cluster.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { buildBareImage, docker } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { allowedMs } from "../cluster-observer.ts";
+import { allowedMs } from "../../until.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 

@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
-import { allowedMs } from "../cluster-observer.ts";
+import { allowedMs } from "../../until.ts";
 import { numbers, type ProbeCluster } from "../discovery/cluster.ts";
 import { type CommandResult, neighbour } from "../test-hosts.ts";
 
