@@ -81,7 +81,7 @@ const scheduler: readonly Bug[] = [
     name: "never treats a failed node as lost",
     seeds: 100,
     file: "scheduler/scheduler-view.ts",
-    find: 'if (status !== "failed" && status !== "left") return undefined;',
+    find: "if (!isDownStatus(status)) return undefined;",
     replace: 'if (status !== "left") return undefined;',
   },
   {

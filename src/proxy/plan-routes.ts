@@ -28,6 +28,7 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
+import { isDownStatus } from "../model/state/observations.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import {
@@ -331,7 +332,7 @@ function planRemovals({
     const status = members.get(id)?.status;
     const hostPort = splitAddress(address);
     if (id === self || hostPort === undefined) return [];
-    return status === "failed" || status === "left" ? [{ nodeId: id, ...hostPort }] : [];
+    return isDownStatus(status) ? [{ nodeId: id, ...hostPort }] : [];
   });
   return {
     removedNodes: [...removedNodes].sort(compareText),

@@ -23,6 +23,7 @@ import {
   tasksOf,
 } from "../model/state/index.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
+import { isDownStatus } from "../model/state/observations.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
 import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
@@ -435,7 +436,7 @@ function computeLostAtMs(
   { status, sinceMs, isGone = false }: Member,
   { settings, silentForMs, now, observations }: SchedulerViewInput,
 ): number | undefined {
-  if (status !== "failed" && status !== "left") return undefined;
+  if (!isDownStatus(status)) return undefined;
   if (observations.reports.get(id)?.isUpgrading) return sinceMs + upgradeGraceMs;
   if (status === "left" || isGone) return sinceMs + settings.replaceEndedAfterMs;
   const deadlineMs = sinceMs + settings.replaceAfterMs;

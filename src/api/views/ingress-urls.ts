@@ -2,6 +2,7 @@
 
 import { redirectsToHttps, servesHttps } from "../../model/state/certificates/views.ts";
 import { type ClusterState, memberStatus, type Observations } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import type { HostRule } from "../../model/state/routes/active-rules.ts";
 
 type UrlContext = {
@@ -36,7 +37,7 @@ export function servingPorts(
   const ports = [...state.nodes.keys()].flatMap((id) => {
     const status = memberStatus(observations, id);
     const report = observations.reports.get(id);
-    if (status === "failed" || status === "left" || report === undefined) return [];
+    if (isDownStatus(status) || report === undefined) return [];
     if (scheme === "http") return report.httpPort ?? [];
     const isClosed = report.portProblems?.some(
       ({ port, protocol, address }) => port === report.httpsPort && !protocol && !address,

@@ -20,6 +20,7 @@ import {
   findActiveAddress,
   listAddressHolders,
 } from "../../model/state/network/address-holders.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { redactMessage, redactService } from "./redact.ts";
@@ -237,7 +238,7 @@ function liveReports({ state, observations }: ClusterFacts) {
     .flatMap(({ id, name }) => {
       const report = observations.reports.get(id);
       const status = memberStatus(observations, id);
-      if (report === undefined || status === "failed" || status === "left") return [];
+      if (report === undefined || isDownStatus(status)) return [];
       return [{ name, report }];
     });
 }

@@ -19,6 +19,7 @@ import {
   nodeName,
   type Observations,
 } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import {
   compareOutcome,
   explainService,
@@ -168,7 +169,7 @@ function explainQuorumLoss(
   if (!voters.some((voter) => killed.has(voter))) return "";
   const left = voters.filter((voter) => {
     const status = memberStatus(observations, voter);
-    return !killed.has(voter) && status !== "failed" && status !== "left";
+    return !killed.has(voter) && !isDownStatus(status);
   });
   if (left.length > voters.length / 2) return "";
   return `Only ${left.length} of ${voters.length} voters would be left, which is no quorum: tasks are not rescheduled, and containers on the other nodes keep running unless they are fenced. To restore the quorum you would run: skein recover`;

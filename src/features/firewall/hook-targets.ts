@@ -1,4 +1,5 @@
 import type { ClusterNode, ClusterState, Observations } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import { isInService } from "../../model/state/scheduling/shutdown.ts";
 
 /** The nodes that a load balancer should use. Drained ones still proxy, so they are the fallback. */
@@ -8,7 +9,7 @@ export function listBalancerTargets(
 ): readonly ClusterNode[] {
   const live = [...nodes.values()].filter(({ id }) => {
     const status = members.get(id)?.status;
-    return status !== "failed" && status !== "left";
+    return !isDownStatus(status);
   });
   return live.some(isInService) ? live.filter(isInService) : live;
 }

@@ -2,6 +2,7 @@
 
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
 import { memberStatus, statusOf, tasksWithVolumes } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
 import { updateGroup } from "../../model/state/replication/group-commands.ts";
 import { describeGroup, groupsOf } from "../../model/state/replication/groups.ts";
@@ -127,7 +128,7 @@ async function sendLastSnapshots(
 ): Promise<void> {
   async function send(group: VolumeGroup, standby: NodeId): Promise<void> {
     const status = memberStatus(observations.get(), standby);
-    if (status === "left" || status === "failed") return;
+    if (isDownStatus(status)) return;
     try {
       await replicator.flush(group.id, standby, options);
     } catch (error) {

@@ -11,6 +11,7 @@ import {
 } from "../../lib/index.ts";
 import { filterIndex } from "../../lib/map-index.ts";
 import { defaultMaxVoters, memberStatus, type NodeReport } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { planVoters, type VoterCandidate } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
@@ -139,7 +140,7 @@ function listCandidates(options: VoterLoopOptions): readonly VoterCandidate[] {
     const reportedIndex = observations.reports.get(node.id)?.logIndex ?? 0;
     const member = observations.members.get(node.id);
     const isAlive = memberStatus(observations, node.id) === "alive";
-    const isDown = member?.status === "failed" || member?.status === "left";
+    const isDown = member !== undefined && isDownStatus(member.status);
     const isFailed =
       isDown &&
       !isShuttingDown(node) &&

@@ -3,6 +3,7 @@
 import { withQuietChanges } from "../../lib/cell.ts";
 import { Cell, type Clock, type NodeId, type ReadableCell } from "../../lib/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 
 /** An unresponsive member must not block routing on this node. */
 const maxWaitMs = 3_000;
@@ -58,7 +59,7 @@ function haveAllReported(
 ): boolean {
   for (const node of state.nodes.keys()) {
     const status = members.get(node)?.status;
-    if (status !== "failed" && status !== "left" && !reports.has(node)) return false;
+    if (!isDownStatus(status) && !reports.has(node)) return false;
   }
   // A container with a health check counts as starting until this daemon has probed it once.
   const own = reports.get(self)?.tasks.filter(({ health }) => health !== "starting");

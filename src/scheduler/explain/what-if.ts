@@ -17,6 +17,7 @@ import {
   tasksOf,
   tasksOnNode,
 } from "../../model/state/index.ts";
+import { isDownStatus } from "../../model/state/observations.ts";
 import { plan } from "../plan.ts";
 import { isUpToDate, type SchedulerSettings } from "../scheduler-view.ts";
 import type { Explanations } from "./pending.ts";
@@ -184,7 +185,7 @@ function simulateObservations(
     }
     const status = members.get(id)?.status ?? "alive";
     // Nodes that are down stay down. Suspect nodes count as alive.
-    const isDown = status === "failed" || status === "left";
+    const isDown = isDownStatus(status);
     nextMembers.set(
       id,
       isDown ? { status, sinceMs: infinitePastMs } : { status: "alive", sinceMs: 0 },

@@ -8,6 +8,7 @@ import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import { chooseIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
 import { clusterVersionOf, httpsMinVersion } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyService } from "../../secrets/io/key-service.ts";
 import {
@@ -44,7 +45,7 @@ export function startCertificates(
     clock,
     others: () =>
       [...observations.get().members]
-        .filter(([node, { status }]) => node !== self && status !== "failed" && status !== "left")
+        .filter(([node, { status }]) => node !== self && !isDownStatus(status))
         .map(([node]) => node),
     voters: () => raft.status.get().voters,
     proxyKeys,

@@ -6,6 +6,7 @@ import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
 import { parseImageFingerprint } from "../../../model/spec/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
   describeRpcFailure,
@@ -123,7 +124,7 @@ export class ImagePeers {
 
   #isDown(id: NodeId): boolean {
     const status = this.#options.observations.get().members.get(id)?.status;
-    return status === "failed" || status === "left";
+    return isDownStatus(status);
   }
 
   async request<K extends Kind>(

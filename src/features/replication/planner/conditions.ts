@@ -3,6 +3,7 @@
 import { backoffMs, type NodeId } from "../../../lib/index.ts";
 import { fenceNoticeMs } from "../../../model/spec/index.ts";
 import { availabilityOf, memberStatus } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import {
   daemonRestartMs,
   expectedReturnMs,
@@ -20,7 +21,7 @@ const urgentRetries = { initialMs: 1_000, maxMs: 30_000 };
 
 export function isDown({ observations, hasLasted }: PlanInput, node: NodeId): boolean {
   const status = memberStatus(observations, node);
-  if (status !== "failed" && status !== "left") return false;
+  if (!isDownStatus(status)) return false;
   const mayBeRestarting = availabilityOf(observations.members.get(node)) === "ended";
   return hasLasted(`${node} is down`, mayBeRestarting ? daemonRestartMs : fenceNoticeMs);
 }

@@ -3,6 +3,7 @@ import { isProblemCode } from "../../../api/contract/problem.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { codeOf, messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
+import { isDownStatus } from "../../../model/state/observations.ts";
 import {
   describeRpcFailure,
   NetworkError,
@@ -54,7 +55,7 @@ export function asApiError(error: unknown): ApiError {
 }
 
 export function isNodeDown({ self, observations }: VolumeDeps, node: NodeId): boolean {
-  return node !== self && ["failed", "left"].includes(memberStatus(observations.get(), node));
+  return node !== self && isDownStatus(memberStatus(observations.get(), node));
 }
 
 /**

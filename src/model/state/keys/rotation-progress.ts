@@ -3,7 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { LogStatus } from "../fsm/log-interfaces.ts";
-import { memberStatus, type Observations } from "../observations.ts";
+import { isDownStatus, memberStatus, type Observations } from "../observations.ts";
 import { activeGeneration, type Keyring, pinsOldRoot } from "./keyring.ts";
 import { parseSealedKey } from "./sealed-key.ts";
 import { listSealedKeys, type SealedEntry } from "./sealed-state.ts";
@@ -59,7 +59,7 @@ export function offersKey(
 
 export function isDown(observations: Observations, node: NodeId): boolean {
   const status = memberStatus(observations, node);
-  return status === "failed" || status === "left";
+  return isDownStatus(status);
 }
 
 export function listKeysToReseal(state: ClusterState): readonly SealedEntry[] {
