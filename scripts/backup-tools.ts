@@ -1,14 +1,14 @@
 // The programs beyond Debian's that the tests of off-site backups use.
 
-import { existsSync, realpathSync } from "node:fs";
-import { resolve } from "node:path";
+import { realpathSync } from "node:fs";
+import { findProgram } from "../src/lib/io/find-program.ts";
 
 export const backupToolsPrefix = "/var/cache/skein-test/backups";
 
 /** Every version of a program that is on the PATH, or that `setup:test` installed. */
 export function findBackupTools(name: "restic" | "weed"): readonly string[] {
   const folders = [...(process.env["PATH"] ?? "").split(":"), `${backupToolsPrefix}/bin`];
-  const paths = folders.map((folder) => resolve(folder, name)).filter((path) => existsSync(path));
+  const paths = folders.flatMap((folder) => findProgram(name, folder) ?? []);
   return [...new Set(paths.map((path) => realpathSync(path)))];
 }
 

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { killGroup } from "../src/lib/io/kill-group.ts";
 import { demoPrefix, findDemos, tearDownDemo } from "./demo/teardown.ts";
 import { root } from "./run.ts";
 
@@ -68,9 +69,7 @@ async function runTour(directory: string): Promise<boolean> {
     // In its own process group, it misses the terminal's Ctrl-C and can be killed as a whole.
     detached: true,
   });
-  killTour = () => {
-    if (tour.pid !== undefined) process.kill(-tour.pid, "SIGKILL");
-  };
+  killTour = () => killGroup(tour.pid);
   const status = await new Promise<number | null>((resolve) => tour.once("exit", resolve));
   killTour = () => undefined;
   return status === 0 && signalled === undefined;

@@ -1,12 +1,12 @@
 // Finds, starts, pins and measures the processes of a benchmark.
 
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { accessSync, closeSync, constants, openSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { availableParallelism } from "node:os";
-import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../src/lib/index.ts";
+import { findProgram } from "../../src/lib/io/find-program.ts";
 import { UnableToRun } from "./errors.ts";
 
 const startTimeoutMs = 20_000;
@@ -28,23 +28,6 @@ export function findPrograms(needed: readonly RequiredProgram[]): ReadonlyMap<st
     );
   }
   return new Map([...found].map(([program, path]) => [program, path ?? program]));
-}
-
-export function findProgram(program: string): string | undefined {
-  const directories = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/sbin"];
-  return directories
-    .filter((directory) => directory !== "")
-    .map((directory) => join(directory, program))
-    .find(isExecutable);
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 export type RunningProcess = AsyncDisposable & {

@@ -1,7 +1,7 @@
 // The real Kubernetes clients and servers that tests and benchmarks use.
 
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { findProgram } from "../../src/lib/io/find-program.ts";
 import { run } from "../run.ts";
 
 export const kubeToolsPrefix = "/var/cache/skein-test/kubernetes";
@@ -18,8 +18,7 @@ const packages = {
 
 /** The path of a program that `setup:test` installed, or that is on the PATH. */
 export function findKubeTool(name: string): string | undefined {
-  const folders = [`${kubeToolsPrefix}/bin`, ...(process.env["PATH"] ?? "").split(":")];
-  return folders.map((folder) => resolve(folder, name)).find((path) => existsSync(path));
+  return findProgram(name, `${kubeToolsPrefix}/bin:${process.env["PATH"] ?? ""}`);
 }
 
 export function requireKubeTool(name: string): string {

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { killGroup } from "../../src/lib/io/kill-group.ts";
 
 export type Outcome = "passed" | "failed" | "hung";
 
@@ -20,14 +21,8 @@ export async function runUntilFailure(
     // In its own process group, because aborted tests do not stop their children.
     detached: true,
   });
-  const killGroup = (): void => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // The whole group has already exited.
-    }
-  };
-  process.once("exit", killGroup);
+  const killTests = () => killGroup(child.pid);
+  process.once("exit", killTests);
   const { promise, resolve } = Promise.withResolvers<Outcome>();
   const startMs = performance.now();
   // A timeout counts as a kill, so a busy host must not cause one.
@@ -42,8 +37,8 @@ export async function runUntilFailure(
     return await Promise.race([promise, ended]);
   } finally {
     clearInterval(timer);
-    process.off("exit", killGroup);
-    killGroup();
+    process.off("exit", killTests);
+    killTests();
   }
 }
 

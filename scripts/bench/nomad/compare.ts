@@ -1,6 +1,6 @@
 // The loads of the `orchestrate` benchmark that compare one node with Nomad.
 
-import { findProgram } from "../processes.ts";
+import { findProgram } from "../../../src/lib/io/find-program.ts";
 import { type BenchOptions, type Case, toCase } from "../report.ts";
 import { runInSandbox } from "../scale/sandbox.ts";
 import { createCgroups, findHierarchy } from "./cgroups.ts";

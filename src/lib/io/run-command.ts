@@ -6,6 +6,7 @@ import { PassThrough } from "node:stream";
 import { type Abortable, deadline, onAbort, raceAbort } from "../async.ts";
 import { CodedError, codeOf } from "../errors.ts";
 import { readTextBounded } from "./bounded-stream.ts";
+import { killGroup } from "./kill-group.ts";
 import { toolEnvironment } from "./run-tool.ts";
 import { systemClock } from "./system.ts";
 
@@ -39,7 +40,7 @@ export async function runCommand(
   });
   const exited = once(child, "exit");
   const closed = once(child, "close");
-  using _cancellation = onAbort(signal, () => killGroup(child));
+  using _cancellation = onAbort(signal, () => killIfRunning(child));
   let stderr = "";
   child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
     const text = stderr + chunk;
@@ -49,7 +50,7 @@ export async function runCommand(
   child.stdin.on("error", () => undefined).end(input);
   const stdout = child.stdout.pipe(new PassThrough(), { end: false });
   const output = readTextBounded(stdout);
-  output.catch(() => killGroup(child));
+  output.catch(() => killIfRunning(child));
   try {
     await raceAbort(exited, signal);
     using grace = deadline(systemClock, { timeoutMs: outputGraceMs, signal });
@@ -69,12 +70,6 @@ export async function runCommand(
 }
 
 /** Spares what a program that has already exited has left in the background. */
-function killGroup({ pid, exitCode, signalCode }: ChildProcess): void {
-  if (pid === undefined || exitCode !== null || signalCode !== null) return;
-  try {
-    process.kill(-pid, "SIGKILL");
-  } catch (error) {
-    // It has just ended, or has changed to a user whom this process may not signal.
-    if (codeOf(error) !== "ESRCH" && codeOf(error) !== "EPERM") throw error;
-  }
+function killIfRunning({ pid, exitCode, signalCode }: ChildProcess): void {
+  if (exitCode === null && signalCode === null) killGroup(pid);
 }

@@ -4,6 +4,7 @@ import { addAbortListener } from "node:events";
 import { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { formatSeconds } from "../units.ts";
+import { killGroup } from "./kill-group.ts";
 
 const outputMaxLength = 16 << 20;
 
@@ -77,8 +78,7 @@ export class ToolShell implements Disposable {
   }
 
   #kill(reason: string): void {
-    const { pid } = this.#child;
-    if (this.isAlive && pid !== undefined) process.kill(-pid, "SIGKILL");
+    if (this.isAlive) killGroup(this.#child.pid);
     this.#ended.abort(new Error(reason));
   }
 }

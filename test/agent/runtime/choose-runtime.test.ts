@@ -44,7 +44,9 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
   });
 
   await t.test("is Podman without its API service", async (t) => {
-    await assertPicksDocker(t, { ...none, programPath: t.testdir({ podman: "" }) });
+    const programPath = t.testdir({});
+    await writeFile(join(programPath, "podman"), "", { mode: 0o755 });
+    await assertPicksDocker(t, { ...none, programPath });
   });
 
   await t.test("has left a stale socket", async (t) => {

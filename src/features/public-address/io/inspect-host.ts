@@ -1,14 +1,12 @@
 // Checks whether this host can hold a floating address. A problem is a clause about the host.
 
 import { createSocket } from "node:dgram";
-import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { join } from "node:path";
 import ipaddr from "ipaddr.js";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { findProgram } from "../../../lib/io/find-program.ts";
 import { runCommand } from "../../../lib/io/run-command.ts";
-import { toolEnvironment } from "../../../lib/io/run-tool.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { isEngineInterface } from "../../../node/identity/advertise-address.ts";
 import type { HostFindings, InspectionRequest } from "../check-address.ts";
@@ -38,8 +36,7 @@ export function listLocalAddresses(): readonly LocalAddress[] {
 }
 
 export function isKeepalivedInstalled(): boolean {
-  const directories = toolEnvironment()["PATH"]?.split(":") ?? [];
-  return directories.some((directory) => existsSync(join(directory, "keepalived")));
+  return findProgram("keepalived") !== undefined;
 }
 
 /** @throws if the address does not fit this host's networks. */

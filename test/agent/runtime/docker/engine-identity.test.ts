@@ -1,3 +1,4 @@
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t from "tap";
@@ -81,6 +82,7 @@ t.test("errors and sizes are read without the fields that newer APIs drop", asyn
 
 t.test("the first installed engine is used, even if only the second is running", async (t) => {
   const directory = t.testdir({ stopped: "", "running.sock": "" });
+  chmodSync(join(directory, "stopped"), 0o755);
   const socketOf = (program: string) => join(directory, `${program}.sock`);
   const find = (...programs: string[]) =>
     findInstalledSocket(

@@ -1,7 +1,7 @@
 // Finds the socket of this host's container engine.
 
-import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { findProgram } from "../../../../lib/io/find-program.ts";
 import { RuntimeError } from "../../errors.ts";
 
 type KnownEngine = { readonly program: string; readonly socketPath: string };
@@ -50,8 +50,5 @@ export function isOnPath(
   program: string,
   searchPath = `${process.env["PATH"] ?? ""}:/usr/bin:/usr/sbin:/usr/local/bin`,
 ): boolean {
-  return searchPath
-    .split(":")
-    .map((directory) => join(directory, program))
-    .some((file) => existsSync(file) && statSync(file).isFile());
+  return findProgram(program, searchPath) !== undefined;
 }

@@ -3,7 +3,8 @@
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { userInfo } from "node:os";
-import { delimiter, isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
+import { findProgram, listProgramPaths } from "../../../../lib/io/find-program.ts";
 import { withRemedy } from "../../../../model/reasons/failure.ts";
 import { type TaskTemplate, withoutPin } from "../../../../model/spec/index.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -29,7 +30,7 @@ export async function resolveImage(image: string): Promise<ProcessImage> {
       return { kind: "folder", path: image, program };
     }
   } else if (!image.includes("/")) {
-    const path = await findOnPath(image, process.env["PATH"] ?? defaultPath);
+    const path = findProgram(image, process.env["PATH"] ?? defaultPath);
     if (path !== undefined) return { kind: "program", path };
   }
   const cause = (name: string) =>
@@ -166,7 +167,7 @@ async function resolveProgram(
   const inImage = imageFolder === undefined ? [] : [resolve(imageFolder, name)];
   if (isAbsolute(name)) return await findFirstExecutable([name]);
   if (name.includes("/")) return await findFirstExecutable(inImage);
-  return (await findFirstExecutable(inImage)) ?? (await findOnPath(name, path));
+  return await findFirstExecutable([...inImage, ...listProgramPaths(name, path)]);
 }
 
 /**
@@ -227,12 +228,9 @@ export function buildLaunchCommand(
   };
 }
 
-export async function findOnPath(name: string, path: string): Promise<string | undefined> {
-  if (name === "") return undefined;
-  const folders = path.split(delimiter).filter((folder) => isAbsolute(folder));
-  return await findFirstExecutable(folders.map((folder) => join(folder, name)));
-}
-
+/**
+ * Unlike `findProgram`, does not block the daemon: a task's paths may be on a file server that hangs.
+ */
 async function findFirstExecutable(paths: readonly string[]): Promise<string | undefined> {
   for (const path of paths) if (await isExecutableFile(path)) return path;
   return undefined;

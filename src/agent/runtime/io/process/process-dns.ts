@@ -2,10 +2,11 @@
 
 import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { findProgram } from "../../../../lib/io/find-program.ts";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { clientDomainNdots } from "../../discovery-settings.ts";
-import { defaultPath, findOnPath, isFolder } from "./process-command.ts";
+import { defaultPath, isFolder } from "./process-command.ts";
 import { execOnHost } from "./process-exec.ts";
 import type { ProcessRecord } from "./process-record.ts";
 import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
@@ -37,16 +38,16 @@ export async function prepareResolverNamespace(
   const isRoot = process.geteuid?.() === 0;
   const mounts = await writeSettings(discovery, join(folder, "names"));
   const create = [
-    await findTool("unshare"),
+    findTool("unshare"),
     ...(isRoot ? [] : ["--map-current-user", "--keep-caps"]),
     // Later host mounts propagate in, and nothing propagates out.
     ...["--mount", "--propagation=slave"],
-    ...["/bin/sh", "-c", mountScript, await findTool("mount"), ...mounts.flat(), "--"],
-    ...(isRoot ? [] : [await findTool("setpriv"), "--ambient-caps=-all", "--inh-caps=-all"]),
+    ...["/bin/sh", "-c", mountScript, findTool("mount"), ...mounts.flat(), "--"],
+    ...(isRoot ? [] : [findTool("setpriv"), "--ambient-caps=-all", "--inh-caps=-all"]),
   ];
   const asUser = isRoot ? [] : ["--user", "--preserve-credentials"];
-  const enter = [await findTool("nsenter"), "--mount", ...asUser];
-  const env = await findTool("env");
+  const enter = [findTool("nsenter"), "--mount", ...asUser];
+  const env = findTool("env");
   const targets = mounts.map(([, target]) => target).join(":");
   if (verifiedMounts.has(targets)) return { create, enter, env };
   const { exitCode, output } = await execOnHost(
@@ -104,8 +105,8 @@ async function writeSettings(
 }
 
 /** Returns an absolute path, because the program's PATH can be anything. */
-async function findTool(name: string): Promise<string> {
-  const path = await findOnPath(name, `${process.env["PATH"] ?? ""}:${defaultPath}`);
+function findTool(name: string): string {
+  const path = findProgram(name, `${process.env["PATH"] ?? ""}:${defaultPath}`);
   if (path === undefined) throw new Error(`The command ${name} is missing: install util-linux.`);
   return path;
 }

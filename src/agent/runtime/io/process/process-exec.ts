@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { type Abortable, codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
+import { killGroup } from "../../../../lib/io/kill-group.ts";
 
 const maxOutputBytes = 4 * 1024;
 /** The shell's exit code for a missing command. */
@@ -50,17 +51,8 @@ export async function execOnHost(
     });
   });
   using _abort = onAbort(signal, () => {
-    if (child.pid !== undefined && child.exitCode === null) killGroup(child.pid, "SIGKILL");
+    if (child.exitCode === null) killGroup(child.pid);
     reject(signal.reason);
   });
   return await promise;
-}
-
-/** Signals the process group that a process leads. */
-export function killGroup(processId: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(-processId, signal);
-  } catch {
-    // It has just exited.
-  }
 }

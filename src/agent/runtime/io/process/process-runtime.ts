@@ -13,6 +13,7 @@ import {
   Wakeup,
 } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
+import { findProgram } from "../../../../lib/io/find-program.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
@@ -32,7 +33,6 @@ import { openLivenessSocket } from "../data-location.ts";
 import {
   attachUnsupportedMessage,
   buildLaunchCommand,
-  findOnPath,
   readImageChangedAtMs,
   resolveImage,
 } from "./process-command.ts";
@@ -89,10 +89,7 @@ export type ProcessRuntimeOptions = {
 export async function openProcessRuntime(
   options: ProcessRuntimeOptions,
 ): Promise<ContainerRuntime> {
-  const setsidPath =
-    process.platform === "linux"
-      ? await findOnPath("setsid", process.env["PATH"] ?? "")
-      : undefined;
+  const setsidPath = process.platform === "linux" ? findProgram("setsid") : undefined;
   if (setsidPath === undefined) {
     throw new RuntimeError(
       "engine_unreachable",

@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
+import { killGroup } from "../../../../lib/io/kill-group.ts";
 import type {
   ContainerSession,
   ExecRequest,
@@ -14,7 +15,6 @@ import type {
 import { RuntimeError } from "../../errors.ts";
 import { OutputQueue } from "../../output-queue.ts";
 import { assertSupportedByProcess } from "./process-command.ts";
-import { killGroup } from "./process-exec.ts";
 
 const killAfterMs = 2_000;
 /** The shell's exit codes for a missing and a non-executable command. */
@@ -56,7 +56,7 @@ export async function openProcessExec(
     stdio: [request.stdin ? "pipe" : "ignore", "pipe", "pipe"],
   });
   const { pid } = child;
-  const kill = () => pid !== undefined && killGroup(pid, "SIGKILL");
+  const kill = () => killGroup(pid);
   child.once("exit", onAbort(endSignal, kill)[Symbol.dispose]);
   return new ProcessSession(child, signal);
 }
@@ -128,7 +128,7 @@ class ProcessSession implements ContainerSession {
       return;
     killGroup(pid, "SIGTERM");
     await Promise.race([this.#ended, sleep(killAfterMs)]);
-    killGroup(pid, "SIGKILL");
+    killGroup(pid);
   }
 
   async #pump(from: Readable | null, stream: SessionOutput["stream"]): Promise<void> {

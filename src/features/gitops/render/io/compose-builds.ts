@@ -20,7 +20,7 @@ import { uploadImage } from "../../../images/io/deploy/upload-image.ts";
 import { type PrepareRequest, RenderError, type RenderSettings } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
-import { findProgram } from "./run-limited.ts";
+import { requireProgram } from "./run-limited.ts";
 
 type Keys = BuildSpec["keys"];
 
@@ -182,7 +182,7 @@ async function buildQuietly(
   { manifest, files }: { readonly manifest: Manifest; readonly files: ParseManifestOptions },
   build: BuildSpec,
 ) {
-  await findProgram("docker", "the Docker CLI");
+  requireProgram("docker", "the Docker CLI");
   let output = "";
   const note = (text: string) => {
     output = text;

@@ -5,7 +5,7 @@ import { findCaBundle, findProxy } from "../../../../lib/io/outbound.ts";
 import { maxRepositoryBytes } from "../limits.ts";
 import { parseRemoteUrl } from "../remote-url.ts";
 import { type Remote, RenderError } from "../rendered.ts";
-import { findProgram } from "./run-limited.ts";
+import { requireProgram } from "./run-limited.ts";
 
 const baseConfig = {
   "core.hooksPath": "/dev/null",
@@ -84,7 +84,7 @@ async function createSshCommand(
       "fetch_failed",
       `Cannot fetch ${url}: SSH needs a private key and the server's host key. Give the source both.`,
     );
-  await findProgram("ssh", "openssh-client");
+  requireProgram("ssh", "openssh-client");
   const options = Object.entries({
     BatchMode: "yes",
     LogLevel: "ERROR",

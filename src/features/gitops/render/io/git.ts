@@ -18,7 +18,7 @@ import { parseRemoteUrl } from "../remote-url.ts";
 import { type Remote, type RemoteRefs, RenderError } from "../rendered.ts";
 import { createGitEnvironment, encodeBasicCredential } from "./git-environment.ts";
 import { requestRefs } from "./ls-refs.ts";
-import { findProgram, runLimited } from "./run-limited.ts";
+import { requireProgram, runLimited } from "./run-limited.ts";
 
 export type TreeEntry = {
   readonly path: string;
@@ -155,7 +155,7 @@ async function openGit(
 ) {
   const failure = (cause: string) =>
     new RenderError("fetch_failed", `Cannot fetch ${remote.url}: ${cause}`);
-  const program = await findProgram("git");
+  const program = requireProgram("git");
   const env = await createGitEnvironment(remote, resources);
   const reason = failure(
     `timed out after ${formatSeconds(options.timeoutMs)}. Check that the leader can reach the server.`,

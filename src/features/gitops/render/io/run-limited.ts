@@ -2,11 +2,11 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { access, constants } from "node:fs/promises";
 import { Server, type Socket } from "node:net";
-import { resolve } from "node:path";
 import { Writable } from "node:stream";
 import { type Abortable, onAbort } from "../../../../lib/index.ts";
+import { findProgram } from "../../../../lib/io/find-program.ts";
+import { killGroup } from "../../../../lib/io/kill-group.ts";
 import { findParentGuard } from "../../../../lib/io/run-program.ts";
 import { toolEnvironment } from "../../../../lib/io/run-tool.ts";
 import { maxMemoryBytes, maxOutputBytes, maxRepositoryBytes } from "../limits.ts";
@@ -85,23 +85,10 @@ export async function runLimited(
   };
 }
 
-function killGroup(pid: number | undefined): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, "SIGKILL");
-  } catch {
-    // All of its processes have exited.
-  }
-}
-
-export async function findProgram(name: string, packageName = name): Promise<string> {
-  for (const directory of toolEnvironment()["PATH"]?.split(":") ?? []) {
-    const path = resolve("/", directory, name);
-    const isExecutable = await access(path, constants.X_OK).then(
-      () => true,
-      () => false,
-    );
-    if (isExecutable) return path;
-  }
+/** Returns the program's path. @throws RenderError naming the package to install */
+export function requireProgram(name: string, packageName = name): string {
+  const path = findProgram(name);
+  if (path !== undefined) return path;
   throw new RenderError(
     "unavailable",
     `The program ${name} is missing on the leader. Install ${packageName} on every node that can become a voter.`,

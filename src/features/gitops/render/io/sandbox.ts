@@ -5,7 +5,7 @@ import type { Abortable } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { maxMemoryBytes, maxOutputBytes } from "../limits.ts";
 import { RenderError } from "../rendered.ts";
-import { findProgram, runLimited } from "./run-limited.ts";
+import { requireProgram, runLimited } from "./run-limited.ts";
 
 /** Where a program sees the checkout. */
 export const sandboxRoot = "/repository";
@@ -31,7 +31,7 @@ export async function runSandboxed(
   [name, ...args]: readonly [string, ...string[]],
   { subject, checkout, files, env, onConnection, signal }: Options,
 ): Promise<Buffer> {
-  const program = await findProgram(name);
+  const program = requireProgram(name);
   const programs = new Map([[name, program]]);
   if (onConnection) programs.set("node", process.execPath);
   const launcher = [
@@ -43,7 +43,7 @@ export async function runSandboxed(
   ];
   const libraries = await Promise.all(programs.values().map((path) => listLibraries(path, signal)));
   const command = [
-    await findProgram("bwrap", "bubblewrap"),
+    requireProgram("bwrap", "bubblewrap"),
     ["--unshare-all", "--die-with-parent", "--cap-drop", "ALL"],
     [...programs].flatMap(([alias, path]) => ["--ro-bind", path, `/bin/${alias}`]),
     [...new Set(libraries.flat())].flatMap((path) => ["--ro-bind", path, path]),

@@ -1,8 +1,6 @@
 // Finds the programs that a policy needs and this host lacks.
 
-import { statSync } from "node:fs";
-import { resolve } from "node:path";
-import { toolEnvironment } from "../../../../lib/io/run-tool.ts";
+import { findProgram } from "../../../../lib/io/find-program.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ImageCheck, Policy } from "../image-check.ts";
 
@@ -13,8 +11,7 @@ export function findMissingProgram(
   const command = scanner && "command" in scanner.hook ? scanner.hook.command[0] : undefined;
   const program = kind === "signature" ? signature && "cosign" : command;
   if (program === undefined) return undefined;
-  const folders = toolEnvironment()["PATH"]?.split(":") ?? [];
-  return folders.some((folder) => isExecutable(resolve(folder, program))) ? undefined : program;
+  return findProgram(program) === undefined ? program : undefined;
 }
 
 export function warnOfMissingPrograms(policies: readonly Policy[]): NodeWarning[] {
@@ -30,13 +27,4 @@ export function warnOfMissingPrograms(policies: readonly Policy[]): NodeWarning[
       details: { summary, remedy },
     };
   });
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    const stats = statSync(path, { throwIfNoEntry: false });
-    return stats?.isFile() === true && (stats.mode & 0o111) !== 0;
-  } catch {
-    return false;
-  }
 }

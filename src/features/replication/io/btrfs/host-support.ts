@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { VolumeStore } from "../../../../agent/runtime/volume-store.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
-import { toolEnvironment } from "../../../../lib/io/run-tool.ts";
+import { findProgram } from "../../../../lib/io/find-program.ts";
 import { findMountAt } from "./backing.ts";
 import { exists } from "./subvolumes.ts";
 import { run } from "./tools.ts";
@@ -29,7 +29,7 @@ export async function findMissingSupport(
     return "Only root on Linux can mount a pool. Run the daemon as root.";
   for (const [name, programs] of Object.entries(programsByPackage)) {
     for (const program of programs) {
-      if (!(await isInstalled(program)))
+      if (findProgram(program) === undefined)
         return `The program ${program} is missing. Install the package ${name} on the host, and run the daemon there.`;
     }
   }
@@ -60,13 +60,6 @@ export async function findMountProblem(
   if (engine === undefined || (await engine.hasPath(await mkdtemp(`${path}/`), options)))
     return undefined;
   return `The container engine does not see what the daemon mounts in ${directory}. ${unconfine}`;
-}
-
-async function isInstalled(program: string): Promise<boolean> {
-  for (const directory of toolEnvironment()["PATH"]?.split(":") ?? []) {
-    if (await exists(directory, program).catch(() => false)) return true;
-  }
-  return false;
 }
 
 async function loadModule(
