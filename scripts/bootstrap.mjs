@@ -1,9 +1,11 @@
 // The entry point of every npm script. It installs missing packages, then runs the script on the
 // pinned Node.js. Plain JavaScript, so that it works on any installed Node.js from 18.18.
 import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { acquireHostLock } from "./host-lock.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const modules = join(root, "node_modules");
@@ -89,6 +91,17 @@ async function installPackages() {
   exitLike(end);
 }
 
+/** Two scripts that start together in a new checkout would delete each other's packages. */
+async function ensurePackages() {
+  const checkout = createHash("sha256").update(root).digest("hex");
+  const release = await acquireHostLock(`npm-${checkout}`, {
+    description: `process ${process.pid}`,
+    onWait: (holder) => console.error(`skein: waiting for ${holder}, which checks the packages …`),
+  });
+  if (!isInstalled()) await installPackages();
+  release();
+}
+
 function nodeBinary() {
   const pinned = join(modules, `node-linux-${process.arch}`, "bin", "node");
   if (existsSync(pinned)) return pinned;
@@ -101,7 +114,7 @@ function nodeBinary() {
 }
 
 const [task, ...args] = process.argv.slice(2);
-if (!isInstalled()) await installPackages();
+await ensurePackages();
 const node = nodeBinary();
 const end = await run(node, [join(root, "scripts", `${task}.ts`), ...args], {
   stdio: "inherit",

@@ -1,6 +1,5 @@
-import { run } from "./run.ts";
-
 /** `npm run e2e`: tests on several simulated hosts, each with its own engine, under real faults. */
-const paths = process.argv.slice(2);
-const files = paths.length === 0 ? ["test/e2e"] : paths;
-process.exit(await run(process.execPath, ["scripts/test.ts", "--tier=full", ...files]));
+const hasPath = process.argv.slice(2).some((argument) => argument.startsWith("test/"));
+process.argv.push("--tier=full", ...(hasPath ? [] : ["test/e2e"]));
+// In this process, so that the runner gets every signal and is waited for.
+await import("./test.ts");

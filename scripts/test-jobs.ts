@@ -1,24 +1,42 @@
 // Runs test files in parallel processes and merges their TAP output.
 
 import { spawn } from "node:child_process";
+import { addAbortListener } from "node:events";
+import { chmodSync, mkdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
+import { createOwnedDirectory, ownerVariable } from "./leftovers/owner.ts";
+import { stopOwnedProcesses } from "./leftovers/processes.ts";
 import { root } from "./run.ts";
 
 /** A process that runs one test file, or the files of a folder. */
 export interface TestJob {
   readonly name: string;
-  readonly argv: readonly string[];
+  readonly files: readonly string[];
   readonly timeoutSeconds: number;
   /** Runs at the lowest CPU priority. */
   readonly isLowPriority?: boolean;
+  /** The first seed of its property tests and simulations. They have a fixed one by default. */
+  readonly seed?: string | undefined;
   /** A command that runs the job's command, as `nsenter` does. */
   readonly wrapper?: readonly string[] | undefined;
 }
 
-/** How long a file took, ms. */
-export type FileTime = readonly [file: string, ms: number];
+export type JobResult = {
+  /** Its TAP output. */
+  readonly lines: readonly string[];
+  /** How its process failed. Undefined if it exited with 0. */
+  readonly problem: string | undefined;
+  readonly tookMs: number;
+};
 
-/** A hanging test reports its own timeout. If it cannot, it is killed this many seconds later. */
+type JobOptions = {
+  readonly env: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+};
+
+/** A hanging test reports its own timeout. If it cannot, it is stopped this many seconds later. */
 const graceSeconds = 15;
 
 /**
@@ -26,70 +44,84 @@ const graceSeconds = 15;
  * own runner is not used: it preloads modules into every process, including those that tests spawn,
  * which dominates the run time of small files and CLI commands.
  */
-export async function runJobs(
-  jobs: readonly TestJob[],
-  options: {
+export async function runJobs<Job extends TestJob>(
+  jobs: readonly Job[],
+  options: JobOptions & {
     readonly concurrency: number;
-    readonly env: Readonly<Record<string, string>>;
-    readonly signal: AbortSignal;
     readonly onLine: (line: string) => void;
+    /** Not called for a job that the signal interrupts. */
+    readonly onResult: (job: Job, result: JobResult) => void;
   },
-): Promise<{ readonly failed: readonly string[]; readonly times: readonly FileTime[] }> {
-  const { concurrency, env, signal, onLine } = options;
-  const times: FileTime[] = [];
+): Promise<void> {
+  const { concurrency, signal, onLine, onResult } = options;
   const queue = jobs.values();
   let ended = 0;
-  const failed: string[] = [];
   onLine("TAP version 14");
   async function work(): Promise<void> {
     for (const job of queue) {
-      const { lines, problem, tookMs } = await runJob(job, { env, signal });
       if (signal.aborted) return;
+      const result = await runJob(job, options);
+      if (signal.aborted) return;
+      const { lines, problem, tookMs } = result;
       ended += 1;
-      if (problem !== undefined) failed.push(job.name);
-      const own = lines.flatMap((line): FileTime[] => {
-        const [, file, ms] = /^# (\S+) took (\d+) ms$/.exec(line) ?? [];
-        return file === undefined ? [] : [[file, Number(ms)]];
-      });
-      times.push(...(own.length === 0 ? [[job.name, tookMs] as const] : own));
       onLine(`# Subtest: ${job.name}`);
       for (const line of lines) if (line !== "TAP version 14") onLine(`    ${line}`);
       onLine(`${problem === undefined ? "" : "not "}ok ${ended} - ${job.name} # time=${tookMs}ms`);
       if (problem !== undefined) for (const line of ["---", problem, "..."]) onLine(`  ${line}`);
+      onResult(job, result);
     }
   }
   await Promise.all(Array.from({ length: concurrency }, work));
   onLine(`1..${jobs.length}`);
-  return { failed, times };
 }
 
-async function runJob(
-  { argv, timeoutSeconds, isLowPriority = false, wrapper = [] }: TestJob,
-  { env, signal }: { readonly env: Readonly<Record<string, string>>; readonly signal: AbortSignal },
-): Promise<{
-  readonly lines: readonly string[];
-  readonly problem: string | undefined;
-  readonly tookMs: number;
-}> {
+/** Resolves when the job's process has ended, and every process that it started. */
+async function runJob(job: TestJob, { env, signal }: JobOptions): Promise<JobResult> {
+  const { files, timeoutSeconds, isLowPriority = false, seed, wrapper = [] } = job;
   const startedAt = performance.now();
+  const { owner, variables } = createJobDirectory();
+  const argv = files.length === 1 ? files : ["scripts/test-together.ts", ...files];
   const command = [...wrapper, process.execPath, ...argv];
   const child = spawn("nice", ["-n", isLowPriority ? "19" : "0", ...command], {
     cwd: root,
     stdio: ["ignore", "pipe", "inherit"],
-    env: { ...process.env, ...env, TAP_TIMEOUT: String(timeoutSeconds) },
-    signal,
-    timeout: (timeoutSeconds + graceSeconds) * 1_000,
-    killSignal: "SIGKILL",
+    env: {
+      ...process.env,
+      ...env,
+      ...variables,
+      SIM_FROM: seed,
+      TAP_TIMEOUT: String(timeoutSeconds),
+    },
   });
-  child.once("error", () => undefined); // Raised by an abort, which also kills the child.
   const lines: string[] = [];
   const reader = createInterface({ input: child.stdout }).on("line", (line) => lines.push(line));
-  const read = new Promise((resolve) => reader.once("close", resolve));
-  const problem = await new Promise<string | undefined>((resolve) => {
-    child.once("exit", (code, exitSignal) => {
-      resolve(code === 0 ? undefined : `exited: ${exitSignal ?? `status ${code}`}`);
-    });
+  const hasRead = new Promise((resolve) => reader.once("close", resolve));
+
+  const { promise: ended, resolve: end } = Promise.withResolvers<string | undefined>();
+  child.once("error", (error) => end(`cannot start: ${error.message}`));
+  child.once("exit", (code, exitSignal) => {
+    end(code === 0 ? undefined : `exited: ${exitSignal ?? `status ${code}`}`);
   });
-  await read;
+  const limitSeconds = timeoutSeconds + graceSeconds;
+  const timer = setTimeout(() => end(`stopped: after ${limitSeconds} s`), limitSeconds * 1_000);
+  using _interruption = addAbortListener(signal, () => end("stopped: by a signal"));
+  const problem = await ended;
+  clearTimeout(timer);
+
+  // A test that fails or crashes can leave daemons, which would hold the next job's addresses.
+  await stopOwnedProcesses(owner);
+  await hasRead;
   return { lines, problem, tookMs: Math.round(performance.now() - startedAt) };
+}
+
+/** Gives a job a name, and a temporary and a home directory, which the runner removes at its end. */
+function createJobDirectory() {
+  // Not in the checkout: sockets are created here, and their paths are limited to 107 bytes.
+  const directory = createOwnedDirectory(tmpdir());
+  // As root, some tests switch to another user.
+  chmodSync(directory, 0o711);
+  const home = join(directory, "home");
+  mkdirSync(home);
+  const owner = basename(directory);
+  return { owner, variables: { [ownerVariable]: owner, TMPDIR: directory, HOME: home } };
 }

@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import type { TestEngine } from "./engines/engines.ts";
+import type { SandboxEngine, TestEngine } from "./engines/engines.ts";
 import type { TestJob } from "./test-jobs.ts";
 
 /**
@@ -9,7 +9,7 @@ import type { TestJob } from "./test-jobs.ts";
 export const tiers = ["fast", "ci", "full", "long"] as const;
 export type Tier = (typeof tiers)[number];
 
-const modes = ["isolated", "alone", "shared"] as const;
+const modes = ["isolated", "alone", "shared", "online"] as const;
 const knownTags: readonly string[] = [...tiers, ...modes];
 
 /** Timeouts for a hanging job, far above what any takes on a busy host. */
@@ -47,7 +47,11 @@ export function runsIn(file: string, tier: Tier): boolean {
 }
 
 export type Phase = "unit" | "sim" | "e2e" | "alone";
-export type PlannedJob = TestJob & { readonly phase: Phase; readonly engine?: TestEngine };
+export type PlannedJob = TestJob & {
+  readonly phase: Phase;
+  /** The engine in whose sandbox it runs. Undefined for a job that runs directly on the host. */
+  readonly engine?: SandboxEngine | undefined;
+};
 
 function phaseOf(file: string): Phase {
   if (hasTag(file, "alone")) return "alone";
@@ -81,14 +85,14 @@ export function planJobs(files: readonly string[], tier: Tier): readonly Planned
       return {
         name,
         phase,
-        argv: name === first ? group : ["scripts/test-together.ts", ...group],
+        files: group,
         timeoutSeconds: timeoutSeconds[tier],
         isLowPriority: phase === "sim",
       };
     });
 }
 
-/** The engines on which a tier repeats the tests of the Docker runtime. */
+/** The engines that `setup:test` unpacks for a tier. */
 export const tierEngines: Readonly<Record<Tier, readonly TestEngine[]>> = {
   fast: [],
   ci: ["docker-new"],
@@ -96,20 +100,39 @@ export const tierEngines: Readonly<Record<Tier, readonly TestEngine[]>> = {
   long: ["docker-new", "podman"],
 };
 
-export function onEngine(job: PlannedJob, engine: TestEngine): PlannedJob {
-  return { ...job, name: `${job.name} on ${engine}`, engine };
+/**
+ * Decides where each job runs. Above the fast tier, that is the sandbox of the newest Docker. The
+ * host's older Docker runs the earlier releases, and the runtime contracts are repeated on it and
+ * on each of `otherEngines`.
+ */
+export function assignEngines(
+  jobs: readonly PlannedJob[],
+  tier: Tier,
+  otherEngines: readonly TestEngine[],
+): readonly PlannedJob[] {
+  return jobs.flatMap((job): readonly PlannedJob[] => {
+    const needsNoEngine = tier === "fast" || job.files.every((file) => tierOf(file) === "fast");
+    if (needsNoEngine || isOnline(job)) return [job];
+    if (job.name.startsWith("test/released/")) return [{ ...job, engine: "docker-host" }];
+    const isContract = job.name.startsWith("test/agent/runtime/docker/");
+    const repeated = isContract ? (["docker-host", ...otherEngines] as const) : [];
+    return [{ ...job, engine: "docker-new" }, ...repeated.map((engine) => onEngine(job, engine))];
+  });
 }
 
-/** Adds a job per engine for each file that tests the Docker runtime against a real engine. */
-export function repeatOnEngines(
-  jobs: readonly PlannedJob[],
-  engines: readonly TestEngine[],
-): readonly PlannedJob[] {
-  return jobs.flatMap((job) =>
-    job.name.startsWith("test/agent/runtime/docker/")
-      ? [job, ...engines.map((engine) => onEngine(job, engine))]
-      : job,
-  );
+export function onEngine(job: PlannedJob, engine: SandboxEngine): PlannedJob {
+  return isOnline(job) ? job : { ...job, name: `${job.name} on ${engine}`, engine };
+}
+
+/** A sandbox has no route to the internet, so these jobs run directly on the host. */
+function isOnline({ files }: PlannedJob): boolean {
+  return files.some((file) => hasTag(file, "online"));
+}
+
+/** Whether the job needs the host's own engine. The full tier only lists the cases of long files. */
+export function usesHostEngine(job: PlannedJob, tier: Tier): boolean {
+  const isOnlyListed = tier !== "long" && job.files.every((file) => tierOf(file) === "long");
+  return isOnline(job) && !isOnlyListed;
 }
 
 /** The jobs of shard `i/n`; undefined if the text names no shard. */

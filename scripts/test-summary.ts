@@ -1,5 +1,5 @@
 import type { TapTotals } from "./tap-lines.ts";
-import type { FileTime } from "./test-jobs.ts";
+import type { FileTime } from "./test-failures.ts";
 import { isDeferred, type Tier } from "./test-plan.ts";
 
 type Results = TapTotals & {
@@ -47,6 +47,7 @@ export function summarize(
       ...skips.filter((skip) => !isDeferred(skip)).map((skip) => `skipped: ${skip}`),
       ...(deferred > 0 ? [`skipped: ${deferred} of higher tiers`] : []),
       ...failures.map((failure) => `failed: ${failure}`),
+      ...(failures.length > 0 ? ["To repeat what failed, add --failed to this command."] : []),
       ...(needsSetup ? ["To list missing tools: npm run setup:test"] : []),
       `${results.passed} passed, ${failures.length} failed, ${skips.length} skipped`,
     ],

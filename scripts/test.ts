@@ -1,44 +1,50 @@
-import {
-  chmodSync,
-  createWriteStream,
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempDisposableSync,
-  rmSync,
-  statSync,
-} from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { randomInt } from "node:crypto";
+import { createWriteStream, existsSync, globSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
 import { lazy } from "../src/lib/lazy.ts";
-import { stopProcessesIn } from "./demo/teardown.ts";
-import { engineUnavailable, parseEngine, type TestEngine } from "./engines/engines.ts";
-import { ensureHostEngine, startUnpackedEngine } from "./engines/start.ts";
+import {
+  engineUnavailable,
+  parseEngine,
+  type SandboxEngine,
+  type TestEngine,
+} from "./engines/engines.ts";
+import { ensureHostEngine, removeFromHostEngine, startSandbox } from "./engines/start.ts";
+import { acquireHostLock } from "./host-lock.mjs";
+import { prefixOf } from "./leftovers/owner.ts";
+import { removeAbandoned, removeLeftovers } from "./leftovers/remove.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
-import { type FileTime, runJobs } from "./test-jobs.ts";
+import { FailureRecord, type FileTime, findFailedFiles, listFileTimes } from "./test-failures.ts";
+import { runJobs } from "./test-jobs.ts";
 import {
+  assignEngines,
   chooseTier,
   onEngine,
   type Phase,
+  type PlannedJob,
   planJobs,
-  repeatOnEngines,
   runsIn,
   selectShard,
   type Tier,
   tierEngines,
   tiers,
+  usesHostEngine,
 } from "./test-plan.ts";
 import { summarize } from "./test-summary.ts";
 
 /**
  * `npm test`, `npm run test:ci` and `npm run test:full`. Installs nothing. Every job gets a line
- * and every failure its diagnostics; the complete TAP output is in `.tap/`.
+ * and every failure its diagnostics; the complete TAP output is in `.tap/runs/`.
  */
-const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--engine NAME] [--shard I/N] [PATH…]`;
+const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--failed] [--engine NAME] [--shard I/N] [PATH…]`;
+
+const stateDirectory = join(root, ".tap");
+/** The reports of older runs are deleted. */
+const keptReports = 10;
 
 /** A folder's files of this tier. A file that is named runs whatever its tier. */
 function findFiles(argument: string, tier: Tier): readonly string[] {
@@ -52,13 +58,18 @@ function findFiles(argument: string, tier: Tier): readonly string[] {
   throw new Error(`${argument} has no tests in the ${tier} tier.`);
 }
 
-/** The tier's engines. As with any missing tool, only the ci tier fails without one. */
-function findEngines(tier: Tier): readonly TestEngine[] {
-  return tierEngines[tier].filter((engine) => {
-    const problem = tier === "ci" ? undefined : engineUnavailable(engine);
+/** The tier's engines besides Docker. As with any missing tool, their tests can be skipped. */
+function findOtherEngines(tier: Tier): readonly TestEngine[] {
+  const others = tierEngines[tier].filter((engine) => engine !== "docker-new");
+  return others.filter((engine) => {
+    const problem = engineUnavailable(engine);
     if (problem !== undefined) console.log(`skipping the tests on ${engine}: ${problem}`);
     return problem === undefined;
   });
+}
+
+function listEngines(jobs: readonly PlannedJob[]): readonly SandboxEngine[] {
+  return [...new Set(jobs.flatMap((job) => job.engine ?? []))];
 }
 
 function readArguments() {
@@ -68,6 +79,7 @@ function readArguments() {
       options: {
         tier: { type: "string", default: "fast" },
         long: { type: "boolean", default: false },
+        failed: { type: "boolean", default: false },
         engine: { type: "string" },
         shard: { type: "string", default: "1/1" },
       },
@@ -79,86 +91,103 @@ function readArguments() {
     const planned = planJobs(files, tier);
     const all = engine
       ? planned.map((job) => onEngine(job, engine))
-      : repeatOnEngines(planned, findEngines(tier));
+      : assignEngines(planned, tier, findOtherEngines(tier));
     const jobs = selectShard(all, values.shard);
     if (jobs === undefined) throw new Error(`Invalid shard "${values.shard}".`);
-    const engines = new Set(jobs.flatMap((job) => job.engine ?? []));
-    const problem = [...engines].map(engineUnavailable).find(Boolean);
+    const problem = listEngines(jobs).map(engineUnavailable).find(Boolean);
     if (problem !== undefined) throw new Error(`This run ${problem}`);
-    return { tier, jobs, engines };
+    return { tier, requestedJobs: jobs, onlyFailed: values.failed };
   } catch (error) {
     console.error(`${messageOf(error)}\n${usage}`);
     process.exit(2);
   }
 }
 
-const { tier, jobs, engines } = readArguments();
-const wrappers = new Map<TestEngine, readonly string[]>();
-const reports = join(root, ".tap");
+const { tier, requestedJobs, onlyFailed } = readArguments();
 const stopping = new AbortController();
-const lines = new TapLines((line) => console.log(line));
-const times: FileTime[] = [];
-const failedJobs: string[] = [];
-const env: Record<string, string> = {
-  ...compileCache,
-  // Daemons that run directly on this host must not change its firewall and routes.
-  SKEIN_NAMES: "off",
-  SKEIN_ISSUER: "local",
-  SKEIN_TIER: tier,
-};
+const { signal } = stopping;
 
-async function runPhase(phase: Phase, concurrency: number): Promise<void> {
-  const own = jobs
-    .filter((job) => job.phase === phase)
-    .map((job) => ({ ...job, wrapper: job.engine && wrappers.get(job.engine) }));
-  if (own.length === 0 || stopping.signal.aborted) return;
-  const report = createWriteStream(join(reports, `${tier}-${phase}.tap`));
-  const result = await runJobs(own, {
-    concurrency,
-    env: { ...env },
-    signal: stopping.signal,
-    onLine: (line) => {
-      report.write(`${line}\n`);
-      lines.push(line);
-    },
-  });
-  await new Promise((done) => report.end(done));
-  failedJobs.push(...result.failed);
-  times.push(...result.times);
+/** Only the long tier searches for new bugs with a random seed. */
+function withSeed(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
+  const randomSeed = tier === "long" ? String(randomInt(1, 2 ** 31)) : undefined;
+  const seed = process.env["SIM_FROM"] ?? randomSeed;
+  if (seed !== undefined) console.log(`seeds start at ${seed}: SIM_FROM=${seed} repeats them`);
+  return jobs.map((job) => ({ ...job, seed }));
 }
 
-/** Gives the tests a temporary and a home directory that are removed with all that runs in them. */
-function useScratchDirectory(cleanup: AsyncDisposableStack): void {
-  // Not in the checkout: sockets are created here, and their paths are limited to 107 bytes.
-  const { path } = cleanup.use(mkdtempDisposableSync(join(tmpdir(), "skein-")));
-  cleanup.defer(() => stopProcessesIn(path));
-  // As root, some tests switch to another user.
-  chmodSync(path, 0o711);
-  env["TMPDIR"] = path;
-  env["HOME"] = join(path, "home");
-  mkdirSync(env["HOME"]);
+function createReportDirectory(): string {
+  const earlier = globSync(join(stateDirectory, "runs", "*")).sort();
+  for (const old of earlier.slice(0, 1 - keptReports)) rmSync(old, { recursive: true });
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const directory = join(stateDirectory, "runs", `${time}-${tier}`);
+  mkdirSync(directory, { recursive: true });
+  return directory;
 }
 
-/** End-to-end tests run the bundle: users install it, and its daemon starts in half the time. */
-const provideBundle = lazy(async () => {
-  if (!jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) return;
-  const directory = join(reports, "package");
-  rmSync(directory, { recursive: true, force: true });
-  env["SKEIN_BUNDLED"] = await buildPackage(directory);
-});
+/** Starts the engines that the jobs need. Returns the command that enters each one's sandbox. */
+async function startEngines(
+  jobs: readonly PlannedJob[],
+  reports: string,
+  cleanup: AsyncDisposableStack,
+): Promise<ReadonlyMap<SandboxEngine, readonly string[]>> {
+  const optionsFor = (name: string) => ({ logFile: join(reports, `${name}.log`), cleanup, signal });
+  if (jobs.some((job) => usesHostEngine(job, tier))) {
+    await ensureHostEngine(optionsFor("dockerd"));
+    cleanup.defer(() => removeFromHostEngine(prefixOf(process.pid)));
+  }
+  const wrappers = new Map<SandboxEngine, readonly string[]>();
+  for (const engine of listEngines(jobs)) {
+    wrappers.set(engine, await startSandbox(engine, optionsFor(engine)));
+  }
+  return wrappers;
+}
 
-async function runAll(): Promise<void> {
+async function runAll(jobs: readonly PlannedJob[], record: FailureRecord, reports: string) {
   await using cleanup = new AsyncDisposableStack();
-  mkdirSync(reports, { recursive: true });
-  const engineOptions = (name: string) => ({
-    logFile: join(reports, `${name}.log`),
-    cleanup,
-    signal: stopping.signal,
+  cleanup.defer(() => removeLeftovers(prefixOf(process.pid)));
+  const wrappers = await startEngines(jobs, reports, cleanup);
+  const lines = new TapLines((line) => console.log(line));
+  const times: FileTime[] = [];
+  const failedJobs: string[] = [];
+  const env: Record<string, string> = {
+    ...compileCache,
+    // Daemons that run directly on this host must not change its firewall and routes.
+    SKEIN_NAMES: "off",
+    SKEIN_ISSUER: "local",
+    SKEIN_TIER: tier,
+  };
+
+  async function runPhase(phase: Phase, concurrency: number): Promise<void> {
+    const own = jobs
+      .filter((job) => job.phase === phase)
+      .map((job) => ({ ...job, wrapper: job.engine && wrappers.get(job.engine) }));
+    if (own.length === 0 || signal.aborted) return;
+    const report = createWriteStream(join(reports, `${phase}.tap`));
+    await runJobs(own, {
+      concurrency,
+      env: { ...env },
+      signal,
+      onLine: (line) => {
+        report.write(`${line}\n`);
+        lines.push(line);
+      },
+      onResult: (job, result) => {
+        if (result.problem !== undefined) failedJobs.push(job.name);
+        times.push(...listFileTimes(job, result));
+        record.update(job, findFailedFiles(job.files, result, tier));
+      },
+    });
+    await new Promise((done) => report.end(done));
+  }
+
+  /** End-to-end tests run the bundle: users install it, and its daemon starts in half the time. */
+  const provideBundle = lazy(async () => {
+    if (signal.aborted || !jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) return;
+    const directory = join(stateDirectory, "package");
+    rmSync(directory, { recursive: true, force: true });
+    env["SKEIN_BUNDLED"] = await buildPackage(directory);
   });
-  if (tier === "fast") useScratchDirectory(cleanup);
-  else await ensureHostEngine(engineOptions("dockerd"));
-  for (const engine of engines)
-    wrappers.set(engine, await startUnpackedEngine(engine, engineOptions(engine)));
+
   // Simulations use virtual time, so they can run whenever other tests are idle.
   const simulating = runPhase("sim", 1);
   // The tests of the bundle would build their own.
@@ -169,13 +198,40 @@ async function runAll(): Promise<void> {
   await runPhase("e2e", Math.min(3, availableParallelism()));
   await simulating;
   await runPhase("alone", 1);
+  return summarize({ ...lines.totals, times, failedJobs }, tier);
 }
 
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-  process.on(signal, () => stopping.abort());
+/** Returns the exit status. */
+async function main(): Promise<number> {
+  // Runs share the host's addresses, control groups and cores, and those of one checkout its bundle.
+  await acquireHostLock("tests", {
+    description: `the ${tier} tier in ${root} (process ${process.pid})`,
+    onWait: (holder) => console.log(`waiting for another run: ${holder} …`),
+    signal,
+  });
+  await removeAbandoned();
+  const record = new FailureRecord(join(stateDirectory, `failed-${tier}.json`));
+  const jobs = onlyFailed ? record.selectFailed(requestedJobs) : withSeed(requestedJobs);
+  if (onlyFailed && jobs.length === 0) {
+    console.log(`No failure of these tests is recorded for the ${tier} tier.`);
+    return 0;
+  }
+  const reports = createReportDirectory();
+  const summary = await runAll(jobs, record, reports);
+  signal.throwIfAborted();
+  console.log(`complete output: ${relative(root, reports)}`);
+  console.log(summary.lines.join("\n"));
+  return summary.isOk ? 0 : 1;
 }
-await runAll();
-if (stopping.signal.aborted) process.exit(130);
-const summary = summarize({ ...lines.totals, times, failedJobs }, tier);
-console.log(summary.lines.join("\n"));
-process.exitCode = summary.isOk ? 0 : 1;
+
+for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+  process.on(name, () => stopping.abort());
+}
+// The reader of a pipe has ended, as `head` does, or as `tee` does on Ctrl-C.
+process.stdout.on("error", () => stopping.abort());
+try {
+  process.exitCode = await main();
+} catch (error) {
+  if (error !== signal.reason) throw error;
+  process.exit(130);
+}

@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { deferTo } from "../scripts/test-plan.ts";
 
 /** Set by the runner. A file that is run directly behaves as in the full suite. */
@@ -23,11 +22,11 @@ export function seedsPerTier(counts: Parameters<typeof perTier>[0]): readonly nu
 }
 
 /**
- * A random seed in the full suite, and a fixed one in the gate, because a bug that a random seed
- * finds usually predates the change under test. `SIM_FROM` repeats a seed.
+ * The first seed of a property test or simulation. With `--long` the runner draws it at random.
+ * Other tiers have a fixed one, because a bug that a random seed finds usually predates the change
+ * under test, and would look like noise. `SIM_FROM` repeats a seed.
  */
 export function freshSeed(): number {
   const requested = Number(process.env["SIM_FROM"]);
-  if (requested > 0) return requested;
-  return isFull ? randomInt(1, 2 ** 31) : 1_000;
+  return requested > 0 ? requested : 1_000;
 }

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { isInstalled } from "../test-tools.ts";
 
 /** The Debian packages of each engine. */
 export const enginePackages = {
@@ -11,13 +12,29 @@ export const enginePackages = {
 
 export type TestEngine = keyof typeof enginePackages;
 
-export function parseEngine(name: string | undefined): TestEngine | undefined {
-  if (name === undefined || name === "docker-new" || name === "podman") return name;
-  throw new Error(`Unknown engine "${name}"; use ${Object.keys(enginePackages).join(" or ")}.`);
+/** `docker-host` is the `dockerd` that is installed on the host, which is 20.10 on Debian 12. */
+const sandboxEngines = ["docker-new", "docker-host", "podman"] as const;
+export type SandboxEngine = (typeof sandboxEngines)[number];
+
+export function parseEngine(name: string | undefined): SandboxEngine | undefined {
+  const engine = sandboxEngines.find((known) => known === name);
+  if (name === undefined || engine !== undefined) return engine;
+  throw new Error(`Unknown engine "${name}"; use one of ${sandboxEngines.join(", ")}.`);
 }
 
-/** The engine on which the runner has started this test. Undefined for the host's own. */
-export const selectedEngine = parseEngine(process.env["SKEIN_TEST_ENGINE"]);
+/** Undefined for the engine that is installed on the host. */
+export function unpackedEngineOf(engine: SandboxEngine | undefined): TestEngine | undefined {
+  return engine === "docker-host" ? undefined : engine;
+}
+
+/** The engine in whose sandbox the runner has started this test, if any. */
+const sandboxEngine = parseEngine(process.env["SKEIN_TEST_ENGINE"]);
+
+/** The engine that this test runs on. Undefined for the host's own. */
+export const selectedEngine = unpackedEngineOf(sandboxEngine);
+
+/** Inside a sandbox, this file leads to the host's network namespace. */
+export const hostNetworkFile = "/run/host-network";
 
 /** Outside the checkout, so that all checkouts on a host share the download. */
 export function engineDirectory(engine: TestEngine): string {
@@ -25,9 +42,11 @@ export function engineDirectory(engine: TestEngine): string {
 }
 
 /** Returns why the engine cannot be used, or undefined if it can. */
-export function engineUnavailable(engine: TestEngine): string | undefined {
+export function engineUnavailable(engine: SandboxEngine): string | undefined {
   if (process.getuid?.() !== 0) return `needs root to start the engine ${engine}`;
-  if (existsSync(engineDirectory(engine))) return undefined;
+  const isPresent =
+    engine === "docker-host" ? isInstalled("dockerd") : existsSync(engineDirectory(engine));
+  if (isPresent) return undefined;
   return `needs the engine ${engine}: npm run setup:test -- --yes`;
 }
 
@@ -51,7 +70,7 @@ export function dockerSettings(engine: TestEngine | undefined, directory: string
   };
 }
 
-/** The command prefix for a download, because the selected engine's network has no uplink. */
+/** The command prefix for a download, because a sandbox's network has no uplink. */
 export function onHostNetwork(): readonly string[] {
-  return selectedEngine ? ["nsenter", `--net=/proc/${process.ppid}/ns/net`] : [];
+  return sandboxEngine ? ["nsenter", `--net=${hostNetworkFile}`] : [];
 }

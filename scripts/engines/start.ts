@@ -1,20 +1,22 @@
 // Starts the engines of a test run.
 
-import { spawn, spawnSync } from "node:child_process";
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempDisposableSync,
-  openSync,
-  readFileSync,
-  writeFileSync,
-} from "node:fs";
-import { join } from "node:path";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hasEngine } from "../demo/image.ts";
+import { createOwnedDirectory } from "../leftovers/owner.ts";
+import { findChildPid } from "../leftovers/processes.ts";
+import { engineDataParent, removeLeftovers } from "../leftovers/remove.ts";
 import { root } from "../run.ts";
 import { isInstalled } from "../test-tools.ts";
-import { dockerSettings, engineCommand, type TestEngine } from "./engines.ts";
+import {
+  dockerSettings,
+  engineCommand,
+  hostNetworkFile,
+  type SandboxEngine,
+  unpackedEngineOf,
+} from "./engines.ts";
 
 const startTimeoutMs = 60_000;
 
@@ -29,60 +31,74 @@ type StartOptions = {
 export async function ensureHostEngine(options: StartOptions): Promise<void> {
   if (hasEngine() || process.getuid?.() !== 0 || !isInstalled("dockerd")) return;
   console.log("starting dockerd for this run …");
-  await startEngine("dockerd", [], { ...options, isReady: hasEngine });
+  await startEngine("dockerd", [], {
+    ...options,
+    isReady: hasEngine,
+    stop: (engine) => engine.kill("SIGTERM"),
+  });
+}
+
+/** Removes the containers and networks that tests have left in the host's own engine. */
+export function removeFromHostEngine(prefix: string): void {
+  const list = (...args: readonly string[]) => {
+    const filter = ["--quiet", `--filter=name=${prefix}`];
+    const { stdout } = spawnSync("docker", [...args, ...filter], { encoding: "utf8" });
+    return (stdout ?? "").split("\n").filter((id) => id !== "");
+  };
+  const containers = list("ps", "--all");
+  if (containers.length > 0) spawnSync("docker", ["rm", "--force", "--volumes", ...containers]);
+  const networks = list("network", "ls");
+  if (networks.length > 0) spawnSync("docker", ["network", "rm", ...networks]);
 }
 
 /**
- * `eth0` leads nowhere, but gives daemons an address to advertise. The shell stays as the process to
- * enter, because the main thread of an engine may move into a container's network namespace.
+ * Starts an engine in a sandbox: its own PID, mount and network namespaces. The jobs that use the
+ * engine run there too. When the sandbox's first process ends, the kernel ends all others, and with
+ * them go their mounts, network namespaces and firewall rules. That holds even if the runner is
+ * killed. Returns the command prefix that runs a program in the sandbox.
  */
-const setUpNamespaces = `
-mount -t tmpfs tmpfs /run
-touch /run/skein-test-engine
-ip link set lo up
-ip link add eth0 up type veth peer name uplink
-ip link set uplink up
-ip address add 10.97.0.1/24 dev eth0
-env --default-signal "$@" &
-trap 'kill $!' TERM
-wait || wait`;
-
-/**
- * Starts an unpacked engine in its own mount and network namespaces, where it cannot disturb the
- * host's. Returns the command prefix that runs a program there.
- */
-export async function startUnpackedEngine(
-  engine: TestEngine,
+export async function startSandbox(
+  engine: SandboxEngine,
   options: StartOptions,
 ): Promise<readonly string[]> {
-  // Tests mount /tmp, and Docker restricts mounts that contain its data.
-  const { path } = options.cleanup.use(mkdtempDisposableSync("/var/tmp/skein-engine-"));
-  mkdirSync(join(path, "etc"));
-  writeFileSync(join(path, "etc", "daemon.json"), JSON.stringify(dockerSettings(engine, path)));
-  const variables = [
-    "--unset=DOCKER_HOST",
-    "DOCKER_CONTEXT=default",
-    `SKEIN_TEST_ENGINE=${engine}`,
-  ];
-  const enter = (pid: number) => [
-    `--target=${pid}`,
-    "--mount",
-    "--net",
-    `--wdns=${root}`,
-    "env",
-    ...variables,
+  const directory = createOwnedDirectory(engineDataParent);
+  const unpacked = unpackedEngineOf(engine);
+  const settings = {
+    ...dockerSettings(unpacked, directory),
+    "cgroup-parent": `/${basename(directory)}`,
+  };
+  mkdirSync(join(directory, "etc"));
+  writeFileSync(join(directory, "etc", "daemon.json"), JSON.stringify(settings));
+
+  const enter = (unsharePid: number) => [
+    ...[`--target=${findChildPid(unsharePid)}`, "--pid", "--mount", "--net", `--wdns=${root}`],
+    ...["env", "--unset=DOCKER_HOST", "DOCKER_CONTEXT=default", `SKEIN_TEST_ENGINE=${engine}`],
   ];
   // Until /run is private, the host's engine would respond.
-  const shell = (pid: number, line: string) =>
-    spawnSync("nsenter", [...enter(pid), "sh", "-c", `[ -e /run/skein-test-engine ] && ${line}`]);
-  const version = (pid: number) => shell(pid, "docker version --format '{{.Server.Version}}'");
-  const isolate = ["--pdeathsig=TERM", "unshare", "--mount", "--net", "sh", "-ec", setUpNamespaces];
-  const pid = await startEngine("setpriv", [...isolate, "sh", ...engineCommand(engine, path)], {
+  const shell = (unsharePid: number, line: string) =>
+    spawnSync(
+      "nsenter",
+      [...enter(unsharePid), "sh", "-c", `[ -e ${hostNetworkFile} ] && ${line}`],
+      {
+        timeout: startTimeoutMs,
+      },
+    );
+  const version = (unsharePid: number) =>
+    shell(unsharePid, "docker version --format '{{.Server.Version}}'");
+
+  const isolate = ["--pdeathsig=KILL", "unshare", "--pid", "--mount", "--fork", "--kill-child"];
+  const init = [join(import.meta.dirname, "sandbox-init.sh"), hostNetworkFile];
+  const command = [...isolate, ...init, ...engineCommand(unpacked, directory)];
+  const pid = await startEngine("setpriv", command, {
     ...options,
     isReady: (pid) => version(pid).status === 0,
+    stop: () => removeLeftovers(basename(directory)),
   });
-  // Podman's containers would outlive its service.
-  options.cleanup.defer(() => void shell(pid, "docker ps -aq | xargs -r docker rm -f"));
+  // Podman has no setting for its control groups, so they would not be found by name afterwards.
+  if (engine === "podman") {
+    options.cleanup.defer(() => void shell(pid, "docker ps -aq | xargs -r docker rm -f"));
+  }
+  options.signal.throwIfAborted();
   console.log(`started ${engine} ${String(version(pid).stdout).trim()} for this run`);
   return ["nsenter", ...enter(pid)];
 }
@@ -90,8 +106,9 @@ export async function startUnpackedEngine(
 async function startEngine(
   command: string,
   args: readonly string[],
-  { logFile, cleanup, signal, isReady }: StartOptions & { isReady(pid: number): boolean },
+  options: StartOptions & { isReady(pid: number): boolean; stop(engine: ChildProcess): unknown },
 ): Promise<number> {
+  const { logFile, cleanup, signal, isReady, stop } = options;
   const log = openSync(logFile, "w");
   const engine = spawn(command, args, { stdio: ["ignore", log, log], detached: true });
   closeSync(log);
@@ -99,7 +116,7 @@ async function startEngine(
   if (pid === undefined) throw new Error(`Cannot run ${command}.`);
   const exited = new Promise((resolve) => engine.once("exit", resolve));
   cleanup.defer(async () => {
-    engine.kill("SIGTERM");
+    await stop(engine);
     await exited;
   });
   const deadline = performance.now() + startTimeoutMs;

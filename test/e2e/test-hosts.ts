@@ -13,16 +13,13 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
-  readdirSync,
   readFileSync,
   rmSync,
-  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import {
   dockerSettings,
@@ -30,8 +27,16 @@ import {
   selectedEngine,
   type TestEngine,
 } from "../../scripts/engines/engines.ts";
+import { isRunnerJob, ownerName } from "../../scripts/leftovers/owner.ts";
+import { findChildPid } from "../../scripts/leftovers/processes.ts";
+import {
+  removeAbandoned,
+  removeControlGroups,
+  removeNetworkNamespaces,
+} from "../../scripts/leftovers/remove.ts";
 import { skein as ownSkein } from "../../scripts/run.ts";
 import { createDisk, cutPower, whenDetached } from "../disk.ts";
+import { formatLogTail, until } from "../until.ts";
 
 /**
  * Simulated hosts for end-to-end tests. Each has its own network, PID, mount and UTS namespaces, a
@@ -132,15 +137,15 @@ export class TestHosts implements AsyncDisposable {
     this.#resolvConf = resolvConf;
     this.#skein = skein;
     this.#options = options;
-    this.#prefix = `skein-e2e-${process.pid}`;
-    this.#directory = mkdtempSync(join(tmpdir(), `${this.#prefix}-`));
+    this.#prefix = ownerName;
+    this.#directory = mkdtempSync(join(tmpdir(), isRunnerJob ? "hosts-" : `${ownerName}-`));
     // With `userns-remap`, containers reach their files as another user.
     chmodSync(this.#directory, 0o711);
   }
 
   /** Boots hosts 1 to `count`, with the test images loaded. */
   static async start(count: number, options: TestHostsOptions = {}): Promise<TestHosts> {
-    removeLeftovers();
+    await removeAbandoned();
     const hosts = new TestHosts(options);
     try {
       hosts.#makeSwitch();
@@ -349,9 +354,7 @@ export class TestHosts implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#inits.keys()].map((number) => this.#destroyInit(number)));
-    for (const name of namespaces()) {
-      if (name.startsWith(`${this.#prefix}-`)) ip("netns", "del", name);
-    }
+    removeNetworkNamespaces(this.#prefix);
     removeControlGroups(this.#prefix);
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
   }
@@ -359,7 +362,7 @@ export class TestHosts implements AsyncDisposable {
   #requireDaemon(number: number): { readonly child: ChildProcess; readonly pid: number } {
     const child = this.#daemons.get(number);
     // nsenter forks into the pid namespace: its child there is the daemon.
-    const pid = child?.exitCode === null ? findChildPid(child) : undefined;
+    const pid = child?.exitCode === null ? findChildPid(child.pid) : undefined;
     if (child === undefined || pid === undefined) {
       const log = this.daemonLog(number).slice(-2_000);
       throw new Error(`host ${number} runs no daemon; the end of its log:\n${log}`);
@@ -451,7 +454,7 @@ export class TestHosts implements AsyncDisposable {
   #initPid(number: number): number | undefined {
     const child = this.#inits.get(number);
     if (child === undefined) throw new Error(`host ${number} is off`);
-    return findChildPid(child);
+    return findChildPid(child.pid);
   }
 
   #enter(number: number, argv: readonly string[]): string[] {
@@ -463,20 +466,17 @@ export class TestHosts implements AsyncDisposable {
   }
 
   async #engineReady(number: number): Promise<void> {
-    const deadline = Date.now() + 60_000;
-    for (;;) {
-      if (this.#initPid(number) !== undefined) {
-        // Until the host has its own /run, the real host's engine would respond.
-        const argv = ["sh", "-c", "mountpoint -q /var/lib/skein && docker version"];
-        if (this.exec(number, argv).status === 0) return;
-      }
-      if (Date.now() > deadline) {
-        throw new Error(
-          `the engine of host ${number} did not start; see ${this.#hostDirectory(number)}`,
-        );
-      }
-      await sleep(100);
-    }
+    // Until the host has its own /run, the real host's engine would respond.
+    const argv = ["sh", "-c", "mountpoint -q /var/lib/skein && docker version"];
+    const responds = () =>
+      this.#initPid(number) !== undefined && this.exec(number, argv).status === 0;
+    const describe = () =>
+      ["boot.log", "dockerd.log"]
+        .map((name) => join(this.#hostDirectory(number), name))
+        .filter(existsSync)
+        .map((file) => formatLogTail(file, readFileSync(file, "utf8")))
+        .join("\n");
+    await until(`the engine of host ${number} responds`, responds, { timeoutMs: 60_000, describe });
   }
 
   async #loadImages(number: number, archive: string): Promise<void> {
@@ -498,55 +498,15 @@ export class TestHosts implements AsyncDisposable {
     this.#inits.delete(number);
     if (child === undefined || child.exitCode !== null) return;
     const ended = new Promise((resolve) => child.once("exit", resolve));
-    const pid = findChildPid(child);
+    const pid = findChildPid(child.pid);
     if (pid !== undefined) process.kill(pid, "SIGKILL");
     else child.kill("SIGKILL");
     await ended;
   }
 }
 
-/** The real pid of the process that `unshare` or `nsenter` forked. */
-function findChildPid({ pid }: ChildProcess): number | undefined {
-  try {
-    const [child = ""] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
-    return child === "" ? undefined : Number(child);
-  } catch {
-    return undefined; // It has exited.
-  }
-}
-
 function ip(...args: readonly string[]): void {
   execFileSync("ip", args, { stdio: ["ignore", "ignore", "pipe"] });
-}
-
-function namespaces(): readonly string[] {
-  return existsSync("/run/netns") ? readdirSync("/run/netns") : [];
-}
-
-/** Cleans up after runs that were killed. Their hosts are already dead. */
-function removeLeftovers(): void {
-  const controlGroups = readdirSync("/sys/fs/cgroup").flatMap((name) => {
-    const folder = join("/sys/fs/cgroup", name);
-    return [name, ...(statSync(folder).isDirectory() ? readdirSync(folder) : [])];
-  });
-  for (const name of new Set([...namespaces(), ...readdirSync(tmpdir()), ...controlGroups])) {
-    const [, prefix, pid] = /^(skein-e2e-(\d+))(?:-|$)/.exec(name) ?? [];
-    if (prefix === undefined || pid === undefined || existsSync(`/proc/${pid}`)) continue;
-    if (namespaces().includes(name)) ip("netns", "del", name);
-    removeControlGroups(prefix);
-    rmSync(join(tmpdir(), name), { recursive: true, force: true });
-  }
-}
-
-/** Removes the cgroups that a run's engines created, except those in use. */
-function removeControlGroups(prefix: string): void {
-  const mount = "/sys/fs/cgroup";
-  const isUnified = existsSync(join(mount, "cgroup.controllers"));
-  const hierarchies = isUnified ? [mount] : readdirSync(mount).map((name) => join(mount, name));
-  for (const group of hierarchies.map((each) => join(each, prefix))) {
-    if (!existsSync(group)) continue;
-    spawnSync("find", [group, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"]);
-  }
 }
 
 /** Builds the root file system of the test images: busybox and an empty /www. */

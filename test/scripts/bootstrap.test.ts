@@ -1,5 +1,7 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t, { type Test } from "tap";
@@ -29,7 +31,9 @@ function checkout(
     scripts: { "task.ts": "console.log('runs with', process.argv[2]);" },
   });
   chmodSync(join(directory, "bin", "npm"), 0o755);
-  cpSync(join(root, "scripts", "bootstrap.mjs"), join(directory, "scripts", "bootstrap.mjs"));
+  for (const script of ["bootstrap.mjs", "host-lock.mjs"]) {
+    cpSync(join(root, "scripts", script), join(directory, "scripts", script));
+  }
   mkdirSync(join(directory, pinned, "bin"), { recursive: true });
   const node = `#!/bin/sh\nexec "${process.execPath}" "$@"\n`;
   writeFileSync(join(directory, pinned, "bin", "node"), node, { mode: 0o755 });
@@ -75,6 +79,26 @@ for (const [what, packages] of Object.entries({
     t.strictSame({ status, output }, { status: 0, output: "runs with this\n" });
   });
 }
+
+t.test("of two scripts that start together, one installs the packages", async (t) => {
+  // npm installs the missing package once the second script waits, which the test signals by a pipe.
+  const npm = `read line <bin/resume; mkdir node_modules/a
+    echo '{"version": "1.2.3"}' >node_modules/a/package.json`;
+  const directory = checkout(t, pinnedNode, { npm });
+  const resume = join(directory, "bin", "resume");
+  execFileSync("mkfifo", [resume]);
+  const children = [start(directory), start(directory)];
+  for (const child of children) {
+    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+      if (text.includes("waiting for process")) void writeFile(resume, "\n");
+    });
+  }
+  const statuses = await Promise.all(
+    children.map(async (child) => (await once(child, "close"))[0]),
+  );
+  t.strictSame(statuses, [0, 0]);
+  t.match(readFileSync(join(directory, "bin", "npm.log"), "utf8"), /^ci .*\n$/, "npm ran once");
+});
 
 t.test("a signal during installation stops npm, and the script does not start", async (t) => {
   const child = start(checkout(t, {}, { npm: "echo npm runs >&2; exec sleep 60" }));

@@ -1,16 +1,17 @@
+import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
 import {
+  assignEngines,
   deferTo,
   planJobs,
-  repeatOnEngines,
   runsIn,
   selectShard,
-  tierEngines,
   tiers,
+  usesHostEngine,
 } from "../../scripts/test-plan.ts";
 import { summarize } from "../../scripts/test-summary.ts";
 
@@ -48,22 +49,38 @@ t.test(
       "full",
     );
     t.strictSame(
-      jobs.map(({ phase, argv }) => ({
-        phase,
-        files: argv.filter((each) => each.startsWith("test/")),
-      })),
+      jobs.map(({ phase, files }) => ({ phase, files })),
       expected,
     );
   },
 );
 
-t.test("only the tests that use a real Docker runtime are repeated on other engines", async (t) => {
-  const real = "test/agent/runtime/docker/a.ci.test.ts";
-  const jobs = planJobs([real, real.replace(".ci", ""), "test/raft/a.ci.test.ts"], "full");
-  t.strictSame(
-    repeatOnEngines(jobs, tierEngines.full).flatMap(({ name, engine }) => (engine ? name : [])),
-    [`${real} on docker-new`, `${real} on podman`],
-  );
+t.test("the newest Docker runs the tests, and other engines only their share", async (t) => {
+  const cases = {
+    "test/raft/a.test.ts": [undefined],
+    "test/e2e/x/a.fast.test.ts": [undefined],
+    "test/e2e/x/a.test.ts": ["docker-new"],
+    "test/raft/a.ci.test.ts": ["docker-new"],
+    "test/released/a.test.ts": ["docker-host"],
+    "test/agent/runtime/docker/a.ci.test.ts": ["docker-new", "docker-host", "podman"],
+    "test/e2e/x/a.long.online.test.ts": [undefined],
+  };
+  for (const [file, expected] of Object.entries(cases)) {
+    const jobs = assignEngines(planJobs([file], "full"), "full", ["podman"]);
+    t.strictSame(
+      jobs.map(({ engine }) => engine),
+      expected,
+      file,
+    );
+  }
+});
+
+t.test("the host's own engine is started only for an online file that runs", async (t) => {
+  const [online, other] = planJobs(["test/a.long.online.test.ts", "test/b.long.test.ts"], "long");
+  assert(online && other);
+  t.equal(usesHostEngine(online, "long"), true);
+  t.equal(usesHostEngine(online, "full"), false, "the full tier only lists its cases");
+  t.equal(usesHostEngine(other, "long"), false);
 });
 
 t.test("shards divide the jobs without gap or overlap", async (t) => {

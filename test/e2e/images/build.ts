@@ -1,6 +1,14 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+} from "node:fs";
 import { join } from "node:path";
 import { onHostNetwork } from "../../../scripts/engines/engines.ts";
 
@@ -14,6 +22,9 @@ import { onHostNetwork } from "../../../scripts/engines/engines.ts";
 const excluded =
   /perl|^(adduser|debconf|dpkg|galera-4|git-man|iproute2|libc-l10n|libllvm\d+|libz3-4|locales|usrmerge)$/;
 
+/** Each test run has a new engine, so the built images are kept here. */
+const archives = "/var/cache/skein-test/images";
+
 type Recipe = {
   readonly parent: string | undefined;
   /** Includes the packages of its parents. */
@@ -26,11 +37,16 @@ export function imagesIn(text: string): readonly string[] {
   return [...new Set(text.match(/skein-test\/[\w-]+:1/g))];
 }
 
-/** Builds an image in this host's engine. It is cached until its folder changes. */
+/** Builds an image in the test's engine. It is cached until its folder changes. */
 export function buildImage(image: string, scratch: string): void {
   const { parent, packages, digest } = readRecipe(image);
   const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
   if (String(label.stdout).trim() === digest) return;
+  const archive = join(archives, `${digest}.tar`);
+  if (existsSync(archive)) {
+    run(scratch, "docker", "load", `--input=${archive}`);
+    return;
+  }
   if (parent !== undefined) buildImage(parent, scratch);
 
   const inherited = withDependencies(parent ? readRecipe(parent).packages : [], scratch);
@@ -56,6 +72,9 @@ export function buildImage(image: string, scratch: string): void {
     }
     const options = ["--force-rm", "--network=none", `--label=recipe=${digest}`, `--tag=${image}`];
     run(context, "docker", "build", ...options, ".");
+    mkdirSync(archives, { recursive: true });
+    // Docker writes to a temporary file and renames it, so no other test reads half an archive.
+    run(context, "docker", "save", `--output=${archive}`, image);
   } finally {
     for (const folder of [downloads, context]) rmSync(folder, { recursive: true, force: true });
   }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
+import { onHostNetwork } from "../../../scripts/engines/engines.ts";
 import { root } from "../../../scripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
@@ -17,6 +18,11 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
   const { status, stdout, stderr } = spawnSync(command, args, { cwd, encoding: "utf8" });
   if (status !== 0) throw new Error(`${command} ${args.join(" ")}: ${stderr}`);
   return stdout.trim();
+}
+
+/** Runs npm where it can reach its registry. */
+function npm(cwd: string, ...args: readonly string[]): string {
+  return run(cwd, "env", ...onHostNetwork(), "npm", ...args);
 }
 
 /** Deploys, requests and removes a service with an installed program. */
@@ -45,9 +51,9 @@ async function smokeTest(
 
 t.test("the globally installed package deploys and serves a service", async (t) => {
   const directory = shortDirectory(t);
-  const packed = run(root, "npm", "pack", "--silent", "--pack-destination", directory);
+  const packed = npm(root, "pack", "--silent", "--pack-destination", directory);
   const tarball = join(directory, packed.split("\n").at(-1) ?? "");
-  run(directory, "npm", "install", "--silent", "-g", "--prefix", directory, tarball);
+  npm(directory, "install", "--silent", "-g", "--prefix", directory, tarball);
   const packages = globSync("lib/node_modules/**/package.json", { cwd: directory });
   t.strictSame(packages.toSorted(), [
     `lib/node_modules/skein/node_modules/node-linux-${process.arch}/package.json`,
@@ -65,7 +71,7 @@ t.test("a package installed from a git URL deploys and serves a service", { skip
   const app = join(directory, "app");
   mkdirSync(app);
   writeFileSync(join(app, "package.json"), "{}");
-  run(app, "npm", "install", "--silent", `git+file://${join(directory, "skein.git")}`);
+  npm(app, "install", "--silent", `git+file://${join(directory, "skein.git")}`);
   t.strictSame(globSync("node_modules/*", { cwd: app }).toSorted(), [
     ...[`node_modules/node-linux-${process.arch}`, "node_modules/skein"],
   ]);
