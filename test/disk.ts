@@ -1,7 +1,7 @@
 // A disk image that can lose power.
 
 import { execFileSync } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "./until.ts";
 
 /** EXT4_IOC_SHUTDOWN with NOLOGFLUSH, after checking that the file system is the image's. */
 const shutdown = `
@@ -28,6 +28,5 @@ export function cutPower(image: string, mountPoint: string): void {
 
 /** The kernel releases an image some time after its last unmount, and sends no event. */
 export async function whenDetached(image: string): Promise<void> {
-  const signal = AbortSignal.timeout(60_000);
-  while (listLoopDevices(image).length > 0) await sleep(50, undefined, { signal });
+  await until(`${image} is detached`, () => listLoopDevices(image).length === 0);
 }

@@ -27,6 +27,20 @@ const noAnswer = Symbol("no answer");
 
 const sharedDescriptions = new Set<Describe>();
 
+/** The details are not in the message, because tap joins the lines of a message into one. */
+export class WaitTimeoutError extends Error {
+  readonly details: string;
+
+  constructor(message: string, details: string) {
+    super(message);
+    this.details = details;
+  }
+
+  override toString(): string {
+    return `${this.message}\n${this.details}`;
+  }
+}
+
 /**
  * Scales a time limit for dedicated hosts by the CPU overload of this host, which simulates them
  * all.
@@ -40,7 +54,7 @@ export function allowedMs(nominalMs: number): number {
  * Calls `probe` until it returns a truthy value, and returns that value. An error of the probe ends
  * the wait. So does a single call that takes the whole time limit.
  *
- * After a timeout, the error has the text of `describe` and the logs of the running daemons.
+ * After a timeout, the error's `details` are the text of `describe` and the daemons' logs.
  */
 export async function until<T>(
   what: string,
@@ -55,7 +69,7 @@ export async function until<T>(
     if (value === noAnswer || limit.isExceeded()) {
       const hang = value === noAnswer ? " (the last probe did not return)" : "";
       const headline = `timed out after ${limit.elapsedMs()} ms waiting for: ${what}${hang}`;
-      throw new Error([headline, ...(await collectDescriptions(describe))].join("\n"));
+      throw new WaitTimeoutError(headline, (await collectDescriptions(describe)).join("\n"));
     }
     await sleep(pollMs, undefined, { signal });
   }

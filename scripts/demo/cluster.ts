@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, existsSync, readFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../test/until.ts";
 import { skein } from "../run.ts";
 
 export { skein };
@@ -58,7 +58,8 @@ export class DemoNode {
   /** Starts the daemon and waits until its API responds. */
   async start(join: { readonly seed: string; readonly token: string } | undefined): Promise<void> {
     const args = [...this.#args, ...(join === undefined ? [] : [`--join=${join.seed}`])];
-    const log = createWriteStream(`${this.dataDirectory}.log`, { flags: "a" });
+    const logFile = `${this.dataDirectory}.log`;
+    const log = createWriteStream(logFile, { flags: "a" });
     const [program = skein, ...before] = this.#program;
     const child = spawn(program, [...before, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
@@ -73,14 +74,14 @@ export class DemoNode {
     child.stdout?.pipe(log);
     child.stderr?.pipe(log);
     this.#process = child;
-    const deadline = Date.now() + 60_000;
-    while (!existsSync(this.socketPath) || (await this.get("/v1/status")) === undefined) {
-      if (child.exitCode !== null || Date.now() > deadline) {
-        const last = readFileSync(`${this.dataDirectory}.log`, "utf8").trimEnd().split("\n").at(-1);
-        throw new Error(`${this.name} failed to start; see ${this.dataDirectory}.log: ${last}`);
+    const responds = async () => {
+      if (child.exitCode !== null || child.signalCode !== null) {
+        const last = readFileSync(logFile, "utf8").trimEnd().split("\n").at(-1);
+        throw new Error(`${this.name} failed to start; see ${logFile}: ${last}`);
       }
-      await sleep(100);
-    }
+      return existsSync(this.socketPath) && (await this.get("/v1/status")) !== undefined;
+    };
+    await until(`${this.name} responds; see ${logFile}`, responds, { timeoutMs: 60_000 });
   }
 
   /** Sends a GET to the API, which is cheaper than running the CLI. Undefined on any failure. */

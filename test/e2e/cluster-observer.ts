@@ -50,21 +50,26 @@ export class ClusterObserver {
     if (others.length > 0) await this.joinCluster([first], others, { flags });
   }
 
-  /** Joins the `newcomers` through the first of the `members`, and waits until all are ready. */
+  /**
+   * Joins the `newcomers` through the first of the `members`, and waits until all are ready. Returns
+   * the join token.
+   */
   async joinCluster(
     members: readonly number[],
     newcomers: readonly number[],
     { flags = [] }: { readonly flags?: DaemonFlags } = {},
-  ): Promise<void> {
+  ): Promise<string> {
     const [seed] = members;
     if (seed === undefined) throw new Error("there is no member to join through");
     const { status, stdout, stderr } = await this.skein(seed, "token", "create");
     if (status !== 0) throw new Error(`skein token create on m${seed}: ${stderr}`);
-    const joining = ["--join", `${this.#hosts.address(seed)}:7946`, "--token", stdout.trim()];
+    const token = stdout.trim();
+    const joining = ["--join", `${this.#hosts.address(seed)}:7946`, "--token", token];
     for (const number of newcomers) {
       this.#hosts.startDaemon(number, ...flagsFor(number, flags), ...joining);
     }
     await this.untilReady([...members, ...newcomers]);
+    return token;
   }
 
   /** Waits until the cluster consists of the `members` and is ready: see `untilMembersReady`. */
@@ -103,18 +108,12 @@ export class ClusterObserver {
     return await this.#query(from, (api, signal) => api.call("listNodes", { signal }));
   }
 
-  /** A starting daemon is ready and votes, in the others' view, shortly before its API opens. */
-  async allRespond(): Promise<boolean> {
-    const views = await Promise.all(this.#numbers.map((from) => this.nodes(from)));
-    return views.every((view) => view.length > 0);
-  }
-
   /** Whether this host's daemon sees every node as ready, and every daemon responds. */
   async seesAllReady(from: number): Promise<boolean> {
     const list = await this.nodes(from);
     const isComplete = list.length === this.#numbers.length;
     const areReady = list.every(({ status }) => status === "ready");
-    return isComplete && areReady && (await this.allRespond());
+    return isComplete && areReady && (await this.#allRespond());
   }
 
   /** The number of voters, including the leader. */
@@ -165,6 +164,12 @@ export class ClusterObserver {
 
   allContainers(on?: readonly number[]): readonly string[] {
     return [...this.containers(on).values()].flat();
+  }
+
+  /** A starting daemon is ready and votes, in the others' view, shortly before its API opens. */
+  async #allRespond(): Promise<boolean> {
+    const views = await Promise.all(this.#numbers.map((from) => this.nodes(from)));
+    return views.every((view) => view.length > 0);
   }
 
   #describeLogs(numbers: readonly number[]): string {

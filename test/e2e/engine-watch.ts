@@ -24,7 +24,6 @@ export class EngineWatch implements Disposable {
   readonly #peaks = new Map<string, number>();
   readonly #sockets: ReadonlyMap<number, string>;
   readonly #streams = new Set<http.ClientRequest>();
-  readonly #waiting = new Set<() => void>();
   #broken: Error | undefined;
   #isClosed = false;
 
@@ -39,8 +38,9 @@ export class EngineWatch implements Disposable {
     return watch;
   }
 
-  /** Sorted independently of the container ids. */
+  /** Sorted independently of the container ids. Throws if an event stream has closed. */
   get running(): readonly RunningContainer[] {
+    if (this.#broken !== undefined) throw this.#broken;
     const keyOf = ({ service, host, slot }: RunningContainer) => `${service} ${host} ${slot}`;
     return [...this.#running.values()].toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   }
@@ -48,32 +48,6 @@ export class EngineWatch implements Disposable {
   /** The peak number of a service's containers running at once. */
   peakCount(service: string): number {
     return this.#peaks.get(service) ?? 0;
-  }
-
-  /**
-   * Waits until `test` holds, checking now and after each event. Returns the elapsed time in ms.
-   */
-  async until(
-    what: string,
-    timeoutMs: number,
-    test: (running: readonly RunningContainer[]) => boolean,
-  ): Promise<number> {
-    const from = performance.now();
-    const limit = AbortSignal.timeout(timeoutMs);
-    for (;;) {
-      if (this.#broken !== undefined) throw this.#broken;
-      if (test(this.running)) return performance.now() - from;
-      if (limit.aborted) {
-        throw new Error(
-          `timed out after ${timeoutMs} ms waiting for: ${what}; ${this.#describe()}`,
-        );
-      }
-      const { promise, resolve } = Promise.withResolvers<void>();
-      this.#waiting.add(resolve);
-      limit.addEventListener("abort", () => resolve(), { once: true });
-      await promise;
-      this.#waiting.delete(resolve);
-    }
   }
 
   /** The ids that the engines list as running at this moment. */
@@ -107,7 +81,6 @@ export class EngineWatch implements Disposable {
     response.on("close", () => {
       if (this.#isClosed) return;
       this.#broken = new Error(`the event stream of host ${host} closed`);
-      this.#wake();
     });
     createInterface({ input: response })
       .on("line", (line) => this.#record(host, JSON.parse(line)))
@@ -120,19 +93,14 @@ export class EngineWatch implements Disposable {
     if (Action === "start") {
       const slot = labels[containerLabels.slot] ?? "";
       this.#running.set(id, { id, host, service, slot });
-      const count = this.running.filter((each) => each.service === service).length;
+      const count = [...this.#running.values()].filter((each) => each.service === service).length;
       this.#peaks.set(service, Math.max(count, this.peakCount(service)));
     } else {
       this.#running.delete(id);
     }
-    this.#wake();
   }
 
-  #wake(): void {
-    for (const resolve of [...this.#waiting]) resolve();
-  }
-
-  #describe(): string {
+  describe(): string {
     const list = this.running.map(({ service, host }) => `${service} on m${host}`);
     return `running: ${list.join(", ")}`;
   }

@@ -21,11 +21,14 @@ export async function startCluster(nodes: readonly DemoNode[]): Promise<void> {
   if (others.length > 0) await joinCluster([first], others);
 }
 
-/** Joins the `newcomers` through the first of the `members`, and waits until all are ready. */
+/**
+ * Joins the `newcomers` through the first of the `members`, and waits until all are ready. Returns
+ * the join token.
+ */
 export async function joinCluster(
   members: readonly DemoNode[],
   newcomers: readonly DemoNode[],
-): Promise<void> {
+): Promise<string> {
   const [seed] = members;
   if (seed === undefined) throw new Error("there is no member to join through");
   const { status, stdout, stderr } = await seed.skein("token", "create");
@@ -33,6 +36,7 @@ export async function joinCluster(
   const joining = { seed: `${seed.address}:7946`, token: stdout.trim() };
   await Promise.all(newcomers.map((node) => node.start(joining)));
   await untilReady([...members, ...newcomers]);
+  return joining.token;
 }
 
 /** Waits until the cluster consists of the `nodes` and is ready: see `untilMembersReady`. */

@@ -4,7 +4,7 @@ import type { NodeView } from "../../src/api/contract/index.ts";
 import { defaultMaxVoters } from "../../src/model/state/cluster-state.ts";
 import { until, type WaitOptions } from "../until.ts";
 
-type NodeList = readonly Pick<NodeView, "name" | "status" | "role">[];
+export type NodeList = readonly Pick<NodeView, "name" | "status" | "role">[];
 
 export type Member = {
   readonly name: string;

@@ -2,6 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { messageOf } from "../../src/lib/index.ts";
+import { WaitTimeoutError } from "../until.ts";
 import type { CommandCase } from "./plan.ts";
 import { read, shop, speedUp, writeFixtures } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
@@ -40,7 +41,8 @@ export async function* runCases(
       await runCase(operator, testCase, situation);
       yield { testCase, tookMs: performance.now() - from };
     } catch (error) {
-      yield { testCase, problem: messageOf(error), tookMs: performance.now() - from };
+      const problem = error instanceof WaitTimeoutError ? String(error) : messageOf(error);
+      yield { testCase, problem, tookMs: performance.now() - from };
     }
   }
 }

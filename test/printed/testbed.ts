@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { untilValue } from "../until.ts";
 
 export type Outcome = { readonly status: number; readonly output: string };
 
@@ -50,13 +50,8 @@ export class Operator {
   }
 
   async until<T>(line: string, predicate: (shown: T) => boolean, on = "n1"): Promise<T> {
-    const timeout = AbortSignal.timeout(60_000);
-    for (let pauseMs = 40; ; pauseMs = Math.min(500, pauseMs * 1.5)) {
-      const shown = await this.json<T>(line, on);
-      if (predicate(shown)) return shown;
-      if (timeout.aborted) throw new Error(`never ${predicate}:\n${await this.must(line, on)}`);
-      await sleep(pauseMs);
-    }
+    const what = `\`${line}\` on ${on} to satisfy ${predicate}`;
+    return await untilValue(what, () => this.json<T>(line, on), predicate, { timeoutMs: 60_000 });
   }
 
   async wipe(node: string): Promise<void> {

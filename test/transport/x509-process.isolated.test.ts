@@ -1,10 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import { generateTlsKey } from "../../src/transport/io/pki/credentials.ts";
 import { runX509Job } from "../../src/transport/io/pki/x509-process.ts";
+import { until } from "../until.ts";
 
 function signers(): readonly number[] {
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").match(/\d+/g);
@@ -45,8 +45,7 @@ t.test("one child process serves concurrent requests and then exits", async (t) 
     names.map((name) => `CN=${name}`),
   );
   t.notOk("getMetadata" in Reflect, "the library, which adds this polyfill, was not loaded here");
-  // Avoid `until` from the proxy's tests, whose file loads the library.
-  while (signers().length > 0) await sleep(50);
+  await until("the signer has exited", () => signers().length === 0);
 });
 
 t.test("a certificate is still created if the child process is killed", async (t) => {

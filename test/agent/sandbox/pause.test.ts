@@ -2,9 +2,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
 import t from "tap";
 import { buildPauseExecutable } from "../../../src/agent/runtime/io/docker/sandbox/pause-executable.ts";
+import { until } from "../../until.ts";
 
 const sigchld = 1n << 16n;
 
@@ -23,13 +23,13 @@ for (const [architecture, nodeName, emulator] of [
       for (const signal of ["SIGTERM", "SIGINT"] as const) {
         const child = spawn(launcher, [file]);
         t.teardown(() => void child.kill("SIGKILL"));
-        const waitForState = async (state: string) => {
-          for (; ; await setTimeout(5)) {
-            const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
-            const ignored = BigInt(`0x${/SigIgn:\t(\w+)/.exec(status)?.[1]}`);
-            if (ignored & sigchld && status.includes(`State:\t${state}`)) return;
-          }
+        const isInState = (state: string) => {
+          const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
+          const ignored = BigInt(`0x${/SigIgn:\t(\w+)/.exec(status)?.[1]}`);
+          return (ignored & sigchld) !== 0n && status.includes(`State:\t${state}`);
         };
+        const waitForState = (state: string) =>
+          until(`the process is in state ${state}`, () => isInState(state), { pollMs: 5 });
         await waitForState("S");
         // This interrupts its wait, as `docker pause` does.
         child.kill("SIGSTOP");

@@ -7,6 +7,8 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { AlertView, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
+import { until } from "../../until.ts";
+import { joinCluster, startCluster } from "../process-cluster.ts";
 
 const timeoutMs = 150_000;
 
@@ -56,14 +58,14 @@ export class AlertCluster implements AsyncDisposable {
   }
 
   async add(settings: Settings = {}): Promise<DemoNode> {
-    const [first] = this.nodes;
+    const members = [...this.nodes];
     const number = this.nodes.length + 1;
     const node = this.#daemon(number, settings);
     this.nodes.push(node);
-    const token = (await first?.skein("token", "create"))?.stdout.trim() ?? "";
-    await node.start(first && { seed: `${first.address}:7946`, token });
+    if (members.length === 0) await startCluster([node]);
+    else await joinCluster(members, [node]);
     this.#watching ??= this.#watch(node);
-    await this.until(`n${number} is ready`, () =>
+    await this.until(`the watch shows the capacity of n${number}`, () =>
       this.#mirror.rows("nodes").some(({ name, cpu }) => name === node.name && cpu.capacityMillis),
     );
     return node;
@@ -162,17 +164,13 @@ export class AlertCluster implements AsyncDisposable {
     t.pass("the alert clears");
   }
 
-  async until<Value>(
-    what: string,
-    check: () => Value | Promise<Value>,
-  ): Promise<Exclude<Value, false | undefined>> {
-    for (const deadline = performance.now() + timeoutMs; ; await sleep(100)) {
-      const value = await check();
-      if (value !== false && value !== undefined) return value as Exclude<Value, false | undefined>;
-      if (performance.now() < deadline) continue;
+  /** After a timeout, the error also has the alerts that the watch shows. */
+  until<Value>(what: string, check: () => Value | Promise<Value>) {
+    const describe = () => {
       const shown = this.#mirror.rows("attention").map(({ id, cause }) => `${id}: ${cause}`);
-      throw new Error(`Timed out waiting until ${what}. The watch shows:\n${shown.join("\n")}`);
-    }
+      return `The watch shows:\n${shown.join("\n")}`;
+    };
+    return until(what, check, { timeoutMs, describe });
   }
 
   /** Removes the deployed projects, and waits for their tasks to stop. */

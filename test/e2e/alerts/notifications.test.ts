@@ -1,7 +1,6 @@
 // Real daemons notify a real webhook and a real SMTP server.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { StatusView } from "../../../src/api/contract/index.ts";
@@ -10,6 +9,7 @@ import {
   startMailServer,
   startWebhook,
 } from "../../features/notifications/servers.ts";
+import { shortDirectory } from "../directory.ts";
 import { AlertCluster, program, sleepCommand } from "./alert-cluster.ts";
 
 const secret = "hunter2";
@@ -17,13 +17,10 @@ const timeout = 400_000;
 t.setTimeout(timeout);
 t.jobs = 2;
 
-async function startCluster(t: Test, subnet: string, size: number) {
-  const directory = mkdtempSync(join(tmpdir(), "skein-notify-"));
+async function startWithWebhook(t: Test, subnet: string, size: number) {
+  const directory = shortDirectory(t);
   const cluster = new AlertCluster(directory, subnet);
-  t.teardown(async () => {
-    await cluster[Symbol.asyncDispose]();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  t.teardown(() => cluster[Symbol.asyncDispose]());
   for (let i = 0; i < size; i += 1) await cluster.add();
   const webhook = await startWebhook(t);
   /** The statuses with which the JSON receiver at `path` got an alert, in order. */
@@ -40,7 +37,7 @@ t.test(
   "a crash loop, a lost leader, a lost quorum and their ends are notified",
   { timeout },
   async (t) => {
-    const { cluster, webhook, statusesOf, directory } = await startCluster(t, "127.0.177", 3);
+    const { cluster, webhook, statusesOf, directory } = await startWithWebhook(t, "127.0.177", 3);
     const mail = await startMailServer(t, directory, "starttls");
     const path = `/${secret}`;
     const urlFile = join(directory, "url");
@@ -116,7 +113,7 @@ t.test(
 );
 
 t.test("the restarted non-voter of two nodes notifies the lost quorum", { timeout }, async (t) => {
-  const { cluster, webhook, statusesOf } = await startCluster(t, "127.0.178", 2);
+  const { cluster, webhook, statusesOf } = await startWithWebhook(t, "127.0.178", 2);
   const statuses = () => statusesOf("/ops", "cluster", "no_quorum");
   const pings = () => webhook.requests.filter(({ path }) => path === "/ping").length;
   await cluster.run(`skein notify add ops ${webhook.url}/ops`, { on: cluster.node(2) });

@@ -9,10 +9,11 @@ import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
 import { listListeningSockets } from "../../../src/lib/io/inherited-sockets.ts";
+import { untilValue } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { startLoggingRelay } from "../logging-relay.ts";
-import { eventually } from "../metrics/pair.ts";
 import { type OpenApi, OpenApiValidator } from "../openapi-validator.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Runs CLI commands against two default daemons, through a relay that records every request. */
 
@@ -44,7 +45,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   const [n1, n2] = [createNode(1), createNode(2)];
   await using cleanup = new AsyncDisposableStack();
   for (const node of [n1, n2]) cleanup.defer(() => node.remove());
-  await n1.start(undefined);
+  await startCluster([n1, n2]);
   cleanup.defer(async () => void (await n1.skein("down", "-n", "shop")));
   const relayPath = join(directory, "relay.sock");
   const { exchanges } = cleanup.use(await startLoggingRelay(relayPath, n1.socketPath));
@@ -57,7 +58,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
     t.ok(status === 0 && exchanges.length > before, line, { stderr });
     return stdout.trim();
   };
-  await n2.start({ seed: "127.0.237.1:7946", token: await run("skein token create") });
+  await run("skein token create");
 
   const [image] = makeDirectories(directory);
   const services = {
@@ -76,7 +77,8 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
       for (const { pid = 0, address } of [n1, n2]) {
         t.match(await request({ host: address, port }), /^version 1/);
         // The helper that signed n2's certificate exits a few seconds later.
-        const helpers = await eventually(
+        const helpers = await untilValue(
+          "the signer has exited",
           async () => listHelpers(pid),
           ({ length }) => length <= 1,
         );

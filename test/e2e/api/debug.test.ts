@@ -1,11 +1,12 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
 import type { LogLevelsView } from "../../../src/api/contract/index.ts";
 import { decodeToken } from "../../../src/transport/token.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { joinCluster, startCluster } from "../process-cluster.ts";
 import { containsSecret, findFilesWithSecret } from "../secret-search.ts";
 
 /** `skein debug` on two daemons, with a secret in every field that may hold one. */
@@ -17,11 +18,6 @@ const locations = [
 const needle = Object.fromEntries(
   locations.map((location) => [location, `${location}Nadel4711`]),
 ) as Record<(typeof locations)[number], string>;
-
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  const signal = AbortSignal.timeout(60_000);
-  while (!(await condition())) await sleep(100, undefined, { signal });
-}
 
 t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
@@ -35,11 +31,10 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   const [n1, n2] = [createNode(1), createNode(2)];
   await using cleanup = new AsyncDisposableStack();
   for (const node of [n1, n2]) cleanup.defer(() => node.remove());
-  await n1.start(undefined);
-  const createToken = async (role: string) =>
-    (await n1.skein("token", "create", "--role", role)).stdout.trim();
-  const tokens = [await createToken("node"), await createToken("admin")] as const;
-  await n2.start({ seed: "127.0.236.1:7946", token: tokens[0] });
+  await startCluster([n1]);
+  const joinToken = await joinCluster([n1], [n2]);
+  const adminToken = (await n1.skein("token", "create", "--role", "admin")).stdout.trim();
+  const tokens = [joinToken, adminToken] as const;
   const env = { SKEIN_HOST: n1.socketPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
   const run = (line: string) => capture("sh", ["-ec", `cd ${directory}; ${line}`], { env });
   const levels = async () =>
@@ -56,7 +51,10 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
       });
       t.strictSame(await levels(), ["info info", "error error"]);
       await run("skein debug log-level warn --for 1ms");
-      await until(async () => String(await levels()) === "info info,info info");
+      await until(
+        "the log levels are reset",
+        async () => String(await levels()) === "info info,info info",
+      );
       t.match(await run("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
       t.match(await run("skein debug log-level usual --for 1h"), { status: 2 });
       await run("skein debug log-level debug");
@@ -112,7 +110,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
     echo ${needle.login} | skein registry login 127.0.236.9:5000 -u ann --password-stdin`);
   t.equal(stored.status, 0, stored.stderr);
   // Wait until an admin can see them, so that there is something to redact.
-  await until(async () => {
+  await until("the API shows the secrets", async () => {
     const text = JSON.stringify([await n1.get("/v1/events"), await n1.get("/v1/tasks")]);
     return [needle.printed, needle.probed, needle.hook].every((each) => containsSecret(text, each));
   });

@@ -8,8 +8,10 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { until, untilValue } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell, whyNoNode } from "../one-node.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Events of real containers, read from either daemon. */
 
@@ -34,9 +36,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     await n1.skein("down", "-n", "kinds");
     for (const node of nodes) await node.remove();
   });
-  await n1.start(undefined);
-  const token = (await n1.skein("token", "create")).stdout.trim();
-  await n2.start({ seed: "127.0.75.1:7946", token });
+  await startCluster(nodes);
 
   const listEvents = (node: DemoNode, ...args: readonly string[]) =>
     node.json<EventView[]>("events", ...args);
@@ -50,18 +50,8 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     return await n1.skein("up", "-f", file, ...flags);
   };
   /** Polls an object's events until they pass `test`, and returns them in order. */
-  const until = async (node: DemoNode, object: string, test: (list: EventView[]) => boolean) => {
-    const deadline = performance.now() + 120_000;
-    for (;;) {
-      const list = await listEvents(node, object);
-      if (test(list)) return list;
-      if (performance.now() > deadline) {
-        const text = list.map(({ reason, message }) => `${reason}: ${message}`).join("\n");
-        throw new Error(`timed out; the events of ${object} are:\n${text}`);
-      }
-      await sleep(500);
-    }
-  };
+  const untilEvents = (node: DemoNode, object: string, test: (list: EventView[]) => boolean) =>
+    untilValue(`the events of ${object}`, () => listEvents(node, object), test, { pollMs: 500 });
   const has = (list: readonly EventView[], reason: string) =>
     list.some((event) => event.reason === reason);
 
@@ -74,7 +64,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       await docker("exec", containerId ?? "", "touch", "/sick");
       // Query the other daemon: observed events are available from any node.
       const peer = node === "n1" ? n2 : n1;
-      const list = await until(
+      const list = await untilEvents(
         peer,
         "sick.1",
         (all) => all.at(-1)?.reason === "Healthy" && has(all, "Unhealthy"),
@@ -99,7 +89,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     "a crashing task is restarted with backoff, marked failed and rescheduled",
     async (t) => {
       await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
-      const list = await until(n2, "crash.1", (all) => has(all, "Moved"));
+      const list = await untilEvents(n2, "crash.1", (all) => has(all, "Moved"));
       const moved = list.findIndex(({ reason }) => reason === "Moved");
       const before = list.slice(0, moved);
       failedOn = before[0]?.node ?? "";
@@ -139,11 +129,11 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
 
   await t.test("events survive a daemon restart without duplicates", async (t) => {
     await n1.skein("rm", "crash");
-    const kept = await until(n1, "sick.1", (all) => all.length === 7);
+    const kept = await untilEvents(n1, "sick.1", (all) => all.length === 7);
     await n1.stop("SIGKILL");
     await n1.start(undefined);
     await sleep(2_000);
-    t.strictSame(await until(n1, "sick.1", (all) => all.length >= 7), kept);
+    t.strictSame(await untilEvents(n1, "sick.1", (all) => all.length >= 7), kept);
     const all = await listEvents(n1);
     const committed = all.filter(({ isAgreed }) => isAgreed).map(({ id }) => id);
     t.equal(new Set(committed).size, committed.length);
@@ -168,18 +158,11 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
         sick: { ...shell("exec sleep 1000"), healthcheck: check },
         fine: shell("exec sleep 1000"),
       });
-      const deadline = performance.now() + 60_000;
-      const waitFor = async (description: string, test: () => boolean) => {
-        while (!test()) {
-          if (performance.now() > deadline) throw new Error(`timed out waiting for ${description}`);
-          await sleep(200);
-        }
-      };
       const hasEvent = (reason: string) =>
         received.some((event) => event.reason === reason && event.service === "fine");
-      await waitFor("Placed and Started", () => hasEvent("Placed") && hasEvent("Started"));
+      await until("Placed and Started", () => hasEvent("Placed") && hasEvent("Started"));
       await n2.stop("SIGKILL");
-      await waitFor("n2 to be unreachable", () => missing.includes("n2"));
+      await until("n2 to be unreachable", () => missing.includes("n2"));
       const { stderr } = await n1.skein("events", "--tail", "1");
       t.match(stderr, /events are missing from unreachable nodes: n2/);
       ending.abort();

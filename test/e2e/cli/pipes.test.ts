@@ -6,12 +6,13 @@ import t from "tap";
 import { DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 t.test("a closed pipe changes neither a command's effect nor its exit code", async (t) => {
   const directory = shortDirectory(t);
   const node = new DemoNode({ name: "n1", address: "127.0.231.1", directory, runtime: "process" });
   t.teardown(() => node.remove());
-  await node.start(undefined);
+  await startCluster([node]);
   const [image] = makeDirectories(directory);
   const file = join(directory, "compose.yaml");
   const write = (services: object) =>

@@ -4,12 +4,13 @@ import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 t.test("on a terminal, exec works with the process runtime, which has no TTY", async (t) => {
   const directory = shortDirectory(t);
   const node = new DemoNode({ name: "n1", address: "127.0.203.1", directory, runtime: "process" });
   t.teardown(() => node.remove());
-  await node.start(undefined);
+  await startCluster([node]);
   const [image] = makeDirectories(directory);
   const web = { image, expose: [8080], deploy: { update_config: { monitor: "0s" } } };
   const file = join(directory, "compose.yaml");

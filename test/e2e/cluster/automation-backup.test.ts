@@ -9,8 +9,9 @@ import type { SourceView } from "../../../src/api/contract/workloads/sources.ts"
 import { assert } from "../../../src/lib/index.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
 import { startWebhook } from "../../features/notifications/servers.ts";
+import { until } from "../../until.ts";
 import { followRepository } from "../gitops/followed-repository.ts";
-import { clusterDirectory, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 t.setTimeout(300_000);
 
@@ -41,7 +42,7 @@ t.test("a backup restores sources, policies and receivers", { timeout: 280_000 }
   const createNode = (n: number) =>
     new DemoNode({ name: `n${n}`, address: `127.0.243.${n}`, directory, runtime: "process" });
   const [old, fresh] = [createNode(1), createNode(2)];
-  await Promise.all([old.start(undefined), fresh.start(undefined)]);
+  await Promise.all([startCluster([old]), startCluster([fresh])]);
   const path = (name: string) => join(directory, name);
   writeFileSync(path("url"), webhook.url + hookPath);
   writeFileSync(path("phrase"), "a long passphrase for this backup");

@@ -141,25 +141,7 @@ t.test(
       socketPath: "/var/lib/skein/data/skein.sock",
     });
     const daemonFlags = ["--data-dir=/var/lib/skein/data", "--runtime=process"];
-    hosts.startDaemon(1, ...daemonFlags);
-    await watch.until(
-      "the first daemon responds",
-      30_000,
-      async () => (await watch.nodes(1)).length === 1,
-    );
-    const token = (await watch.skein(1, "token", "create")).stdout.trim();
-    for (const number of [2, 3]) {
-      hosts.startDaemon(
-        number,
-        ...daemonFlags,
-        "--join",
-        `${hosts.address(1)}:7946`,
-        "--token",
-        token,
-      );
-    }
-    await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
-    await watch.until("every daemon responds", 30_000, () => watch.allRespond());
+    await watch.startCluster({ flags: daemonFlags });
     const file = join(shortDirectory(t), "compose.yaml");
     writeFileSync(file, manifest);
     const up = await watch.skein(2, "up", "--detach", "--no-queue", "-f", file);

@@ -25,8 +25,7 @@ t.test("a dial-out-only node", { skip, timeout: 400_000 }, async (t) => {
     return;
   }
   const watch = new ClusterObserver(t, hosts, numbers, { socketPath });
-  const start = (number: number, ...args: readonly string[]) =>
-    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+  const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
   const signal = AbortSignal.timeout(390_000);
   const apis = numbers.map((number) =>
     createApiClient(socketTransport(join(hosts.dataPath(number), "data/skein.sock"))),
@@ -52,20 +51,12 @@ services:
 
   await t.test("joins, and is reported as dial-out only", async (t) => {
     denyAllBut(hosts, 3, []);
-    start(1);
-    await watch.until("the first daemon responds", 30_000, async () => {
-      return (await watch.nodes(1)).length === 1;
-    });
-    const token = (await watch.skein(1, "token", "create")).stdout.trim();
-    for (const number of [2, 3]) start(number, "--join", "10.98.0.1:7946", "--token", token);
-    await watch.until("all are ready", 60_000, async () => {
-      return (await Promise.all(numbers.map((from) => watch.seesAllReady(from)))).every(Boolean);
-    });
+    await watch.startCluster({ flags });
     await watch.until("m2 knows it", 30_000, async () => {
       return (await inspect(2, "m3"))?.isDialOutOnly === true;
     });
     t.equal((await inspect(1, "m2"))?.isDialOutOnly, false);
-    await watch.until("it votes", 60_000, async () => (await watch.voters(1)) === 3);
+    t.equal(await watch.voters(1), 3, "it votes");
   });
 
   await t.test("serves its tasks through every other node", async (t) => {
@@ -112,7 +103,7 @@ services:
 
   await t.test("reconnects to a restarted daemon", async () => {
     await hosts.signalDaemon(2, "SIGKILL");
-    start(2);
+    hosts.startDaemon(2, ...flags);
     await watch.until("its tasks serve through m2 again", 60_000, async () => {
       const [sample] = await hosts.request(targets.slice(1), 1, { timeoutMs: 2_000 });
       return sample?.status === 200;

@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, StatusView } from "../../../src/api/contract/index.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Three voters and many log followers, each a real daemon on its own address. */
 
@@ -35,21 +35,6 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     await Promise.all(nodes.map((node) => node.remove()));
   });
 
-  const until = async (condition: string, limitMs: number, test: () => Promise<boolean>) => {
-    const from = performance.now();
-    while (!(await test())) {
-      if (performance.now() - from > limitMs) {
-        for (const { dataDirectory } of nodes.slice(0, 4)) {
-          t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-2_000));
-        }
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${condition}`);
-      }
-      await sleep(50);
-    }
-    const tookMs = Math.round(performance.now() - from);
-    t.comment(`${condition}: after ${tookMs} ms`);
-    return tookMs;
-  };
   const createToken = async (node: DemoNode) => {
     const { status, stderr } = await node.skein("token", "create");
     if (status !== 0) throw new Error(`token create on ${node.name}: ${stderr}`);
@@ -64,7 +49,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
   };
 
   await t.test("three nodes become voters, and the others followers", async (t) => {
-    await first.start(undefined);
+    await startCluster([first]);
     const token = (await first.skein("token", "create")).stdout.trim();
     const seed = `${first.address}:7946`;
     const waiting = [...others];
@@ -76,7 +61,6 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     await Promise.all(Array.from({ length: startedAtOnce }, startNext));
     await until(
       "all nodes see three voters, and every follower has a replication source",
-      60_000,
       async () => {
         const list = await nodesOf(first);
         const statuses = await Promise.all(nodes.map(statusOf));
@@ -98,7 +82,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
   await t.test("a write on a follower reaches all nodes", async () => {
     const writer = nodes.at(-1) ?? first;
     await createToken(writer);
-    await until("applied by all", 10_000, await allApplied(nodes, writer));
+    await until("applied by all", await allApplied(nodes, writer), { timeoutMs: 10_000 });
   });
 
   await t.test("killing the busiest replication source loses no write", async (t) => {
@@ -112,7 +96,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
       return list.filter(({ role }) => role === "voter").map(({ name }) => name);
     };
     const names = await voters();
-    await until("all followers replicate from the non-leading voters", 60_000, async () => {
+    await until("all followers replicate from the non-leading voters", async () => {
       const sources = (await listSources()).filter((name) => name !== undefined);
       return sources.length === followerCount && sources.every((name) => names.includes(name));
     });
@@ -132,15 +116,21 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     t.ok((counts.get(victim.name)?.length ?? 0) >= followerCount / 2);
     await Promise.all(writes);
     await createToken(writer);
-    await until("all surviving nodes have every write", 20_000, await allApplied(rest, writer));
-    await until("all followers have a live replication source", 20_000, async () => {
-      const statuses = await Promise.all(rest.map(statusOf));
-      const withSource = statuses
-        .map((status) => status?.feeder)
-        .filter((source) => source != null);
-      return (
-        withSource.length >= followerCount && withSource.every((source) => source !== victim.name)
-      );
+    await until("all surviving nodes have every write", await allApplied(rest, writer), {
+      timeoutMs: 20_000,
     });
+    await until(
+      "all followers have a live replication source",
+      async () => {
+        const statuses = await Promise.all(rest.map(statusOf));
+        const withSource = statuses
+          .map((status) => status?.feeder)
+          .filter((source) => source != null);
+        return (
+          withSource.length >= followerCount && withSource.every((source) => source !== victim.name)
+        );
+      },
+      { timeoutMs: 20_000 },
+    );
   });
 });

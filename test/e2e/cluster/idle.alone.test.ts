@@ -8,6 +8,7 @@ import type { NodeView } from "../../../src/api/contract/index.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
 
 /**
  * The resource limits of an idle daemon. Without `--long`, other tests run concurrently and JIT
@@ -68,11 +69,8 @@ t.test(
     await first.start(undefined);
     await first.stop("SIGINT");
     await first.start(undefined);
-    const token = (await first.skein("token", "create")).stdout.trim();
-    for (const node of others) {
-      started.defer(() => node.remove());
-      await node.start({ seed: `${first.address}:7946`, token });
-    }
+    for (const node of others) started.defer(() => node.remove());
+    await joinCluster([first], others);
 
     const used = () => nodes.map(({ pid = 0 }) => cpuSeconds(pid));
     const windows: Window[] = [];

@@ -96,19 +96,7 @@ class Killer {
   }
 }
 
-async function startCluster(t: Test, hosts: TestHosts, watch: ClusterObserver): Promise<void> {
-  hosts.startDaemon(1);
-  await watch.until(
-    "the first daemon responds",
-    30_000,
-    async () => (await watch.nodes(1)).length === 1,
-  );
-  const token = (await watch.skein(1, "token", "create")).stdout.trim();
-  for (const number of [2, 3]) {
-    hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
-  }
-  await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
-  await watch.until("every daemon responds", 30_000, () => watch.allRespond());
+async function deploy(t: Test, watch: ClusterObserver): Promise<void> {
   const file = join(shortDirectory(t), "compose.yaml");
   writeFileSync(file, manifest);
   const up = await watch.skein(2, "up", "-f", file);
@@ -125,8 +113,14 @@ t.test(
     using engines = await EngineWatch.start(
       new Map(numbers.map((number) => [number, hosts.engineSocket(number)])),
     );
-    await startCluster(t, hosts, watch);
-    await engines.until("all desired replicas run", healLimitMs, hasDesiredCounts);
+    await watch.startCluster();
+    await deploy(t, watch);
+    const untilRunning = (what: string, test: (running: readonly RunningContainer[]) => boolean) =>
+      watch.until(what, healLimitMs, () => test(engines.running), {
+        pollMs: 10,
+        describe: () => engines.describe(),
+      });
+    await untilRunning("all desired replicas run", hasDesiredCounts);
 
     const random = seededRandom(seed);
     const killer = new Killer(hosts, random);
@@ -142,15 +136,10 @@ t.test(
         takesDaemon: number % daemonEvery === daemonEvery - 1,
       });
       const label = `kill ${number + 1}: ${description}`;
-      try {
-        await engines.until(`recovered after ${label}`, healLimitMs, (running) => {
-          // A restart of the same container is a new entry.
-          return !running.includes(victim) && hasDesiredCounts(running);
-        });
-      } catch (error) {
-        t.comment(hosts.daemonLog(victim.host).slice(-4_000));
-        throw error;
-      }
+      await untilRunning(`recovered after ${label}`, (running) => {
+        // A restart of the same container is a new entry.
+        return !running.includes(victim) && hasDesiredCounts(running);
+      });
       const healedMs = performance.now() - killedAtMs;
       tookMs.push(healedMs);
       if (healedMs > slowMs) {

@@ -6,7 +6,8 @@ import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
 import { assert, messageOf } from "../../../src/lib/index.ts";
-import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster, untilReady } from "../process-cluster.ts";
 
 /** The core workflow on three real daemons, without root or a container engine. */
 
@@ -57,7 +58,7 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
     writeFileSync(file, JSON.stringify({ name: "shop", services: { web } }));
     return node.skein("up", "-f", file);
   }
-  await formCluster(n1, [n2, n3]);
+  await startCluster([n1, n2, n3]);
 
   await t.test("replicas are spread, and every node routes to all of them", async (t) => {
     t.match(await up(n2, 1), { status: 0 });
@@ -97,7 +98,7 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
     );
     t.match(await survivor.skein("scale", "shop/web=4"), { status: 0 });
     await leader.start(undefined);
-    await until("all nodes vote again", () => areAllVoters(nodes));
+    await untilReady(nodes);
     await untilServed(nodes, 2, 4);
   });
 

@@ -239,16 +239,17 @@ services:
     const old = await watch.leader(1);
     const other = numbers.find((number) => number !== old) ?? 1;
     await hosts.signalDaemon(old, "SIGKILL");
-    const from = performance.now();
-    let status = -1;
-    while (status !== 0 && performance.now() - from < 20_000) {
-      const tried = await hosts.skein(other, "scale", "--detach", "--no-queue", "web=4");
-      ({ status } = tried);
-      const atMs = Math.round(performance.now() - from);
-      t.comment(`${atMs} ms: exit ${status} ${tried.stderr.trim()}`);
-    }
-    const tookMs = performance.now() - from;
-    t.comment(`accepted after ${Math.round(tookMs)} ms`);
+    const tookMs = await watch.until("a write is accepted", 20_000, async () => {
+      const { status, stderr } = await hosts.skein(
+        other,
+        "scale",
+        "--detach",
+        "--no-queue",
+        "web=4",
+      );
+      if (status !== 0) t.comment(`exit ${status}: ${stderr.trim()}`);
+      return status === 0;
+    });
     t.ok(tookMs < allowedMs(5_000));
     hosts.startDaemon(old);
     await watch.until("four, all ready", 40_000, () => watch.hasSettled(4));

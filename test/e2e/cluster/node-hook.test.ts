@@ -58,20 +58,7 @@ t.test(
         .map(({ node }) => node)
         .sort();
 
-    hosts.startDaemon(1);
-    await watch.until(
-      "the first daemon responds",
-      60_000,
-      async () => (await watch.nodes(1)).length === 1,
-    );
-    const firstToken = (await hosts.skein(1, "token", "create")).stdout.trim();
-    for (const number of [2, 3])
-      hosts.startDaemon(number, "--join", "10.98.0.1:7946", "--token", firstToken);
-    await watch.until(
-      "three voters",
-      60_000,
-      async () => (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3,
-    );
+    await watch.startCluster();
     const cpuMillis = 0.6 * ((await watch.nodes(2))[0]?.cpu.capacityMillis ?? 0);
     writeFileSync(join(directory, "about.txt"), "about\n");
     writeFileSync(

@@ -42,8 +42,9 @@ t.test("node lifecycle and maintenance", { skip, timeout: 900_000 }, async (t) =
   const watch = new ClusterObserver(t, hosts, numbers, { socketPath });
   const all = new ClusterObserver(t, hosts, [...numbers, 4], { socketPath });
   const skein = (from: number, ...args: readonly string[]) => watch.skein(from, ...args);
+  const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
   const start = (number: number, ...args: readonly string[]) =>
-    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+    hosts.startDaemon(number, ...flags, ...args);
   /** For polling, API clients are cheaper than CLI processes. */
   const apis = [...numbers, 4].map((number) =>
     createApiClient(socketTransport(join(hosts.dataPath(number), "data/skein.sock"))),
@@ -95,19 +96,12 @@ services:
   let limitMs = 10_000;
 
   await t.test("three nodes run two services", async (t) => {
-    start(1);
-    const bootMs = await watch.until("the first daemon responds", 60_000, async () => {
-      return (await watch.nodes(1)).length === 1;
-    });
+    const from = performance.now();
+    await watch.startCluster({ flags, members: [1] });
+    const bootMs = performance.now() - from;
     // Scale the limit with the host's load.
     limitMs = Math.max(limitMs, 3 * bootMs);
-    const text = await token();
-    for (const number of [2, 3]) {
-      start(number, "--join", "10.98.0.1:7946", "--token", text);
-    }
-    await watch.until("three ready voters", 60_000, async () => {
-      return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
-    });
+    await watch.joinCluster([1], [2, 3], { flags });
     const up = await skein(3, "up", "-f", file);
     t.equal(up.status, 0, up.stderr);
   });
@@ -140,7 +134,7 @@ services:
     t.equal((await skein(1, "node", "label", "m3", "disk=ssd")).status, 0);
     await hosts.signalDaemon(3, "SIGTERM");
     start(3);
-    await watch.until("m3 is back", 30_000, () => watch.seesAllReady(3));
+    await watch.untilReady();
     t.strictSame((await inspect(2, "m3")).labels, { disk: "ssd" });
     const steered = join(shortDirectory(t), "steered.yaml");
     writeFileSync(
@@ -166,7 +160,7 @@ services:
     const failed = samples.filter(({ status }) => status !== 200);
     t.strictSame(failed, [], "its containers keep serving requests from other nodes");
     start(3);
-    await watch.until("m3 is back once more", 30_000, () => watch.seesAllReady(3));
+    await watch.untilReady();
 
     const stuck = await skein(1, "node", "drain", "m3");
     t.equal(stuck.status, 3, "no other node is eligible");

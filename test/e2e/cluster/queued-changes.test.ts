@@ -1,16 +1,12 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import type {
-  NodeView,
-  QueuedChangeView,
-  StatusView,
-  TaskView,
-} from "../../../src/api/contract/index.ts";
+import type { QueuedChangeView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage, whyNoDocker } from "../../agent/runtime/docker-fixture.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Queued changes without a quorum, on three daemons with a real engine. */
 
@@ -40,19 +36,6 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     if (left.length > 0) await docker("rm", "-f", ...left);
   });
 
-  const until = async (condition: string, limitMs: number, test: () => Promise<boolean>) => {
-    const from = performance.now();
-    while (!(await test())) {
-      if (performance.now() - from > limitMs) {
-        for (const { dataDirectory } of nodes) {
-          t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-3_000));
-        }
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${condition}`);
-      }
-      await sleep(50);
-    }
-    t.comment(`${condition}: after ${Math.round(performance.now() - from)} ms`);
-  };
   const tasksOf = async (node: DemoNode) =>
     (await node.get<TaskView[]>(`/v1/tasks?namespace=${namespace}`)) ?? [];
   const servingOn = async (node: DemoNode, service: string) =>
@@ -76,15 +59,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   };
 
   await t.test("three daemons run a service", async (t) => {
-    await survivor.start(undefined);
-    const token = (await survivor.skein("token", "create")).stdout.trim();
-    const seed = `${survivor.address}:7946`;
-    for (const node of [second, third]) await node.start({ seed, token });
-    await until("three ready voters", 60_000, async () => {
-      const seen = (await survivor.get<NodeView[]>("/v1/nodes")) ?? [];
-      const voters = (await survivor.get<StatusView>("/v1/status"))?.quorum.voters;
-      return voters === 3 && seen.filter(({ status }) => status === "ready").length === 3;
-    });
+    await startCluster(nodes);
     const up = await survivor.skein("up", "-f", file("web", 3));
     t.equal(up.status, 0, up.stderr);
     t.equal((await containers("web")).length, 3);
@@ -93,17 +68,17 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
   await t.test("without a quorum, the survivor still restarts its containers", async (t) => {
     const [own] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
     await Promise.all([second.stop("SIGKILL"), third.stop("SIGKILL")]);
-    await until(
-      "the survivor has no quorum",
-      30_000,
-      async () => (await hasQuorum(survivor)) === false,
-    );
+    await until("the survivor has no quorum", async () => (await hasQuorum(survivor)) === false);
     if (own?.containerId == null) throw new Error("no container on the survivor");
     await docker("kill", own.containerId);
-    await until("its container runs again", 15_000, async () => {
-      const [again] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
-      return again?.id === own.id && again.restarts > own.restarts;
-    });
+    await until(
+      "its container runs again",
+      async () => {
+        const [again] = (await servingOn(survivor, "web")).filter(({ node }) => node === "n1");
+        return again?.id === own.id && again.restarts > own.restarts;
+      },
+      { timeoutMs: 15_000 },
+    );
     t.ok((await containers("web")).length >= 3);
   });
 
@@ -143,8 +118,8 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     "when the quorum returns, they are applied and the replica counts are exact",
     async (t) => {
       await second.start(undefined);
-      await until("nothing is queued", 60_000, async () => (await queue()).length === 0);
-      await until("all replicas run, and none on the lost node", 60_000, async () => {
+      await until("nothing is queued", async () => (await queue()).length === 0);
+      await until("all replicas run, and none on the lost node", async () => {
         const [web, api] = [await servingOn(survivor, "web"), await servingOn(survivor, "api")];
         const isHere = ({ node }: TaskView) => node !== "n3";
         return web.length === 2 && api.length === 2 && [...web, ...api].every(isHere);
@@ -152,7 +127,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
       const up = await survivor.skein("up", "-f", file("api", 2));
       t.match(up.stdout, /no changes/);
       await third.start(undefined);
-      await until("the container counts match", 60_000, async () => {
+      await until("the container counts match", async () => {
         return (await containers("web")).length === 2 && (await containers("api")).length === 2;
       });
       const down = await survivor.skein("down", "-n", namespace);

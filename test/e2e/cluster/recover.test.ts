@@ -12,7 +12,6 @@ import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
-const seed = "10.98.0.2:7946";
 
 t.test("permanent loss of quorum", { skip, timeout: 600_000 }, async (t) => {
   await using hosts = await TestHosts.start(3);
@@ -32,21 +31,8 @@ services:
 `,
   );
 
-  async function joinNode(number: number): Promise<void> {
-    const token = (await hosts.skein(2, "token", "create")).stdout.trim();
-    hosts.startDaemon(number, "--join", seed, "--token", token);
-  }
-
   await t.test("three nodes run a service, and a backup is taken", async (t) => {
-    hosts.startDaemon(2);
-    await watch.until("the first daemon responds", 20_000, async () => {
-      return (await watch.nodes(2)).length === 1;
-    });
-    await joinNode(1);
-    await joinNode(3);
-    await watch.until("three ready voters", 40_000, async () => {
-      return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
-    });
+    await watch.startCluster({ members: [2, 1, 3] });
     const up = await hosts.skein(1, "up", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
     const backup = await hosts.skein(3, "backup", backupFile);
@@ -114,13 +100,8 @@ services:
   });
 
   await t.test("they rejoin as new members", async (t) => {
-    for (const number of [1, 3]) {
-      hosts.exec(number, ["sh", "-c", "rm -rf /var/lib/skein/*"]);
-      await joinNode(number);
-    }
-    await watch.until("three ready voters", 60_000, async () => {
-      return (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3;
-    });
+    for (const number of [1, 3]) hosts.exec(number, ["sh", "-c", "rm -rf /var/lib/skein/*"]);
+    await watch.joinCluster([2], [1, 3]);
     t.ok(existsSync(backupFile));
   });
 

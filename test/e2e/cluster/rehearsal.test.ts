@@ -5,6 +5,7 @@ import { findBackupTools } from "../../../scripts/backup-tools.ts";
 import { capture, DemoNode } from "../../../scripts/demo/cluster.ts";
 import { skein } from "../../../scripts/run.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 const skip = findBackupTools("restic").length === 0 && "needs restic";
 
@@ -16,7 +17,7 @@ t.test(
     const start = async (name: string, address: string) => {
       const node = new DemoNode({ name, address, directory, runtime: "process" });
       t.teardown(() => node.remove());
-      await node.start(undefined);
+      await startCluster([node]);
       return node;
     };
     const [original, spare] = await Promise.all([

@@ -4,20 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
+import { until } from "../../until.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = testHostsUnavailable() ?? false;
-const limitMs = 10_000;
-
-/** Whether the condition becomes true within {@link limitMs}. */
-async function becomesTrue(test: () => boolean): Promise<boolean> {
-  const deadline = performance.now() + limitMs;
-  while (!test()) {
-    if (performance.now() > deadline) return false;
-    await sleep(50);
-  }
-  return true;
-}
 
 t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async (t) => {
   await using hosts = await TestHosts.start(2);
@@ -45,7 +35,7 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
       const run = hosts.docker(number, "run", "-d", "--name=web", "--net=host", image);
       t.equal(run.status, 0, run.stderr);
     }
-    t.ok(await becomesTrue(() => isServing(hosts, 1) && isServing(hosts, 2)));
+    await t.resolves(until("both serve", () => isServing(hosts, 1) && isServing(hosts, 2)));
     const samples = await hosts.request([web(1), web(2)], 6);
     const bodies = samples.map(({ body }) => body);
     t.strictSame(bodies, ["m1 1", "m2 2", "m1 1", "m2 2", "m1 1", "m2 2"]);
@@ -56,8 +46,8 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
   await t.test("report container health, and stop a container promptly on SIGTERM", async (t) => {
     hosts.docker(1, "run", "-d", "--name=bad", "skein-test/web:bad");
     const health = ["inspect", "-f", "{{.State.Health.Status}}", "bad"];
-    t.ok(
-      await becomesTrue(() => hosts.docker(1, ...health).stdout.trim() === "unhealthy"),
+    await t.resolves(
+      until("bad is unhealthy", () => hosts.docker(1, ...health).stdout.trim() === "unhealthy"),
       "bad is never healthy",
     );
     const from = performance.now();
@@ -113,7 +103,7 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
     const left = hosts.docker(2, "ps", "-a", "--format", "{{.Image}} {{.State}}").stdout;
     t.match(left, /skein-test\/web:2 exited/, "its containers exist, but have exited");
     t.equal(hosts.docker(2, "start", "web").status, 0);
-    t.ok(await becomesTrue(() => isServing(hosts, 2)));
+    await t.resolves(until("host 2 serves", () => isServing(hosts, 2)));
     t.ok(await canReach(2));
   });
 });
@@ -135,7 +125,10 @@ t.test(
     t.not(processes(), "", "the host is running");
     run.kill("SIGKILL");
     await ended;
-    t.ok(await becomesTrue(() => processes() === ""), "it exits with the process that created it");
+    await t.resolves(
+      until("no process is left", () => processes() === "", { timeoutMs: 10_000 }),
+      "it exits with the process that created it",
+    );
 
     const traces = () => [
       ...readdirSync("/run/netns"),

@@ -48,7 +48,6 @@ export class ProbeCluster {
     const hosts = await TestHosts.start(numbers.length, { ...options, resolvConf });
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const cluster = new ProbeCluster(t, hosts, directory);
-    hosts.startDaemon(1, ...firstDaemon);
     buildProbes(cluster.probes);
     for (const argv of [
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
@@ -59,7 +58,10 @@ export class ProbeCluster {
       });
       t.teardown(() => void child.kill());
     }
-    await Promise.all([cluster.#form(), cluster.importImage(probeImage, cluster.probes)]);
+    await Promise.all([
+      cluster.#form(firstDaemon),
+      cluster.importImage(probeImage, cluster.probes),
+    ]);
     return cluster;
   }
 
@@ -144,23 +146,14 @@ export class ProbeCluster {
   }
 
   async untilHealthy(): Promise<void> {
-    await this.watch.until("all nodes are ready voters", 60_000, async () => {
-      const views = await Promise.all(numbers.map((number) => this.watch.seesAllReady(number)));
-      return views.every(Boolean) && (await this.watch.voters(1)) === numbers.length;
-    });
+    await this.watch.untilReady();
   }
 
-  async #form(): Promise<void> {
-    await this.watch.until("the first daemon and the neighbour respond", 60_000, async () => {
-      const listening = this.readExternalLog().match(/^listens/gm);
-      return listening?.length === 2 && (await this.watch.nodes(1)).length === 1;
+  async #form(firstDaemon: readonly string[]): Promise<void> {
+    await this.watch.until("the neighbour's servers listen", 60_000, () => {
+      return this.readExternalLog().match(/^listens/gm)?.length === 2;
     });
-    const token = (await this.hosts.skein(1, "token", "create")).stdout.trim();
-    for (const number of numbers.slice(1)) {
-      const seed = `${this.hosts.address(1)}:7946`;
-      this.hosts.startDaemon(number, "--join", seed, "--token", token);
-    }
-    await this.untilHealthy();
+    await this.watch.startCluster({ flags: (number) => (number === 1 ? firstDaemon : []) });
   }
 }
 

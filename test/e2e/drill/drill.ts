@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
 import { messageOf, raceAbort } from "../../../src/lib/index.ts";
+import { WaitTimeoutError } from "../../until.ts";
 import { outputOf } from "../kubernetes/cluster.ts";
 import { Application } from "./application.ts";
 import { isCausedBy } from "./checker.ts";
@@ -38,6 +39,7 @@ export async function runDrill(t: Test, plan: Plan, program = skein): Promise<st
     return undefined;
   } catch (error) {
     observer.fail(error);
+    if (error instanceof WaitTimeoutError) t.comment(error.details);
     for (const words of [
       "status",
       "ps --all",

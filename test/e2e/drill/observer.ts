@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { WaitTimeoutError } from "../../until.ts";
 import { numbers, type StorageCluster } from "../replication/cluster.ts";
 import { isSlowDiskAlert } from "../slow-disk.ts";
 import { neighbour } from "../test-hosts.ts";
@@ -90,13 +91,22 @@ export class Observer implements Disposable {
    * newer than the command that has just run.
    */
   async until(findProblem: () => Promise<string | undefined> | string | undefined): Promise<void> {
-    const fromMs = Date.now();
-    for (let delayMs = recentMs; ; delayMs = pollMs) {
-      await sleep(delayMs, undefined, { signal: this.signal });
-      const problem = await findProblem();
-      if (problem === undefined) return;
-      const waitedMs = Date.now() - fromMs;
-      if (waitedMs > waitTimeoutMs) throw new Error(`after ${waitedMs} ms, ${problem}`);
+    const { signal } = this;
+    await sleep(recentMs, undefined, { signal });
+    let problem: string | undefined;
+    const isSolved = async () => {
+      problem = await findProblem();
+      return problem === undefined;
+    };
+    try {
+      await this.#cluster.watch.until("the step's effect", waitTimeoutMs, isSolved, {
+        pollMs,
+        signal,
+      });
+    } catch (error) {
+      if (!(error instanceof WaitTimeoutError)) throw error;
+      // The drill's report has only the message, which must therefore name the problem.
+      throw new WaitTimeoutError(`${error.message}, but ${problem}`, error.details);
     }
   }
 

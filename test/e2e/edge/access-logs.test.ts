@@ -8,7 +8,8 @@ import { makeDirectories } from "../../../scripts/demo/image.ts";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { messageOf } from "../../../src/lib/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const get = ({ address }: DemoNode, path: string, hostHeader = "shop.test") =>
   request({ host: address, port: 8080, hostHeader, path }).catch(messageOf);
@@ -38,7 +39,7 @@ t.test("access logs on three nodes", { timeout: 400_000 }, async (t) => {
       .map((line) => JSON.parse(line));
   const containers = async () =>
     (await n1.get<TaskView[]>("/v1/tasks"))?.map(({ containerId }) => containerId);
-  await formCluster(n1, [n2, n3]);
+  await startCluster([n1, n2, n3]);
 
   await t.test("turning them on replaces no container", async (t) => {
     await up(false);

@@ -30,15 +30,7 @@ t.test(
     await using hosts = await TestHosts.start(numbers.length);
     const watch = new ClusterObserver(t, hosts, numbers);
     const flags = [`--trusted-proxy=${neighbour.address}`, "--proxy-protocol=443"];
-    hosts.startDaemon(1, ...flags);
-    await watch.until(
-      "the first daemon responds",
-      60_000,
-      async () => (await watch.nodes(1)).length === 1,
-    );
-    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
-    hosts.startDaemon(2, ...flags, "--join", hosts.address(1), "--token", token);
-    await watch.until("both nodes are ready", 60_000, () => watch.seesAllReady(2));
+    await watch.startCluster({ flags });
     const up = (name: string) =>
       hosts.skein(
         1,

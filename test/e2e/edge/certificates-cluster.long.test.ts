@@ -24,7 +24,7 @@ import { neighbour, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 const options = { skip: notLong ?? noPebble ?? testHostsUnavailable() ?? false, timeout: 900_000 };
 
 /** Starts a cluster, which for two nodes takes three commands. */
-async function startCluster(t: Test, numbers: readonly number[]) {
+async function startWithIssuer(t: Test, numbers: readonly number[]) {
   const stack = new AsyncDisposableStack();
   t.teardown(() => stack.disposeAsync());
   const directory = shortDirectory(t);
@@ -50,15 +50,9 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   });
   const watch = new ClusterObserver(t, hosts, numbers);
   const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 60_000, test);
-  const start = (number: number, ...flags: readonly string[]) =>
-    hosts.startDaemon(number, `--issuer=${outside.issuer}`, ...flags);
-  start(1);
-  await until("the first daemon", async () => (await watch.nodes(1)).length > 0);
-  for (const number of numbers.slice(1)) {
-    const { token } = await hosts.skeinJson<{ token: string }>(1, "token", "create");
-    start(number, `--join=${hosts.address(1)}`, `--token=${token}`);
-  }
-  await until("all have joined", () => watch.seesAllReady(1));
+  const flags = [`--issuer=${outside.issuer}`];
+  const start = (number: number) => hosts.startDaemon(number, ...flags);
+  await watch.startCluster({ flags });
   const fetchHttps = (number: number, host = "shop.test", session = "") =>
     outside.call("https", { address: hosts.address(number), host, session });
   /** Resolves with the serial number once all nodes serve the host with the same certificate. */
@@ -109,7 +103,7 @@ t.test("two fresh hosts serve HTTPS after four commands", options, async (t) => 
     visit: fetchHttps,
     start,
     until,
-  } = await startCluster(t, [1, 2]);
+  } = await startWithIssuer(t, [1, 2]);
   const [serial] = await Promise.all([untilServed("shop.test"), up(1)]);
   const plain = { address: hosts.address(2), host: "shop.test", path: "/a?b" };
   t.equal((await outside.call("http", plain)).headers.location, "https://shop.test/a?b");
@@ -129,7 +123,7 @@ t.test("two fresh hosts serve HTTPS after four commands", options, async (t) => 
 
 t.test("an ACME order survives leader failure, and no private key leaks", options, async (t) => {
   const numbers = [1, 2, 3];
-  const cluster = await startCluster(t, numbers);
+  const cluster = await startWithIssuer(t, numbers);
   const { hosts, outside, watch, file, point, until, up, served: untilServed, seen } = cluster;
   await until("there are three voters", async () => (await watch.voters(1)) === 3);
   const capture = ["tcpdump", "-i", "lan", "-U", "-Z", "root", "-w", file("wire")];
@@ -182,7 +176,7 @@ t.test(
   options,
   async (t) => {
     const numbers = [1, 2, 3];
-    const cluster = await startCluster(t, numbers);
+    const cluster = await startWithIssuer(t, numbers);
     const {
       hosts,
       outside,

@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
@@ -15,7 +14,9 @@ import {
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
 import { notLong } from "../../tier.ts";
+import { until, untilValue } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** One daemon and Pebble on loopback. The service has no replica, so success is a 503 over TLS. */
 
@@ -41,14 +42,6 @@ secrets:
   key: { file: ./key.pem }
 `;
 
-async function until<T>(poll: () => Promise<T>, isDone: (value: T) => unknown): Promise<T> {
-  for (const deadline = performance.now() + 60_000; ; await sleep(100)) {
-    const value = await poll();
-    if (isDone(value)) return value;
-    if (performance.now() > deadline) throw new Error(`still ${JSON.stringify(value)}`);
-  }
-}
-
 t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
   const file = (name: string) => join(directory, name);
@@ -64,7 +57,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   const start = async (name: string) => {
     const node = new DemoNode({ name, address, directory, runtime: "process", flags });
     nodes.defer(() => node.remove());
-    await node.start(undefined);
+    await startCluster([node]);
     return node;
   };
   const node = await start("n1");
@@ -73,10 +66,11 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   const untilProblem = async (host: string) => {
     const poll = async () =>
       (await api.call("listCertificates", { signal })).find((each) => each.host === host)?.problem;
-    return await until(poll, Boolean);
+    return await until(`${host} has a problem`, poll);
   };
   const untilServed = (host: string, { not = "", ...trust }: { ca?: string; not?: string } = {}) =>
-    until(
+    untilValue(
+      `${host} is served over HTTPS`,
       () => outside.call("https", { address, host, ...trust }),
       ({ status, serial }) => status === 503 && serial !== not,
     );
@@ -102,7 +96,8 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     "redirects HTTP to HTTPS, except for hosts with a certificate from the local CA",
     async (t) => {
       await untilServed("shop.localhost", { ca });
-      const { headers } = await until(
+      const { headers } = await untilValue(
+        "the redirect",
         () => plain("shop.test"),
         ({ status }) => status !== 503,
       );

@@ -11,8 +11,9 @@ import { maxRepositoryBytes } from "../../../src/features/gitops/render/limits.t
 import { assert } from "../../../src/lib/index.ts";
 import { docker, testImage as image } from "../../agent/runtime/docker-fixture.ts";
 import { type Files, startGitServer } from "../../features/gitops/git-server.ts";
+import { until } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 /** Three daemons with real Docker follow repositories on a real Git server. */
 
@@ -72,7 +73,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     const built = await docker("images", "-q", `${namespace}-built`);
     if (built !== "") await docker("rmi", "--force", ...new Set(built.split("\n")));
   });
-  await formCluster(nodes[0], nodes.slice(1));
+  await startCluster(nodes);
 
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await node.skein(...args);

@@ -6,7 +6,7 @@ import type { ServiceView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { assert } from "../../../src/lib/index.ts";
 import type { Files, GitServer } from "../../features/gitops/git-server.ts";
-import { until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
 
 /** Commits the files, adds a self-healing source, and waits for its rollout. */
 export async function followRepository(

@@ -10,8 +10,9 @@ import { assert } from "../../../src/lib/index.ts";
 import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
 import type { Files } from "../../features/gitops/git-server.ts";
 import { needs, startRendering } from "../../features/gitops/render-harness.ts";
+import { until } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
-import { clusterDirectory, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 import { Tab } from "../ui/tab.ts";
 
 /** One daemon with real Docker deploys a build, SOPS secrets and a chart from one repository. */
@@ -62,7 +63,7 @@ t.test("sources of several formats", { skip, timeout: 400_000 }, async (t) => {
     await node.skein("down", "-n", "gitbuild");
     await node.remove();
   });
-  await node.start(undefined);
+  await startCluster([node]);
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await node.skein(...args);
     assert(status === 0, `skein ${args.join(" ")} exited with ${status}: ${stderr}`);
@@ -147,7 +148,7 @@ t.test("sources of several formats", { skip, timeout: 400_000 }, async (t) => {
       runtime: "process",
     });
     t.teardown(() => restored.remove());
-    await restored.start(undefined);
+    await startCluster([restored]);
     const { stderr } = await restored.skein("restore", ...args, "--detach");
     t.equal((await restored.skein("source", "key")).stdout.trim(), recipient, "the recipient", {
       stderr,

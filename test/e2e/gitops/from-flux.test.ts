@@ -12,8 +12,9 @@ import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
 import { packChart, startChartRegistry } from "../../features/gitops/charts/chart-server.ts";
 import { needs, startRendering } from "../../features/gitops/render-harness.ts";
 import { claimSpec, config, core, pod, secret, web } from "../../features/gitops/sync/manifests.ts";
+import { until } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
-import { clusterDirectory, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const skip =
   needs("bwrap", "sops", "helm", "kustomize", "docker-registry").skip || (await whyNoNode());
@@ -103,7 +104,7 @@ t.test("an application moves from k3s with Flux", { skip, timeout: 600_000 }, as
     if (volume !== undefined) await node.skein("volume", "rm", volume);
     await node.remove();
   });
-  await node.start(undefined);
+  await startCluster([node]);
 
   const { url, username } = repository.https;
   const access = `--username=${username} --password-file=password --ca-file=ca.pem`;

@@ -13,8 +13,9 @@ import {
   whyNoRegistry,
 } from "../../agent/runtime/docker-fixture.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
+import { until } from "../../until.ts";
 import { shortTimeouts, whyNoNode } from "../one-node.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 import { followRepository } from "./followed-repository.ts";
 
 const skip = (await whyNoNode()) || whyNoRegistry();
@@ -45,7 +46,7 @@ t.test("a source syncs a Compose project", { skip, timeout: 600_000 }, async (t)
     await node.skein("volume", "prune", "-n", "synced", "--yes");
     await Promise.all(nodes.map((each) => each.remove()));
   });
-  await formCluster(leader, nodes.slice(1));
+  await startCluster(nodes);
   const setSecret = async (name: string, value: string) => {
     writeFileSync(join(directory, "value"), value);
     await node.skein("secret", "set", name, join(directory, "value"));

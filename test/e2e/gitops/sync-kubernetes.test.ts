@@ -4,8 +4,9 @@ import t from "tap";
 import { deliveryToolsPath, findDeliveryTool } from "../../../scripts/delivery-tools.ts";
 import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
 import { startGitServer } from "../../features/gitops/git-server.ts";
+import { until } from "../../until.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
-import { clusterDirectory, until } from "../process-cluster.ts";
+import { clusterDirectory } from "../process-cluster.ts";
 import { followRepository } from "./followed-repository.ts";
 
 const missing = ["helm", "kustomize", "bwrap"].find((name) => !findDeliveryTool(name));

@@ -13,7 +13,8 @@ import { assert } from "../../../src/lib/index.ts";
 import { packChart, startChartRegistry } from "../../features/gitops/charts/chart-server.ts";
 import { type Files, startGitServer } from "../../features/gitops/git-server.ts";
 import { needs } from "../../features/gitops/render-harness.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const host = "hooks.test";
 const webhookPath = "/v1/sources/shop/webhook";
@@ -47,7 +48,7 @@ t.test("a source follows a third-party chart by webhooks", options, async (t) =>
   const nodes = [createNode(1), createNode(2), createNode(3)] as const;
   let node = nodes[1];
   t.teardown(() => Promise.all(nodes.map((member) => member.remove())));
-  await formCluster(nodes[0], nodes.slice(1));
+  await startCluster(nodes);
 
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await node.skein(...args);

@@ -22,8 +22,9 @@ import {
   web,
   withMetadata,
 } from "../../features/gitops/sync/manifests.ts";
+import { until } from "../../until.ts";
 import { shortTimeouts, whyNoNode } from "../one-node.ts";
-import { clusterDirectory, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const skip = needs("bwrap", "sops", "helm", "docker-registry").skip || (await whyNoNode());
 const guide = readFileSync(
@@ -103,7 +104,7 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
     const pods = await capture("docker", ["ps", "-aq", "--filter", `label=skein.node=${self?.id}`]);
     await capture("docker", ["rm", "--force", ...pods.stdout.trim().split("\n")]);
   });
-  await node.start(undefined);
+  await startCluster([node]);
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await node.skein(...args);
     assert(status === 0, `skein ${args.join(" ")} exited with ${status}: ${stderr}`);

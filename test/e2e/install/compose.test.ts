@@ -1,8 +1,8 @@
 import { type SpawnSyncReturns, spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
+import { until } from "../../until.ts";
 
 /** Runs docker-compose.yml as a user would: three daemons in containers with one shared engine. */
 
@@ -49,18 +49,18 @@ const containersOf = (nodeId: string): readonly string[] =>
     .filter((line) => line !== "")
     .sort();
 
-async function until(what: string, limitMs: number, test: () => boolean): Promise<void> {
-  const deadline = performance.now() + limitMs;
-  for (;;) {
+/** Retries a check that throws, as the CLI does while its daemon starts. */
+async function untilHolds(what: string, test: () => boolean): Promise<void> {
+  let failure = "";
+  const probe = () => {
     try {
-      if (test()) return;
+      return test();
     } catch (error) {
-      if (performance.now() > deadline) throw error;
+      failure = `the last failure: ${error}\n`;
+      return false;
     }
-    if (performance.now() > deadline)
-      throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
-    await sleep(200);
-  }
+  };
+  await until(what, probe, { pollMs: 200, describe: () => failure + compose("logs", "--tail=30") });
 }
 
 t.test(
@@ -79,7 +79,7 @@ t.test(
     compose("up", "-d");
 
     await t.test("three daemons form one cluster, and each sees all nodes", async (t) => {
-      await until("three nodes ready", 60_000, () =>
+      await untilHolds("three nodes ready", () =>
         ["n1", "n2", "n3"].every(
           (from) => nodes(from).filter(({ status }) => status === "ready").length === 3,
         ),
@@ -126,7 +126,7 @@ t.test(
       t.strictSame([before.n1.length, before.n2.length, before.n3.length], [1, 1, 1]);
 
       compose("kill", "n3");
-      await until("n3 failed, its task elsewhere", 60_000, () => {
+      await untilHolds("n3 failed, its task elsewhere", () => {
         const here = tasks("n1").filter(
           ({ node, status }) => node !== "n3" && status === "running",
         );
@@ -135,7 +135,7 @@ t.test(
       t.strictSame(of("n3"), before.n3, "other daemons do not remove a dead daemon's containers");
 
       compose("start", "n3");
-      await until("n3 back, exactly three run", 60_000, () => {
+      await untilHolds("n3 back, exactly three run", () => {
         const running = [...of("n1"), ...of("n2"), ...of("n3")];
         return running.length === 3 && nodes("n1").every(({ status }) => status === "ready");
       });

@@ -51,20 +51,7 @@ export class KubeCluster {
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const numbers = Array.from({ length: count }, (_, i) => i + 1);
     const cluster = new KubeCluster(t, hosts, numbers);
-    const { watch } = cluster;
-    hosts.startDaemon(1);
-    await watch.until(
-      "the first daemon responds",
-      90_000,
-      async () => (await watch.nodes(1)).length === 1,
-    );
-    const token = count > 1 ? await cluster.skein("token", "create") : "";
-    for (const number of numbers.slice(1))
-      hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
-    await watch.until("all nodes are ready", 90_000, async () => {
-      const views = await Promise.all(numbers.map((number) => watch.seesAllReady(number)));
-      return views.every(Boolean) && (count < 3 || (await watch.voters(1)) >= 3);
-    });
+    await cluster.watch.startCluster();
     await cluster.connect(t);
     return cluster;
   }

@@ -73,7 +73,7 @@ t.test(
     await Promise.all([helm(`upgrade ${chart} --set title=Second`), changeLeader()]);
     notes.push("migrated to revision 2");
     await untilPage("Second", ...notes);
-    await watch.until("the old leader is back", 60_000, () => watch.seesAllReady(leader));
+    await watch.untilReady();
     cluster.targets = [1, 2, 3];
     await helm("rollback notes --wait");
     await untilPage("Notes", ...notes);

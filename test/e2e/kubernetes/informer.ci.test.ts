@@ -6,7 +6,8 @@ import { CoreV1Api, KubeConfig, makeInformer } from "@kubernetes/client-node";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { root } from "../../../scripts/run.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 t.setTimeout(300_000);
 
@@ -37,7 +38,7 @@ t.test("the Kubernetes API on three daemons", { timeout: 300_000 }, async (t) =>
       ...more,
     });
   const [first, second, third] = [createNode(1), createNode(2), createNode(3, { program: traced })];
-  await formCluster(first, [second, third]);
+  await startCluster([first, second, third]);
   const { stdout } = await first.skein("kubeconfig");
   const connect = ({ name }: DemoNode, user = name) => {
     const config = new KubeConfig();

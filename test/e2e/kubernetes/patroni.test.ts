@@ -73,14 +73,13 @@ class Database {
 
   /** After a timeout, the error has Patroni's logs. */
   async #until(what: string, test: () => Promise<boolean>): Promise<void> {
-    try {
-      await this.#cluster.watch.until(what, 150_000, () => test().catch(() => false));
-    } catch (error) {
+    const describe = async () => {
       const logs = ["db-0", "db-1", "writer"].map((pod) => `logs --tail=50 ${pod}`);
       const commands = ["get pods -o wide --show-labels", "get events", ...logs];
       const views = commands.map((words) => this.#cluster.kubectl(words).catch(String));
-      throw new Error([error, ...(await Promise.all(views))].join("\n\n"));
-    }
+      return (await Promise.all(views)).join("\n\n");
+    };
+    await this.#cluster.watch.until(what, 150_000, () => test().catch(() => false), { describe });
   }
 }
 

@@ -191,7 +191,7 @@ t.test(
       const before = findIds("web");
       await hosts.signalDaemon(node, "SIGKILL");
       hosts.startDaemon(node);
-      await watch.until("the daemon is back", timeoutMs, () => watch.seesAllReady(node));
+      await watch.untilReady();
       await waitUntilServed();
       t.equal(findIds("web"), before);
       // Podman would remove the containers with their image.

@@ -7,8 +7,9 @@ import type { MetricHistory, MetricsView } from "../../../src/api/contract/index
 import type { TopRow } from "../../../src/cli/commands/observe/top/columns.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/kernel-counters.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { untilValue } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
-import { eventually, startPair } from "./pair.ts";
+import { startPair } from "./pair.ts";
 import { dashboardQueries, startPrometheus } from "./prometheus.ts";
 
 const network = "127.0.207";
@@ -16,11 +17,21 @@ const hasPrometheus = existsSync("/usr/bin/prometheus");
 const skip = (await whyNoNode()) || (!hasPrometheus && "needs Debian's prometheus");
 const timeout = 600_000;
 
+/** Metrics are sampled on a timer, so there is no event to await, and no use in polling often. */
+function untilSampled<T>(
+  what: string,
+  read: () => Promise<T | undefined>,
+  holds: (value: T) => unknown,
+): Promise<T> {
+  return untilValue(what, read, holds, { pollMs: 500 });
+}
+
 t.test("metrics of a Docker node and a process-runtime node", { skip, timeout }, async (t) => {
   const { n1, n2, directory, up } = await startPair(t, network);
   const folder = join(directory, "monitoring");
   // A viewer token can be created only after the cluster version is raised.
-  await eventually(
+  await untilSampled(
+    "skein prometheus succeeds",
     () => n1.skein("prometheus", folder),
     ({ status }) => status === 0,
   );
@@ -29,13 +40,15 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
   /** Requests enter at n1, and are served on n2. */
   const fetchPath = (path: string) =>
     request({ host: n1.address, port: 8080, hostHeader: "shop.test", path }).catch(String);
-  await eventually(
+  await untilSampled(
+    "Prometheus has the revision",
     () => query("skein_service_revision{service='web'}"),
     ({ length }) => length > 0,
   );
   matchWhole(t, await Promise.all(["/", "/slow", "/fail"].map(fetchPath)), ["1", "1", /500/]);
   const history = (object: string) => n2.get<MetricHistory>(`/v1/figures/history?object=${object}`);
-  const before = await eventually(
+  const before = await untilSampled(
+    "the history has a failure",
     () => history("service/shop/web"),
     ({ series }) => series.failuresPerSecond?.some(Boolean) && series.memoryBytes,
   );
@@ -43,7 +56,8 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
   t.equal(await fetchPath("/"), "2");
 
   await t.test("top shows the usage of containers and processes", { timeout }, async (t) => {
-    const [busy, web] = await eventually(
+    const [busy, web] = await untilSampled(
+      "the usage of both tasks",
       async () => (await n2.get<MetricsView>("/v1/figures?of=tasks"))?.rows,
       (rows) => rows.length === 2 && rows[0]?.throttledPercent && rows[1]?.memoryBytes,
     );
@@ -101,7 +115,8 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     const failed = before.series.failuresPerSecond?.findIndex(Boolean) ?? -1;
     t.equal(from, before.from);
     t.equal(series.failuresPerSecond?.[failed], before.series.failuresPerSecond?.[failed]);
-    const route = await eventually(
+    const route = await untilSampled(
+      "the latency of the route",
       () => history("route/shop.test"),
       (each) => each.series.p99Ms?.some((ms) => (ms ?? 0) > 250),
     );
@@ -110,7 +125,8 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
 
   await t.test("Prometheus discovers and scrapes every node", { timeout }, async (t) => {
     const last = async (expression: string, label: string, atLeast: number) => {
-      const series = await eventually(
+      const series = await untilSampled(
+        expression,
         () => query(expression),
         ({ length }) => length >= atLeast,
       );
@@ -129,7 +145,8 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     const queries = dashboardQueries().filter((each) => hasInterface || !/node_network/.test(each));
     t.ok(queries.length > 30);
     for (const each of queries) {
-      const result = eventually(
+      const result = untilSampled(
+        each,
         () => query(each),
         // This cluster has no protected volumes, so their queries only have to be valid.
         ({ length }) => length > 0 || /skein_volume_|_backup_/.test(each),

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
+import { startCluster } from "../process-cluster.ts";
 
 const on = (node: string) => ({
   placement: { constraints: [`node.hostname == ${node}`] },
@@ -38,22 +38,13 @@ function services(version: string) {
 export async function startPair(t: Test, network: string) {
   // Created first so that it is removed last, since it holds the sockets.
   const directory = shortDirectory(t);
-  const started: DemoNode[] = [];
+  const n1 = new DemoNode({ name: "n1", address: `${network}.1`, directory, runtime: "docker" });
+  const n2 = new DemoNode({ name: "n2", address: `${network}.2`, directory, runtime: "process" });
   t.teardown(async () => {
-    await started[0]?.skein("down", "-n", "shop");
-    await Promise.all(started.map((node) => node.remove()));
+    await n1.skein("down", "-n", "shop");
+    await Promise.all([n1.remove(), n2.remove()]);
   });
-  const start = async (runtime: string, join?: Parameters<DemoNode["start"]>[0]) => {
-    const number = started.length + 1;
-    const address = `${network}.${number}`;
-    const node = new DemoNode({ name: `n${number}`, address, directory, runtime });
-    started.push(node);
-    await node.start(join);
-    return node;
-  };
-  const n1 = await start("docker");
-  const token = (await n1.skein("token", "create")).stdout.trim();
-  const n2 = await start("process", { seed: `${network}.1:7946`, token });
+  await startCluster([n1, n2]);
   const up = async (version: string) => {
     const file = join(directory, "compose.json");
     writeFileSync(file, JSON.stringify({ name: "shop", services: services(version) }));
@@ -61,21 +52,4 @@ export async function startPair(t: Test, network: string) {
     if (status !== 0) throw new Error(stderr);
   };
   return { n1, n2, directory, up };
-}
-
-/**
- * Polls until the value satisfies `holds`. Metrics are sampled on a timer, so there is no event to
- * await.
- */
-export async function eventually<T>(
-  read: () => Promise<T | undefined>,
-  holds: (value: T) => unknown,
-): Promise<T> {
-  const deadline = performance.now() + 120_000;
-  for (;;) {
-    const value = await read();
-    if (value !== undefined && holds(value)) return value;
-    if (performance.now() > deadline) throw new Error(`not ${holds}: ${JSON.stringify(value)}`);
-    await sleep(500);
-  }
 }

@@ -16,7 +16,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import { pinByContent } from "../../../src/model/spec/index.ts";
 import { notFull } from "../../tier.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
-import { ClusterObserver } from "../cluster-observer.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { classicStore, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
@@ -45,11 +45,7 @@ async function transfersImages(t: Test, otherEngine: TestEngine): Promise<void> 
   const open = async (number: number, { id, content }: typeof a) => {
     hosts.spawn(number, ["docker-registry", "serve", settings], { logFile: join(root, "log") });
     const probe = ["busybox", "wget", "-qO-", "-Y", "off", `http://${registry}/v2/`];
-    await new ClusterObserver(t, hosts, []).until(
-      "the registry responds",
-      30_000,
-      () => hosts.exec(number, probe).status === 0,
-    );
+    await until("the registry responds", () => hosts.exec(number, probe).status === 0);
     const engine = await DockerEngine.open(hosts.engineSocket(number));
     t.teardown(() => engine[Symbol.dispose]());
     const store = new DockerImageStore(engine, () => undefined);

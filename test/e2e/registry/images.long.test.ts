@@ -23,17 +23,9 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   });
   const directory = shortDirectory(t);
   const watch = new ClusterObserver(t, hosts, members);
-  hosts.startDaemon(1);
-  await watch.until("a daemon responds", 60_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.startCluster();
   const token = async (...flags: string[]) =>
     (await hosts.skein(1, "token", "create", ...flags)).stdout.trim();
-  const joining = ["--join", "10.98.0.1:7946", "--token", await token()];
-  for (const number of [2, 3]) hosts.startDaemon(number, ...joining);
-  await watch.until(
-    "three voters",
-    60_000,
-    async () => (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3,
-  );
 
   const write = (name: string, content: string | Uint8Array) => {
     writeFileSync(join(directory, name), content);

@@ -8,7 +8,7 @@ import { notLong } from "../../tier.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
-import { host, password, registry, startRegistry } from "./private-registry.ts";
+import { password, registry, startRegistry } from "./private-registry.ts";
 
 /** A registry with TLS and a password on the first of four nodes, three of which are voters. */
 
@@ -48,16 +48,10 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
   for (const number of numbers) {
     const capture = `tcpdump --immediate-mode -i any -Z root -U -w ${at(`${number}.pcap`)}`;
     hosts.spawn(number, capture.split(" "), { logFile: at("capture.log") });
-    const token = number === 1 ? "" : (await hosts.skein(1, "token", "create")).stdout.trim();
-    hosts.startDaemon(number, ...(token ? ["--join", `${host}:7946`, "--token", token] : []));
-    await watch.until(
-      `${number} have joined`,
-      60_000,
-      async () => (await watch.nodes(number)).length === number,
-    );
-    if (number === 3)
-      await watch.until("three vote", 60_000, async () => (await watch.voters(1)) === 3);
   }
+  // The fourth joins last, so that it does not vote.
+  await watch.startCluster({ members: [1, 2, 3] });
+  await watch.joinCluster([1, 2, 3], [4]);
   await watch.until("the registry responds", 20_000, () => dockerLogin("ann"));
   for (const tag of [1, 2]) {
     for (const step of [`tag skein-test/web:${tag}`, "push", "rmi"])

@@ -16,6 +16,7 @@ import { type CommandResult, TestHosts, testHostsUnavailable } from "../test-hos
 
 export const databaseImage = "skein-test/databases:1";
 export const numbers: readonly number[] = [1, 2, 3];
+export const daemonFlags: readonly string[] = ["--runtime=docker"];
 
 /** Why this host cannot run a {@link StorageCluster}, or false. */
 export const skip: string | false =
@@ -72,15 +73,10 @@ export class StorageCluster {
     for (const number of numbers) cluster.#closePorts(number);
     const load = `docker load --input ${archive}; sync -f /var/lib/skein`;
     await Promise.all([
-      cluster.startDaemon(1),
+      cluster.watch.startCluster({ flags: daemonFlags, members: [1] }),
       ...numbers.map((number) => cluster.sh(number, load)),
     ]);
-    const flags = ["--join", hosts.address(1), "--token", await cluster.skein("token create")];
-    await Promise.all([2, 3].map((number) => cluster.startDaemon(number, ...flags)));
-    await cluster.until("all nodes are ready", async () => {
-      const hasVoters = options.dialOutOnly !== undefined || (await cluster.watch.voters(1)) === 3;
-      return hasVoters && (await cluster.watch.seesAllReady(1));
-    });
+    await cluster.watch.joinCluster([1], [2, 3], { flags: daemonFlags });
     return cluster;
   }
 
@@ -114,18 +110,17 @@ export class StorageCluster {
     test: () => boolean | Promise<boolean>,
     timeoutMs = 120_000,
   ): Promise<void> {
-    try {
-      await this.watch.until(what, timeoutMs, test);
-    } catch (error) {
+    const describe = async () => {
       const views = await Promise.all(
         ["status", "ps", "volume ls"].map((words) => this.trySkein(words)),
       );
-      throw new Error([error, ...views.map(({ stdout, stderr }) => stdout + stderr)].join("\n"));
-    }
+      return views.map(({ stdout, stderr }) => stdout + stderr).join("\n");
+    };
+    await this.watch.until(what, timeoutMs, test, { describe });
   }
 
-  async startDaemon(number: number, ...flags: readonly string[]): Promise<void> {
-    this.hosts.startDaemon(number, "--runtime=docker", ...flags);
+  async startDaemon(number: number): Promise<void> {
+    this.hosts.startDaemon(number, ...daemonFlags);
     await this.until(
       `m${number} responds`,
       async () => (await this.watch.nodes(number)).length > 0,

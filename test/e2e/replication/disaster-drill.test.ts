@@ -9,7 +9,7 @@ import { isInstalled, sshdWithoutHome } from "../../../scripts/test-tools.ts";
 import { s3Unavailable, startS3 } from "../../features/backups/servers.ts";
 import { kubeClusterUnavailable } from "../kubernetes/cluster.ts";
 import { collect, neighbour } from "../test-hosts.ts";
-import { numbers, StorageCluster, skip as storageUnavailable } from "./cluster.ts";
+import { daemonFlags, numbers, StorageCluster, skip as storageUnavailable } from "./cluster.ts";
 import { fromGuide, listFiles } from "./disaster-files.ts";
 
 const missing = ["git", "/usr/sbin/sshd"].find((name) => !isInstalled(name));
@@ -148,14 +148,11 @@ t.test(
       stdout: /namespace +wiki.*volume +archive_data/s,
     });
     // One new node has the name of the old primary, but not its pool.
-    await cluster.startDaemon(4, `--name=${primary}`, `--firewall-hook=${hook}`);
-    await cluster.startDaemon(
-      5,
-      "--join",
-      hosts.address(4),
-      "--token",
-      await sh(4, "skein token create"),
-    );
+    const firstFlags = [...daemonFlags, `--name=${primary}`, `--firewall-hook=${hook}`];
+    await cluster.watch.startCluster({
+      members: [4, 5],
+      flags: (number) => (number === 4 ? firstFlags : daemonFlags),
+    });
     const listSnapshots = () => sh(4, `${restic} list snapshots --no-lock`);
     const original = await listSnapshots();
     t.match(await attempt(5, "skein restore --from URL --secret-file - <wrong.env"), {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { isLong } from "../../tier.ts";
 import { StorageCluster, skip } from "./cluster.ts";
@@ -40,14 +39,15 @@ t.test("interrupted operations", { skip, timeout: 2_300_000 }, async (t) => {
     cluster.avoided.add(number);
     const before = await databases.view();
     const result = command().catch(String);
-    for (const signal = AbortSignal.timeout(120_000); ; await sleep(5, undefined, { signal })) {
+    let reached = "";
+    const hasReachedPhase = async () => {
       const { operation, outcome } = (await databases.view()) ?? {};
+      reached = operation?.phase ?? "done";
       const hasEnded = (outcome?.id ?? 0) > (before?.outcome?.id ?? 0);
-      if (!hasEnded && phases.indexOf(operation?.phase ?? "") < phases.indexOf(fault.phase))
-        continue;
-      t.comment(`m${number} fails in phase ${operation?.phase ?? "done"}`);
-      break;
-    }
+      return hasEnded || phases.indexOf(operation?.phase ?? "") >= phases.indexOf(fault.phase);
+    };
+    await cluster.watch.until(`phase ${fault.phase}`, 120_000, hasReachedPhase, { pollMs: 5 });
+    t.comment(`m${number} fails in phase ${reached}`);
     if (fault.loss === "power") {
       await cluster.cutPower(number);
       await cluster.boot(number);

@@ -1,6 +1,5 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
@@ -11,7 +10,9 @@ import type {
   EventView,
   StatusView,
 } from "../../../src/api/contract/index.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** The audit log and CLI contexts, with three real daemons. */
 
@@ -38,13 +39,6 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     await n1.skein("down", "-n", "shop");
     await Promise.all([...nodes, lone].map((node) => node.remove()));
   });
-  const until = async (description: string, test: () => Promise<boolean | undefined>) => {
-    const deadline = performance.now() + 90_000;
-    while (!(await test())) {
-      if (performance.now() > deadline) throw new Error(`timed out waiting for: ${description}`);
-      await sleep(100);
-    }
-  };
   const getQuorum = async (node: DemoNode) => (await node.get<StatusView>("/v1/status"))?.quorum;
   const listAudit = async (node: DemoNode, query = "") =>
     (await node.get<AuditView>(`/v1/audit?${query}`))?.records ?? [];
@@ -67,13 +61,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     return path;
   };
 
-  await Promise.all([n1.start(undefined), lone.start(undefined)]);
-  const joining = {
-    seed: `${n1.address}:7946`,
-    token: (await n1.json<CreatedToken>("token", "create")).token,
-  };
-  await Promise.all([n2.start(joining), n3.start(joining)]);
-  await until("three voters", async () => (await getQuorum(n1))?.votersAlive === 3);
+  await Promise.all([startCluster(nodes), startCluster([lone])]);
   const ci = await n1.json<CreatedToken>(
     "token",
     "create",

@@ -21,7 +21,9 @@ import {
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
 import { createNodeSigner } from "../../../src/transport/io/pki/node-signer.ts";
 import { notLong } from "../../tier.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** An authenticated member sends forged gossip about another member to a real daemon. */
 
@@ -63,20 +65,12 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
   cleanup.defer(async () => {
     await daemon.remove();
   });
-  await daemon.start(undefined);
+  await startCluster([daemon]);
   const { token } = await daemon.json<CreatedToken>("token", "create", "--uses", "3");
   const listed = async () => (await daemon.get<NodeView[]>("/v1/nodes")) ?? [];
   const daemonId = nodeId((await listed())[0]?.id ?? "");
   const capacityOf = async (node: NodeId) =>
     (await daemon.get<NodeDetail>(`/v1/nodes/${node}`))?.cpu.capacityMillis;
-  const until = async (description: string, test: () => Promise<boolean>) => {
-    const from = performance.now();
-    while (!(await test())) {
-      if (performance.now() - from > 30_000)
-        throw new Error(`timed out after 30 s waiting for: ${description}`);
-      await sleep(100);
-    }
-  };
 
   const seed = `${daemon.address}:7946`;
   const ports = await freePorts(3);

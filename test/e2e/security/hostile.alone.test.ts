@@ -6,7 +6,7 @@ import { pack } from "msgpackr";
 import t, { type Test } from "tap";
 import { residentMib } from "../../../scripts/bench/processes.ts";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import type { CreatedToken, NodeView } from "../../../src/api/contract/index.ts";
+import type { NodeView } from "../../../src/api/contract/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { createLibp2pHost } from "../../../src/transport/io/libp2p-host.ts";
 import { toMultiaddr } from "../../../src/transport/io/peer-address.ts";
@@ -15,6 +15,7 @@ import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts"
 import { sendUnaryRequest } from "../../../src/transport/io/unary-request.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Sends malformed traffic from unauthenticated peers to the cluster port of real daemons. */
 
@@ -125,12 +126,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
     await Promise.all([n1.remove(), n2.remove()]);
   });
   const listNodes = async (on: DemoNode = n1) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
-  await n1.start(undefined);
-  const { token } = await n1.json<CreatedToken>("token", "create");
-  await n2.start({ seed: `${n1.address}:7946`, token });
-  while (!((await listNodes()).filter(({ status }) => status === "ready").length === 2)) {
-    await sleep(100);
-  }
+  await startCluster([n1, n2]);
   const pids = findProcesses(n1.dataDirectory);
   t.strictSame([...pids.keys()].sort(), ["daemon", "proxy"]);
 

@@ -217,14 +217,12 @@ t.test(
     });
 
     await t.test("a new voter joins, misses a second rotation and returns", async (t) => {
-      hosts.startDaemon(3, seed, `--token=${await cluster.skein("token", "create")}`);
-      await watch.until("m3 votes", timeoutMs, async () => (await watch.voters(1)) === 3);
-      await watch.until("every daemon responds", timeoutMs, () => watch.allRespond());
+      await watch.joinCluster([2, 1], [3]);
       await hosts.signalDaemon(3, "SIGTERM");
       t.match(await cluster.skein("node", "rotate-key", "--yes"), /until they have caught up: m3/);
       hosts.startDaemon(3);
       await watch.until("m3 has the new root", timeoutMs, async () => hasOnlyRoot(3, 2));
-      await watch.until("m3 is ready", timeoutMs, () => watch.seesAllReady(3));
+      await watch.untilReady();
       const target = { host: hosts.address(3), port: 80, hostHeader: "shop.test" };
       await watch.until(
         "m3 reaches m1",

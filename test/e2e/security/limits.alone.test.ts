@@ -10,7 +10,8 @@ import { parse } from "yaml";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, StatusView } from "../../../src/api/contract/index.ts";
 import { defaultLimits } from "../../../src/model/state/limits/limits.ts";
-import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const accounts = "/api/v1/namespaces/noisy/serviceaccounts";
 
@@ -54,7 +55,7 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
   const first = createNode(1);
   const others = [createNode(2), createNode(3)];
   const nodes = [first, ...others];
-  await formCluster(first, others);
+  await startCluster(nodes);
   const { leader: leaderName, term } = await first.json<StatusView>("status");
   const leader = nodes.find(({ name }) => name === leaderName);
   if (leader === undefined) throw new Error("The cluster has no leader.");

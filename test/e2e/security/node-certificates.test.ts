@@ -4,7 +4,9 @@ import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView, StatusView } from "../../../src/api/contract/index.ts";
 import { decodeToken } from "../../../src/transport/index.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster, untilReady } from "../process-cluster.ts";
 
 /** Tests node certificate renewal on real daemons, with lifetimes of seconds instead of months. */
 
@@ -40,9 +42,7 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
   t.teardown(async () => {
     await Promise.all([n1.remove(), n2.remove()]);
   });
-  await n1.start(undefined);
-  const { token } = await n1.json<CreatedToken>("token", "create");
-  await n2.start({ seed: `${n1.address}:7946`, token });
+  await startCluster([n1, n2]);
   const admin = decodeToken(
     (await n1.json<CreatedToken>("token", "create", "--role", "admin")).token,
   );
@@ -100,15 +100,11 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     await n2.stop("SIGTERM");
     await sleep(lifetimeMs + 1_000);
     await Promise.all([n1.start(undefined), n2.start(undefined)]);
-    const from = performance.now();
-    for (;;) {
-      const list = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
-      const isReady = list.length === 2 && list.every(({ status }) => status === "ready");
+    await untilReady([n1, n2]);
+    const areValid = async () => {
       const ends = await Promise.all([n1, n2].map(({ address }) => fetchCertificate(address)));
-      if (isReady && ends.every(({ untilMs }) => untilMs > Date.now())) break;
-      if (performance.now() - from > 30_000) throw new Error("the nodes did not reconnect");
-      await sleep(100);
-    }
-    t.pass(`after ${Math.round(performance.now() - from)} ms`);
+      return ends.every(({ untilMs }) => untilMs > Date.now());
+    };
+    await t.resolves(until("both present a valid certificate", areValid, { timeoutMs: 30_000 }));
   });
 });

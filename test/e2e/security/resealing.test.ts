@@ -10,7 +10,8 @@ import type { NodeView } from "../../../src/api/contract/index.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { listHeldKeys, loadClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import { startWebhook } from "../../features/notifications/servers.ts";
-import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { until } from "../../until.ts";
+import { clusterDirectory, startCluster } from "../process-cluster.ts";
 
 const kubectlPath = findKubeTool("kubectl");
 const skip = kubectlPath === undefined && "needs kubectl: npm run setup:test";
@@ -47,8 +48,7 @@ t.test("all that is sealed survives a rotation", { skip, timeout: 580_000 }, asy
   const readSecret = async (node: DemoNode) =>
     atob(await kubectl(node, "get", "secret", "db", "-o=jsonpath={.data.password}"));
 
-  await formCluster(n1, [n2, n3]);
-  await until("three voters", () => areAllVoters(nodes));
+  await startCluster([n1, n2, n3]);
   await kubectl(n1, "create", "secret", "generic", "db", "--from-literal=password=hunter2");
   await skein(n1, "notify", "add", "ops", `--url-file=${write("url", `${webhook.url}/sealed`)}`);
   const ageKey = await skein(n1, "source", "key");

@@ -12,7 +12,6 @@ import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 const skip =
   testHostsUnavailable() ?? (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
 const numbers = [1, 2, 3];
-const seed = "10.98.0.1:7946";
 /** Lower case, so that it is a service's name too. */
 const marker = "needle4711";
 
@@ -72,18 +71,9 @@ services:
   const stop = await capture("cluster");
   const secrets: string[] = [];
   await t.test("the marker passes through gossip, Raft, container logs and requests", async (t) => {
-    hosts.startDaemon(1);
-    await watch.until("the first daemon responds", 20_000, async () => {
-      return (await watch.nodes(1)).length === 1;
-    });
-    for (const number of [2, 3]) {
-      const token = (await hosts.skein(1, "token", "create")).stdout.trim();
-      secrets.push(token, token.split(".").at(-1) ?? token);
-      hosts.startDaemon(number, "--join", seed, "--token", token);
-    }
-    await watch.until("three ready voters", 40_000, async () => {
-      return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
-    });
+    await watch.startCluster({ members: [1] });
+    const token = await watch.joinCluster([1], [2, 3]);
+    secrets.push(token, token.split(".").at(-1) ?? token);
     const up = await hosts.skein(1, "up", "--detach", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
     await watch.until("three replicas run", 60_000, () => watch.allContainers().length === 3);

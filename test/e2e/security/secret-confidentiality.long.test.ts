@@ -62,18 +62,9 @@ t.test(
         readFileSync(logFile).includes("listening on"),
       );
     }
-    hosts.startDaemon(1);
-    await watch.until(
-      "the first daemon responds",
-      30_000,
-      async () => (await watch.voters(1)) === 1,
-    );
-    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
-    const joining = ["--join", `${hosts.address(1)}:7946`, "--token", token];
-    for (const number of [2, 3]) hosts.startDaemon(number, ...joining);
-    await watch.until("three voters", 60_000, async () => (await watch.voters(1)) === 3);
-    hosts.startDaemon(4, ...joining);
-    await watch.until("the fourth node is ready", 60_000, () => watch.seesAllReady(4));
+    // The fourth joins last, so that it does not vote.
+    await watch.startCluster({ members: [1, 2, 3] });
+    await watch.joinCluster([1, 2, 3], [4]);
 
     /** Deploys the service to a host, always through the non-voter. */
     async function runOn(host: number): Promise<string> {

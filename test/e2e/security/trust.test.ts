@@ -4,7 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView, StatusView } from "../../../src/api/contract/index.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
+import { startCluster } from "../process-cluster.ts";
 
 /** Join tokens and node removal, with real daemons. */
 
@@ -24,17 +26,6 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await Promise.all(all.map((each) => each.remove()));
   });
 
-  const until = async (description: string, limitMs: number, test: () => Promise<boolean>) => {
-    const from = performance.now();
-    while (!(await test())) {
-      if (performance.now() - from > limitMs)
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${description}`);
-      await sleep(50);
-    }
-    const tookMs = Math.round(performance.now() - from);
-    t.comment(`${description}: after ${tookMs} ms`);
-    return tookMs;
-  };
   const listNodes = async (on: DemoNode) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
   const holdsKey = ({ dataDirectory }: DemoNode) =>
     existsSync(join(dataDirectory, "cluster-key.json"));
@@ -57,8 +48,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
       { env: environment },
     );
 
-  await n1.start(undefined);
-  await until("the first node leads", 20_000, async () => (await countVoters(n1)) === 1);
+  await startCluster([n1]);
 
   await t.test(
     "a join without a valid token is rejected with the reason, and leaves no state",
@@ -117,10 +107,10 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
       t.match(second.stderr, /no uses left/);
       t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
       await n3.start({ seed, token: (await token()).token });
-      await until("three voters", 30_000, async () => (await countVoters(n1)) === 3);
-      await until("each voter holds the cluster key", 10_000, async () =>
-        [n1, n2, n3].every(holdsKey),
-      );
+      await until("three voters", async () => (await countVoters(n1)) === 3);
+      await until("each voter holds the cluster key", async () => [n1, n2, n3].every(holdsKey), {
+        timeoutMs: 10_000,
+      });
       for (const file of ["cluster-key.json", "credentials.json", "identity.key"]) {
         t.equal(statSync(join(n2.dataDirectory, file)).mode & 0o777, 0o600, file);
       }
@@ -141,17 +131,16 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     t.comment(`n3 ended ${Math.round(tookMs)} ms after the command began`);
     t.match(readFileSync(`${n3.dataDirectory}.log`, "utf8"), /removed from its cluster/);
     for (const on of [n1, n2]) {
-      await until(`${on.name} lists two`, 5_000, async () => (await listNodes(on)).length === 2);
+      await until(`${on.name} lists two`, async () => (await listNodes(on)).length === 2, {
+        timeoutMs: 5_000,
+      });
     }
-    await until(
-      "one of the two nodes is a voter",
-      20_000,
-      async () => (await countVoters(n1)) === 1,
-    );
+    await until("one of the two nodes is a voter", async () => (await countVoters(n1)) === 1, {
+      timeoutMs: 20_000,
+    });
     t.notOk(holdsKey(n3), "the removed node has deleted the cluster key");
     await until(
       "the demoted voter has deleted it too",
-      60_000,
       async () => [n1, n2].filter(holdsKey).length === 1,
     );
   });
@@ -180,17 +169,20 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     );
     t.equal(early.status, 8, early.stderr);
     t.match(early.stderr, /node rm --force n4/, "the error gives the remedy");
-    await until("n4 is failed or left", 30_000, async () =>
+    await until("n4 is failed or left", async () =>
       (await listNodes(n1)).some(({ name, status }) => name === "n4" && status !== "ready"),
     );
     const removed = await n1.skein("node", "rm", "--force", "n4");
     t.equal(removed.status, 0, removed.stderr);
     rmSync(n4.dataDirectory, { recursive: true });
     await reinstalled.start({ seed, token: text });
-    await until("n4 is ready again", 20_000, async () =>
-      (await listNodes(n1)).some(({ name, status }) => name === "n4" && status === "ready"),
+    await until(
+      "n4 is ready again",
+      async () =>
+        (await listNodes(n1)).some(({ name, status }) => name === "n4" && status === "ready"),
+      { timeoutMs: 20_000 },
     );
-    await until("three voters again", 30_000, async () => (await countVoters(n1)) === 3);
+    await until("three voters again", async () => (await countVoters(n1)) === 3);
     t.ok((await n1.get<StatusView>("/v1/status"))?.quorum.hasQuorum);
   });
 

@@ -8,10 +8,11 @@ import { buildPackage } from "../../../scripts/package.ts";
 import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import type { RouteResponse, TaskView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { until } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { type Exchange, startLoggingRelay } from "../logging-relay.ts";
 import { shell, whyNoNode } from "../one-node.ts";
-import { until } from "../process-cluster.ts";
+import { startCluster } from "../process-cluster.ts";
 
 const maxLoadedFiles = 45;
 const inspectImage = "images/ID/json";
@@ -64,7 +65,7 @@ t.test(
     });
     await using cleanup = new AsyncDisposableStack();
     cleanup.defer(() => node.remove());
-    await node.start(undefined);
+    await startCluster([node]);
     const apiSocket = join(directory, "api.sock");
     using api = await startLoggingRelay(apiSocket, node.socketPath);
     const readLogIndex = async () =>

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { TaskView } from "../../../src/api/contract/index.ts";
+import { until } from "../../until.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
+import { clusterDirectory, startCluster, untilReady } from "../process-cluster.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const timeout = 330_000;
@@ -34,7 +35,7 @@ t.test("a fenced process never writes after its successor has", { timeout }, asy
   const createNode = (n: number) =>
     new DemoNode({ name: `n${n}`, address: `127.0.214.${n}`, directory, runtime: "process" });
   const nodes = [createNode(1), createNode(2), createNode(3)] as const;
-  await formCluster(nodes[0], nodes.slice(1));
+  await startCluster(nodes);
   const [script, commits] = [join(directory, "ledger.sh"), join(directory, "commits")];
   writeFileSync(script, `while :; do echo $$ >>${commits}; sleep 0.2; done`);
   const lines = () => (existsSync(commits) ? readFileSync(commits, "utf8").trim().split("\n") : []);
@@ -78,7 +79,7 @@ t.test("a fenced process never writes after its successor has", { timeout }, asy
     await until("a successor writes", async () => writers().length > before);
     await moreCommits(10);
     process.kill(pid, "SIGCONT");
-    await until("the node is back", () => areAllVoters(nodes));
+    await untilReady(nodes);
     await moreCommits(10);
     t.equal(writers().length, before + 1);
   });
@@ -101,8 +102,7 @@ t.test(
   async (t) => {
     await using hosts = await TestHosts.start(1);
     const watch = new ClusterObserver(t, hosts, [1]);
-    hosts.startDaemon(1);
-    await watch.until("the daemon responds", 60_000, () => watch.seesAllReady(1));
+    await watch.startCluster();
     const directory = shortDirectory(t);
     const web = { image: "skein-test/web:1" };
     const other = join(directory, "other.yaml");

@@ -1,10 +1,11 @@
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
-import type { ServiceView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
+import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
 
 /** Jobs and schedules through the CLI, on the real engine. */
 
@@ -135,12 +136,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   await t.test(
     "a due run starts once despite a leader failure, and follows its overlap policy",
     async (t) => {
-      const token = (await node.skein("token", "create")).stdout.trim();
-      const seed = "127.0.71.1:7946";
-      await Promise.all(others.map((other) => other.start({ seed, token })));
-      await one.until("three vote", 60_000, async () => {
-        return (await node.get<StatusView>("/v1/status"))?.quorum.voters === 3;
-      });
+      await joinCluster([node], others);
       const policies = ["forbid", "allow", "replace"];
       const long = policies.map((overlap) => {
         const schedule = { cron: "* * * * *", overlap, suspend: true };

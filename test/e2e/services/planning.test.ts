@@ -3,6 +3,7 @@ import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
 
 /** `why`, `plan`, `history` and `rollback` through the CLI, on the real engine. */
 
@@ -87,8 +88,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
   await t.test(
     "a task that fits on no node stays pending until capacity is freed; smaller ones are placed",
     async (t) => {
-      const token = (await node.skein("token", "create")).stdout.trim();
-      await other.start({ seed: "127.0.70.1:7946", token });
+      await joinCluster([node], [other]);
       let cpus = 0;
       await one.until("both have reported their capacity", 30_000, async () => {
         const nodes = (await node.get<NodeView[]>("/v1/nodes")) ?? [];

@@ -21,8 +21,7 @@ t.test(
       JSON.stringify({ ...JSON.parse(readFileSync(settings, "utf8")), ...resources }),
     );
     await hosts.restartEngine(1);
-    hosts.startDaemon(1);
-    await watch.until("the daemon is ready", 60_000, () => watch.seesAllReady(1));
+    await watch.startCluster();
 
     const file = join(shortDirectory(t), "compose.yaml");
     const reservations = ["gpu", "license"].map((kind) => ({

@@ -18,17 +18,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   await using hosts = await TestHosts.start(3);
   const directory = shortDirectory(t);
   const watch = new ClusterObserver(t, hosts, numbers);
-  hosts.startDaemon(1);
-  await watch.until("the first daemon responds", 60_000, async () => {
-    return (await watch.nodes(1)).length === 1;
-  });
-  const token = (await hosts.skein(1, "token", "create")).stdout.trim();
-  for (const number of [2, 3]) {
-    hosts.startDaemon(number, "--join", "10.98.0.1:7946", "--token", token);
-  }
-  await watch.until("three voters", 60_000, async () => {
-    return (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3;
-  });
+  await watch.startCluster();
 
   /** Writes a Compose file for this version of `web`, with overrides. */
   function file(version: string, more: Record<string, unknown> = {}, deploy: object = {}): string {
@@ -253,7 +243,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     t.comment(`stopped ${stoppedMs} ms after the cut, the next ran after ${startedMs} ms`);
     t.ok(stoppedMs > 0 && stoppedMs < startedMs);
     hosts.heal(owner);
-    await watch.until("healed", 30_000, () => watch.seesAllReady(other));
+    await watch.untilReady();
     await watch.until("one task", 20_000, async () => {
       const list = await hosts.skeinJson<TaskView[]>(other, "ps");
       return list.length === 1 && watch.allContainers().length === 1;

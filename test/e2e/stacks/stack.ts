@@ -1,10 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
-import { allowedMs } from "../../until.ts";
 import { numbers, type ProbeCluster } from "../discovery/cluster.ts";
 import { type CommandResult, neighbour } from "../test-hosts.ts";
 
@@ -110,19 +108,19 @@ export class Stack {
 
   /** Retries a client script until its output matches, since `up` only waits for health checks. */
   async expectOutput(script: string, expected: string | RegExp): Promise<void> {
-    const from = performance.now();
-    for (;;) {
+    let output = "";
+    const printsExpected = async () => {
       const { status, stdout, stderr } = await this.#run(script);
+      output = `${stdout.slice(-2_000)}${stderr}`;
       const isMatch =
         typeof expected === "string" ? stdout.includes(expected) : expected.test(stdout.trim());
-      if (status === 0 && isMatch) break;
-      if (performance.now() - from > allowedMs(timeoutMs)) {
-        throw new Error(
-          `${script} did not print ${expected}, but: ${stdout.slice(-2_000)}${stderr}`,
-        );
-      }
-      await sleep(pollMs);
-    }
+      return status === 0 && isMatch;
+    };
+    const describe = () => `${script} printed: ${output}`;
+    await this.cluster.watch.until("the client's output", timeoutMs, printsExpected, {
+      pollMs,
+      describe,
+    });
     this.#t.pass(`prints ${JSON.stringify(String(expected))}`);
   }
 

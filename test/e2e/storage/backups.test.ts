@@ -32,18 +32,8 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
       await hosts.execAsync(number, ["sh", "-ec", `cd /proc/$(${pid})/root/data; ${script}`]),
     );
   };
-  hosts.startDaemon(1, "--runtime=docker");
-  await watch.until("m1 responds", 120_000, async () => (await watch.nodes(1)).length === 1);
   // The data is on m2, which is no voter, and so has to be granted the secret.
-  hosts.startDaemon(
-    2,
-    "--runtime=docker",
-    "--join",
-    hosts.address(1),
-    "--token",
-    await skein("token create"),
-  );
-  await watch.until("both are ready", 120_000, () => watch.seesAllReady(1));
+  await watch.startCluster({ flags: ["--runtime=docker"] });
 
   const directory = shortDirectory(t);
   const backup = { to: `${directory}/repository`, secret: "backup", cron: "@yearly" };

@@ -27,12 +27,7 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
     const command = ["sh", "-ec", `cd /proc/$(${pid})/root; ${script}`];
     return outputOf([script], await hosts.execAsync(host, command));
   };
-  hosts.startDaemon(1, "--runtime=docker");
-  await watch.until("m1 responds", 120_000, async () => (await watch.nodes(1)).length === 1);
-  const token = await skein("token create");
-  hosts.startDaemon(2, "--runtime=docker", "--join", hosts.address(1), "--token", token);
-  await watch.until("both are ready", 120_000, () => watch.seesAllReady(1));
-  await watch.until("m2 responds", 120_000, () => watch.seesAllReady(2));
+  await watch.startCluster({ flags: ["--runtime=docker"] });
 
   const directory = shortDirectory(t);
   for (const name of ["repository", "data", "site"]) mkdirSync(`${directory}/${name}`);

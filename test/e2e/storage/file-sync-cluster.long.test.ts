@@ -34,12 +34,7 @@ t.test("file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
   const seed = `${hosts.address(1)}:7946`;
   const token = async (role: string) =>
     (await watch.skein(1, "token", "create", "--role", role)).stdout.trim();
-  hosts.startDaemon(1, ...flags);
-  await watch.until("m1 responds", 60_000, async () => (await watch.nodes(1)).length === 1);
-  for (const n of [2, 3])
-    hosts.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
-  await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
-  await watch.until("every daemon responds", 30_000, () => watch.allRespond());
+  await watch.startCluster({ flags });
 
   const pages = Array.from({ length: 3_000 }, (_, i) => [
     `html/${i % 50}/${i}`,

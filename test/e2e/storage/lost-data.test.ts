@@ -17,8 +17,7 @@ t.test(
   async (t) => {
     await using hosts = await TestHosts.start(2);
     const watch = new ClusterObserver(t, hosts, [1, 2], { socketPath });
-    const start = (number: number, ...args: readonly string[]) =>
-      hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+    const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
     const skein = async (...args: readonly string[]) => {
       const { status, stdout, stderr } = await watch.skein(1, ...args);
       if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);
@@ -40,16 +39,7 @@ t.test(
       });
     const onM2 = (line: string) => assert.equal(hosts.exec(2, ["sh", "-ec", line]).status, 0);
 
-    start(1);
-    await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
-    start(
-      2,
-      "--join",
-      `${hosts.address(1)}:7946`,
-      "--token",
-      (await skein("token", "create")).trim(),
-    );
-    await until("both are ready", () => watch.seesAllReady(1));
+    await watch.startCluster({ flags });
     const file = join(shortDirectory(t), "compose.yaml");
     const mounts = { db: "data:/data", files: `${path}:/data`, cache: "/data" };
     for (const placement of [{ "x-machines": ["m2"] }, {}]) {

@@ -54,7 +54,7 @@ export async function startPoolNode(t: Test) {
     whileOff();
     await hosts.start(1);
     hosts.startDaemon(1);
-    await until("the daemon responds", () => watch.seesAllReady(1));
+    await watch.untilReady();
   }
 
   await onHost(`docker run --name seed skein-test/web:1 sh -c 'mkdir /data; echo image > /data/rows; busybox chown -R 70:70 /data'

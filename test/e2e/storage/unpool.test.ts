@@ -1,10 +1,12 @@
 import t from "tap";
+import { dependentSteps } from "../steps.ts";
 import { skip, startPoolNode } from "./pool-node.ts";
 
 const timeout = 600_000;
 
 t.setTimeout(timeout);
-t.test("a volume enters and leaves pools", { skip, timeout, bail: true }, async (t) => {
+t.test("a volume enters and leaves pools", { skip, timeout }, async (t) => {
+  const step = dependentSteps(t, { timeout });
   const {
     directory,
     skein,
@@ -19,7 +21,7 @@ t.test("a volume enters and leaves pools", { skip, timeout, bail: true }, async 
   } = await startPoolNode(t);
   await deploy("shop", { "x-copies": 1 });
 
-  await t.test("a running volume leaves its pool with its current data", { timeout }, async (t) => {
+  await step("a running volume leaves its pool with its current data", async (t) => {
     await inTask("shop", "echo current > /data/rows");
     await t.rejects(skein("volume unpool shop_data --yes"), /would return to a pool/);
     await deploy("shop", {});
@@ -29,7 +31,7 @@ t.test("a volume enters and leaves pools", { skip, timeout, bail: true }, async 
     t.strictSame(await listVolumes(), ["shop_data used plain"]);
   });
 
-  await t.test("a declared size is there at once, or is refused", { timeout }, async (t) => {
+  await step("a declared size is there at once, or is refused", async (t) => {
     await t.rejects(deploy("shop", { "x-copies": { count: 1, size: "900000G" } }), /does not fit/);
     await deploy("shop", { "x-copies": { count: 1, size: "5G" } });
     t.equal(await readRows(), "current");
@@ -38,7 +40,7 @@ t.test("a volume enters and leaves pools", { skip, timeout, bail: true }, async 
     );
   });
 
-  await t.test("the volume of a project that is down leaves its pool", { timeout }, async (t) => {
+  await step("the volume of a project that is down leaves its pool", async (t) => {
     await inTask("shop", "echo last > /data/rows");
     await skein(`down -f ${directory}/shop.yaml`);
     await skein("volume unpool shop_data --yes");

@@ -15,18 +15,13 @@ const megabytes = Number(process.env["SKEIN_VOLUME_MB"] ?? 2_048);
 t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   await using hosts = await TestHosts.start(3);
   const watch = new ClusterObserver(t, hosts, [1, 2, 3], { socketPath });
-  const start = (number: number, ...args: readonly string[]) =>
-    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+  const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await watch.skein(2, ...args);
     if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);
     return stdout;
   };
   const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 90_000, test);
-  const allReady = () =>
-    until("all are ready", async () =>
-      (await Promise.all([1, 2, 3].map((from) => watch.seesAllReady(from)))).every(Boolean),
-    );
   const runsOn = (name: string, service = "db") =>
     until(`${service} runs on ${name}`, async () => {
       const tasks: TaskView[] = JSON.parse(await skein("ps", service, "--json"));
@@ -49,13 +44,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     });
   const copy = (via: number) => watch.skein(via, "volume", "copy", "big", "--to", "m3");
 
-  start(1);
-  await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
-  const token = (await watch.skein(1, "token", "create")).stdout.trim();
-  for (const number of [2, 3])
-    start(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
-  await until("all vote", async () => (await watch.voters(1)) === 3);
-  await allReady();
+  await watch.startCluster({ flags });
 
   hosts.docker(2, "volume", "create", "big");
   const file = join(shortDirectory(t), "compose.yaml");
@@ -90,7 +79,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
       t.match(stderr, "tasks restart on m2");
       await runsOn("m2");
       hosts.heal(3);
-      await allReady();
+      await watch.untilReady();
       await until("the partial copy is removed", async () => (await copies()).length === 1);
     },
   );
@@ -104,8 +93,8 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
       const { stderr } = await copying;
       t.match(stderr, /the cluster restarts .*shop\/db/, stderr);
       await runsOn("m2");
-      start(3);
-      await allReady();
+      hosts.startDaemon(3, ...flags);
+      await watch.untilReady();
       t.strictSame(await copies(), ["m2 used", "m3 incomplete"]);
     },
   );

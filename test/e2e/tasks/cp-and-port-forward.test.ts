@@ -11,6 +11,7 @@ import type { TaskView } from "../../../src/api/contract/index.ts";
 import { buildBareImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
 
 /** `cp` and `port-forward` through one daemon, for containers of another, on a real engine. */
 
@@ -38,8 +39,7 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => entryNode.remove());
   const one = cleanup.use(await OneNode.start(directory, "127.0.235.1"));
-  const token = (await one.node.skein("token", "create")).stdout.trim();
-  await entryNode.start({ seed: "127.0.235.1:7946", token });
+  await joinCluster([one.node], [entryNode]);
   const serve = `mkdir /www; hostname >/www/index.html; httpd -p 127.0.0.1:81 -h /www
     nc -ll -p 7 -e wc -c & exec httpd -f -p 80 -h /www`;
   const up = await one.up({

@@ -9,6 +9,7 @@ import type { TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
 
 /** `skein exec` through the CLI, with a real engine and two daemons. */
 
@@ -25,8 +26,7 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
     ...{ name: "n2", address: "127.0.72.2", directory: join(directory, "n2"), runtime: "docker" },
   });
   t.teardown(async () => await other.remove());
-  const token = (await node.skein("token", "create")).stdout.trim();
-  await other.start({ seed: "127.0.72.1:7946", token });
+  await joinCluster([node], [other]);
   const up = await one.up({
     near: { ...shell("exec sleep 1000"), deploy: pin("n1") },
     far: {

@@ -23,9 +23,8 @@ t.test("an engine with userns-remap and icc: false", { skip, timeout: 300_000 },
     engines: { 1: "docker-new" },
     dockerSettings: { 1: { ...classicStore, "userns-remap": "daemon", icc: false } },
   });
-  hosts.startDaemon(1);
   const watch = new ClusterObserver(t, hosts, [1]);
-  await watch.until("the daemon responds", 60_000, async () => (await watch.nodes(1)).length === 1);
+  await watch.startCluster();
   const directory = shortDirectory(t);
   mkdirSync(join(directory, "site"));
   for (const [name, text] of Object.entries({

@@ -56,8 +56,7 @@ t.test("the recipe for shipping logs", { skip, timeout: 480_000 }, async (t) => 
   };
 
   await startRsyslog(node, nodeConfig.replace("logs.example.com", hosts.address(server)));
-  hosts.startDaemon(node, "--runtime=docker");
-  await watch.until("the node is ready", 60_000, () => watch.seesAllReady(node));
+  await watch.startCluster({ flags: ["--runtime=docker"] });
   const web = { ...shortTimeouts, image, ...shell("echo from a service; sleep 3600") };
   const project = { name: "shop", services: { web } };
   const pod = {

@@ -12,9 +12,10 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { untilValue } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
-import { eventually } from "../metrics/pair.ts";
 import { shell, whyNoNode } from "../one-node.ts";
+import { startCluster } from "../process-cluster.ts";
 import { Tab } from "./tab.ts";
 
 /** The dashboard's main flows in a real browser, against two daemons with real containers. */
@@ -51,7 +52,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     const options = { name: `n${number}`, address: `127.0.222.${number}`, directory };
     return new DemoNode({ ...options, runtime: "docker", flags: ["--timing=wan"] });
   });
-  const [n1, n2] = nodes as [DemoNode, DemoNode];
+  const [n1] = nodes as [DemoNode, DemoNode];
   const opened = new AsyncDisposableStack();
   t.teardown(async () => {
     await opened.disposeAsync();
@@ -59,9 +60,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await n1.skein("down", "-n", "shop");
     for (const node of nodes) await node.remove();
   });
-  await n1.start(undefined);
-  const joinToken = (await n1.skein("token", "create")).stdout.trim();
-  await n2.start({ seed: `${n1.address}:7946`, token: joinToken });
+  await startCluster(nodes);
   const up = async (service: object, ...flags: readonly string[]) => {
     const file = join(directory, "compose.yaml");
     const services = { web: { image: testImage, stop_grace_period: "1s", ...service } };
@@ -141,7 +140,8 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     const alert = alerts.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
     await alert.waitFor();
     // The alert may change between the two reads while the restart continues.
-    const { words } = await eventually(
+    const { words } = await untilValue(
+      "skein status has the words of the alert",
       async () => ({
         words: await alert.locator(".cause, .remedy").allInnerTexts(),
         status: (await n1.skein("status")).stdout,
@@ -170,7 +170,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await tab.press("1");
     await waitUntilRunning(tab);
     // The restart may still have an old task beside the new ones.
-    const settled = await eventually(service, ({ running }) => running === 2);
+    const settled = await untilValue("two tasks run", service, ({ running }) => running === 2);
     t.match(settled, { running: 2, desired: 2 });
   });
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
+import { untilValue } from "../../until.ts";
 
 export const whyNoTmux = existsSync("/usr/bin/tmux") ? false : "needs Debian's tmux";
 
@@ -49,14 +49,8 @@ export class Tmux implements AsyncDisposable {
   }
 
   async until(what: string, test: (screen: string) => boolean | Promise<boolean>): Promise<string> {
-    const deadline = performance.now() + timeoutMs;
-    for (;;) {
-      const screen = await this.#run("capture-pane", "-p");
-      if (await test(screen)) return screen;
-      if (performance.now() > deadline)
-        throw new Error(`Timed out waiting until ${what}\n${screen}`);
-      await sleep(50);
-    }
+    const readScreen = () => this.#run("capture-pane", "-p");
+    return await untilValue(what, readScreen, test, { timeoutMs, pollMs: 50 });
   }
 
   /** Returns every terminal setting that a program may have changed. */

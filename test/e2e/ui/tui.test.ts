@@ -5,6 +5,8 @@ import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type { AlertView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
+import { joinCluster } from "../process-cluster.ts";
+import { dependentSteps } from "../steps.ts";
 import { Tmux, whyNoTmux } from "./tmux.ts";
 
 /** The terminal UI in a real terminal, connected to one node while the tasks run on another. */
@@ -19,7 +21,8 @@ function web(line: string) {
   return { web: { ...shell(line), deploy: { ...onOther, replicas: 2, update_config } } };
 }
 
-t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, async (t) => {
+t.test("the terminal UI on two nodes", { skip, timeout: 600_000 }, async (t) => {
+  const step = dependentSteps(t);
   const directory = shortDirectory(t);
   await using one = await OneNode.start(join(directory, "n1"), "127.0.215.1", flags);
   const { node } = one;
@@ -29,8 +32,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     flags,
   });
   t.teardown(async () => await other.remove());
-  const token = (await node.skein("token", "create")).stdout.trim();
-  await other.start({ seed: "127.0.215.1:7946", token });
+  await joinCluster([node], [other]);
   await using tmux = await Tmux.start(directory, node.socketPath);
   const before = await tmux.modes();
   await tmux.press("skein ui", "Enter");
@@ -38,7 +40,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   // Prints sequences that would clear the screen and set the title.
   const good = web("printf 'I am %s 注文\\033c\\033]2;mine\\007\\n' $(hostname); exec sleep 1000");
 
-  await t.test("explains a pending task like skein status, and fixes it", async (t) => {
+  await step("explains a pending task like skein status, and fixes it", async (t) => {
     await tmux.shows("n2 ready");
     await tmux.press(":n2", "Enter", "r");
     await tmux.shows("Command: skein node drain n2");
@@ -66,7 +68,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
   });
 
-  await t.test("logs of all replicas continue after their replacement", async (t) => {
+  await step("logs of all replicas continue after their replacement", async (t) => {
     const countSources = (screen: string) =>
       new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
     await tmux.press(":web", "Enter", "L");
@@ -88,7 +90,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     );
   });
 
-  await t.test("a shell on another node is resized, and the UI resumes afterwards", async (t) => {
+  await step("a shell on another node is resized, and the UI resumes afterwards", async (t) => {
     await tmux.press(":web.2", "Enter", "S");
     await tmux.shows(/Shell in kinds\/web\.2 on n2.*#\s*$/s);
     await tmux.press("while sleep 0.1; do stty size; done", "Enter");
@@ -102,7 +104,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     t.equal(screen.split("\n")[39]?.length, 132);
   });
 
-  await t.test("a bad update is rolled back after its diff is shown", async (t) => {
+  await step("a bad update is rolled back after its diff is shown", async (t) => {
     t.equal((await one.up(web("echo no database; exit 1"), "-d")).status, 0);
     await tmux.press("1");
     await tmux.shows(/kinds\/web .*u roll back.*\n.*The update to revision 3 is paused/);
@@ -116,7 +118,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     await tmux.shows(/^ {2}kinds\/web +■■ 2/m);
   });
 
-  await t.test("read-only mode opens the given screen and refuses changes", async (t) => {
+  await step("read-only mode opens the given screen and refuses changes", async (t) => {
     await tmux.press("q");
     await tmux.shows(/ready>\s*$/);
     await tmux.press("LC_ALL=C NO_COLOR=1 skein ui --read-only -n kinds tasks", "Enter");

@@ -54,31 +54,12 @@ export class Fleet {
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const fleet = new Fleet(t, hosts);
     for (const number of numbers) install(built, join(hosts.dataPath(number), "installed"));
-    hosts.startDaemon(1);
-    await fleet.watch.until(
-      "the first daemon responds",
-      60_000,
-      async () => (await fleet.watch.nodes(1)).length === 1,
-    );
-    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
-    for (const number of numbers.slice(1)) {
-      hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
-    }
-    await fleet.waitUntilHealthy();
+    await fleet.watch.startCluster();
     const file = join(fleet.#directory, "shop.yaml");
     writeFileSync(file, JSON.stringify(manifest));
     const { status, stderr } = await hosts.skein(1, "up", "-f", file);
     if (status !== 0) throw new Error(stderr);
     return fleet;
-  }
-
-  async waitUntilHealthy(): Promise<void> {
-    const { watch } = this;
-    await watch.until(
-      "all nodes are ready voters",
-      90_000,
-      async () => (await watch.seesAllReady(1)) && (await watch.voters(1)) === numbers.length,
-    );
   }
 
   /** Runs this checkout's `skein upgrade` on the real host, against the first node. */

@@ -102,7 +102,7 @@ t.test(
         stderr: new RegExp(String.raw`it stopped responding\. m\d is back on ${ownVersion}`),
       });
       await leaveHanging("SIGINT");
-      await fleet.waitUntilHealthy();
+      await fleet.watch.untilReady();
       await untilOnly(fleet, "installed");
     });
 
@@ -110,7 +110,7 @@ t.test(
     await hosts.kill(victim);
     await hosts.start(victim);
     hosts.startDaemon(victim);
-    await fleet.waitUntilHealthy();
+    await fleet.watch.untilReady();
     t.strictSame(await fleet.versions(), all(ownVersion), "also after a power loss");
     t.match(hosts.daemonLog(victim), /went down during verification/);
   },

@@ -4,7 +4,6 @@ import { spawn } from "node:child_process";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { setDefaultCACertificates } from "node:tls";
 import { inspect } from "node:util";
 import acme, { type Order } from "acme-client";
@@ -18,6 +17,7 @@ import { certificateCrypto as crypto } from "../../../src/features/certificates/
 import { formatCertificateId } from "../../../src/features/certificates/io/x509.ts";
 import type { Issuer } from "../../../src/features/certificates/types.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { until } from "../../until.ts";
 
 const program = process.env["SKEIN_TEST_PEBBLE"] ?? "/usr/bin/pebble";
 const address = "127.0.171.9";
@@ -48,22 +48,21 @@ async function startPebble(folder: string) {
   return spawn(program, flags, { cwd: folder, env, stdio: "ignore" });
 }
 
-async function untilDirectory() {
-  for (; ; await sleep(50, undefined, { signal })) {
-    const directory = await fetchDirectory(source, signal).catch(() => undefined);
-    if (directory !== undefined) return directory;
-  }
+function untilDirectory() {
+  return until("Pebble responds", () => fetchDirectory(source, signal).catch(() => undefined));
 }
 
 async function complete(issuer: Issuer, url: string): Promise<string> {
-  for (; ; await sleep(50, undefined, { signal })) {
+  const advance = async () => {
     const status = await issuer.status(url);
     if (status.kind === "valid") return status.chainPem;
     if (status.kind === "ready") await issuer.finalize(url, crypto.newKey());
     const challenge =
       status.kind === "pending" && status.challenges.find(({ type }) => type === "http-01");
     if (challenge && !challenge.isStarted) await issuer.start(challenge);
-  }
+    return undefined;
+  };
+  return await until(`the order ${url} is valid`, advance, { pollMs: 50, signal });
 }
 
 t.setTimeout(150_000);

@@ -17,6 +17,7 @@ import { presentDnsChallenge } from "../../../src/features/certificates/io/dns-h
 import { silentLogger } from "../../../src/lib/index.ts";
 import { readCodeBlocks } from "../../docs/code-blocks.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { until } from "../../until.ts";
 
 const timeout = 600_000;
 const signal = AbortSignal.timeout(timeout);
@@ -27,10 +28,6 @@ const secret = randomBytes(32).toString("base64");
 async function lookUp(name: string, type: string): Promise<readonly string[]> {
   const { stdout } = await promisify(execFile)("dig", ["+short", "@127.0.0.1", name, type]);
   return stdout.replaceAll('"', "").split("\n").filter(Boolean).sort();
-}
-
-async function until(isDone: () => Promise<unknown>): Promise<void> {
-  while (!(await isDone().catch(() => false))) await sleep(200, undefined, { signal });
 }
 
 /** Serves two zones. Nothing listens at the second name server of `lagging.example.com`. */
@@ -85,8 +82,11 @@ async function followRecipe(t: Test): Promise<void> {
   writeSettings(folder, secret);
   using _bind = startBind(folder);
   using _pebble = await startPebble(folder);
-  await until(async () => (await lookUp("example.com", "NS")).length > 0);
-  await until(() => fetchDirectory(issuerUrl, signal));
+  await until(
+    "BIND responds",
+    async () => (await lookUp("example.com", "NS").catch(() => [])).length > 0,
+  );
+  await until("Pebble responds", () => fetchDirectory(issuerUrl, signal).catch(() => undefined));
   const options = { signal, logger: silentLogger };
   const present = (answer: string, name = host) =>
     presentDnsChallenge(hook, { host: name, type: "dns-01", token: "", answer }, options);

@@ -23,6 +23,7 @@ import { chooseVersion } from "../../../src/features/upgrade/io/select-version.t
 import { VersionStore } from "../../../src/features/upgrade/io/version-store.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { until } from "../../until.ts";
 
 const manifest = (version: string, maxSupported = 3) =>
   JSON.stringify({ name: "skein", version, skein: { rules: maxSupported } });
@@ -112,7 +113,7 @@ t.test(
     const messages = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
     await offer("2", `${messages}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
     const launching = launch();
-    while (!existsSync(join(home, "ready"))) await sleep(5);
+    await until("the messages are sent", () => existsSync(join(home, "ready")), { pollMs: 5 });
     // Two event loop turns drain the pipe.
     await sleep(1).then(() => sleep(1));
     await clock.advance(27_000);

@@ -22,6 +22,7 @@ import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/pro
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
+import { until } from "../../../until.ts";
 import {
   collect,
   containerRequest,
@@ -150,7 +151,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
         (stat) => !stat.includes(") Z "),
         () => false,
       );
-    while (await isThere()) await systemClock.sleep(20, { signal });
+    await until("the process has exited", async () => !(await isThere()), { pollMs: 20 });
   };
 
   await t.test("executes a directory's run file with the command as arguments", async (t) => {

@@ -3,7 +3,7 @@
 import t from "tap";
 import { startRevisionCleanup } from "../../../../src/features/gitops/releases/io/abandoned-revisions.ts";
 import { listAbandoned } from "../../../../src/features/gitops/releases/revisions.ts";
-import { until } from "../../../e2e/process-cluster.ts";
+import { until } from "../../../until.ts";
 import { failureOf, needs } from "../render-harness.ts";
 import { configMap, deployment, hook, job, keptSecret, randomSecret } from "./charts.ts";
 import { startRelease } from "./release-harness.ts";

@@ -11,6 +11,7 @@ import type { Snapshot } from "../../../../src/features/replication/pool.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { listLoopDevices, whenDetached } from "../../../disk.ts";
 import { perTier } from "../../../tier.ts";
+import { until } from "../../../until.ts";
 import {
   createPrimary,
   createStandby,
@@ -173,8 +174,7 @@ t.test("a program ends with a daemon that is killed", { skip }, async (t) => {
   const program = `/proc/${Number(await once(daemon.stdout, "data"))}/exe`;
   t.ok(existsSync(program));
   daemon.kill("SIGKILL");
-  const signal = AbortSignal.timeout(20_000);
-  while (existsSync(program)) await sleep(20, undefined, { signal });
+  await until("the program has exited", () => !existsSync(program), { timeoutMs: 20_000 });
 });
 
 t.test("opening a pool undoes what a crash has interrupted", { skip }, async (t) => {
