@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { notLong } from "../../tier.ts";
+import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 
 const skip = notLong ?? (await whyNoNode());
@@ -14,8 +14,7 @@ t.test(
   "a project can be managed with compatibility aliases and their suggestions",
   { skip, timeout: 240_000 },
   async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "skein-aliases-"));
-    t.teardown(() => rmSync(directory, { recursive: true }));
+    const directory = shortDirectory(t);
     await using one = await OneNode.start(directory, "127.0.196.1");
     const service = {
       image: testImage,
