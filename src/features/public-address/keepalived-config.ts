@@ -23,13 +23,19 @@ export function toHostPrefix(address: string): string {
   return `${address}/${address.includes(":") ? 128 : 32}`;
 }
 
-export function renderConfig(settings: KeepalivedSettings, checkPath: string): string {
+type CheckPaths = {
+  /** Must contain no symbolic link, or keepalived 2.3 disables the check and runs without it. */
+  readonly bash: string;
+  readonly script: string;
+};
+
+export function renderConfig(settings: KeepalivedSettings, { bash, script }: CheckPaths): string {
   const { address, device, source, sourceDevice, priority } = settings;
   // Without a peer, keepalived would use multicast. This one keeps the advertisements on the host.
   const peers = settings.peers.length > 0 ? settings.peers : [address];
   const routerId = ipaddr.parse(address).toByteArray().at(-1) || 255;
   // Through bash, because /run is usually mounted noexec.
-  const check = `/bin/bash '${checkPath}'`;
+  const check = `${bash} '${script}'`;
   return `# Written by Skein, which overwrites any change.
 global_defs {
   vrrp_version 3

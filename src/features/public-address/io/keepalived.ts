@@ -1,7 +1,7 @@
 // Runs Skein's own instance of keepalived. It outlives the daemon, and shares no file with an
 // instance that the operator runs.
 
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { z } from "zod";
 import { type Abortable, codeOf, shellQuote } from "../../../lib/index.ts";
@@ -63,7 +63,7 @@ export class Keepalived {
     await this.stop(options);
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     writeFileAtomicSync(check, renderCheck(settings));
-    writeFileAtomicSync(config, renderConfig(settings, check));
+    writeFileAtomicSync(config, this.#renderConfig(settings));
     this.#recordApplied(settings);
     const modes = ["--vrrp", "--dont-fork", "--dont-respawn", "--log-console", "--no-syslog"];
     const run = ["keepalived", ...modes, "--use-file", config, "--pid", pid, "--vrrp_pid", vrrpPid];
@@ -91,7 +91,7 @@ export class Keepalived {
     const files = this.#files;
     const check = renderCheck(settings);
     if (check !== readIfExists(files.check)) writeFileAtomicSync(files.check, check);
-    const config = renderConfig(settings, files.check);
+    const config = this.#renderConfig(settings);
     if (config === this.applied?.config) return;
     writeFileAtomicSync(files.config, config);
     this.#signal(files.pid, "SIGHUP");
@@ -111,9 +111,14 @@ export class Keepalived {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
+  #renderConfig(settings: KeepalivedSettings): string {
+    // On most hosts, /bin is a symbolic link.
+    return renderConfig(settings, { bash: realpathSync("/bin/bash"), script: this.#files.check });
+  }
+
   #recordApplied(settings: KeepalivedSettings): void {
     const { address, source, peers } = settings;
-    const config = renderConfig(settings, this.#files.check);
+    const config = this.#renderConfig(settings);
     writeFileAtomicSync(this.#files.applied, JSON.stringify({ address, source, peers, config }));
   }
 
