@@ -16,6 +16,7 @@ import { gzipSync } from "node:zlib";
 import type { Test } from "tap";
 import { pack } from "tar-stream";
 import { stringify } from "yaml";
+import { requireKubeTool } from "../../../../scripts/kubernetes/tools.ts";
 import { bcrypt, password } from "../../../e2e/registry/private-registry.ts";
 
 export async function createDirectory(t: Test): Promise<string> {
@@ -92,7 +93,9 @@ export async function startChartRegistry(t: Test) {
       })
       .on("close", () => reject(new Error("the registry has exited")));
   });
-  await run("helm", "registry", "login", host, "--username=ann", `--password=${password}`);
+  // The oldest supported Helm, which may be on the PATH, cannot push over TLS to loopback.
+  const helm = requireKubeTool("helm");
+  await run(helm, "registry", "login", host, "--username=ann", `--password=${password}`);
   const repository = `oci://${host}/charts`;
   return {
     host,
@@ -101,10 +104,10 @@ export async function startChartRegistry(t: Test) {
     ca: readFileSync(caFile, "utf8"),
     login: { username: "ann", password },
     stop,
-    helm: async (...args: string[]) => (await run("helm", ...args)).stdout,
+    helm: async (...args: string[]) => (await run(helm, ...args)).stdout,
     async push(archive: Buffer) {
       writeFileSync(join(cwd, "chart.tgz"), archive);
-      await run("helm", "push", "chart.tgz", repository);
+      await run(helm, "push", "chart.tgz", repository);
     },
   };
 }

@@ -61,10 +61,11 @@ t.test(
     const cosign = (args: string) => promisify(execFile)("cosign", args.split(" "), { cwd, env });
     for (const name of ["ours", "theirs"])
       await cosign(`generate-key-pair --output-key-prefix=${name}`);
+    // cosign 2.5 lacks this flag, and signs in its own format instead of with a bundle.
+    const writesBundles = (await cosign("sign --help")).stdout.includes("--use-signing-config");
+    const offline = `${writesBundles ? "--use-signing-config=false " : ""}--tlog-upload=false`;
     const sign = (name: string) =>
-      cosign(
-        `sign --yes --key=${name}.key --use-signing-config=false --tlog-upload=false --allow-http-registry ${image}`,
-      );
+      cosign(`sign --yes --key=${name}.key ${offline} --allow-http-registry ${image}`);
     const settings = { keys: [readFileSync(join(cwd, "ours.pub"), "utf8")], identities: [] };
     const verify = (given?: Fault) => {
       fault = given;
@@ -79,10 +80,12 @@ t.test(
     t.match(await verify(), /^denied: .* by a signer/);
     await sign("ours");
     t.equal(await verify(), "allowed");
+    const lookup = writesBundles ? /referrers/ : /\.sig$/;
+    const manifests = writesBundles ? /manifests\/sha256:/ : lookup;
     const faults: Record<string, Fault> = {
-      "throttled referrers": { path: /referrers/, respond: refuse(429) },
-      "a dropped connection": { path: /referrers/, respond: (response) => response.destroy() },
-      "forbidden bundle manifests": { path: /manifests\/sha256:/, respond: refuse(403) },
+      "a throttled lookup": { path: lookup, respond: refuse(429) },
+      "a dropped connection": { path: lookup, respond: (response) => response.destroy() },
+      "forbidden signature manifests": { path: manifests, respond: refuse(403) },
       "unavailable blobs": { path: /blobs/, respond: refuse(503) },
       "truncated blobs": { path: /blobs/, respond: (response) => response.end("{") },
     };

@@ -9,6 +9,8 @@ const maxFaults = 100;
 const responseLine = /^[\d/]+ [\d:]+ <-- (.+?) (?:[A-Z]+ )?(https?:\/\/[^\s?]+)\S* \(/;
 /** How a registry says that it has no referrers API. */
 const unsupported = [400, 405, 406, 501];
+/** cosign lists a damaged download among the reasons why no signature in the old format matches. */
+const damagedDownload = /error verifying (?:size|sha256 checksum)|unexpected EOF|connection reset/;
 
 export class CosignLog {
   /** cosign's own explanation of its failure. */
@@ -33,6 +35,8 @@ export class CosignLog {
 
   #read(line: string): void {
     this.error = /^Error: (.*)/.exec(line)?.[1] ?? this.error;
+    const damage = this.error === undefined ? undefined : damagedDownload.exec(line)?.[0];
+    if (damage !== undefined) this.#faults.set(damage, `a signature cannot be read: ${damage}`);
     const [, result, url] = responseLine.exec(line) ?? [];
     // The first request only probes for TLS and authentication.
     if (url === undefined || url.endsWith("/v2/")) return;
