@@ -134,6 +134,6 @@ t.test("a rehearsal does not restore onto a file server", async (t) => {
 t.test("a restic that is too old opens no repository, and begins no restore", async (t) => {
   const { restic, restore } = await arrange(t);
   writeFileSync(`${restic.address}/restic`, "#!/bin/sh\necho restic 0.13.1");
-  await t.rejects(restic.repository.open(options), /0\.13 is too old/);
-  await t.rejects(restore("data"), /^On a, restic 0\.13 is too old/);
+  await t.rejects(restic.repository.open(options), /0\.13\.1 is too old/);
+  await t.rejects(restore("data"), /^On a, restic 0\.13\.1 is too old/);
 });

@@ -7,6 +7,7 @@ import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/inde
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
+import { isAtLeast } from "../../../lib/supported-versions.ts";
 import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
 import { type Credentials, parseCredentials, redactCredentials } from "../credentials.ts";
 import { BackupError } from "../errors.ts";
@@ -226,7 +227,8 @@ export class Repository {
 
   /** Writes a snapshot's entry into `target`, and compares the files with their checksums. */
   async restore(id: string, target: string, { signal }: Abortable): Promise<void> {
-    const hasSparse = (await resticVersion({ ...this.#options, signal })) >= 15;
+    const version = await resticVersion({ ...this.#options, signal });
+    const hasSparse = version !== undefined && isAtLeast(version, "0.15");
     const flags = ["--no-lock", "--verify", ...(hasSparse ? ["--sparse"] : [])];
     await this.#run(["restore", id, `--target=${target}`, ...flags], { signal });
     if (!hasSparse) await runProgram(["sh", "-c", digHoles, target], { signal });

@@ -8,10 +8,12 @@ import { hostname } from "node:os";
 import type { Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { type Abortable, abortOnDispose, type Clock, onAbort } from "../../../lib/index.ts";
+import { readProgramVersion } from "../../../lib/io/program-version.ts";
 import { findParentGuard, runProgram } from "../../../lib/io/run-program.ts";
 import { toolEnvironment } from "../../../lib/io/run-tool.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { lazy } from "../../../lib/lazy.ts";
+import { classifyVersion, supportedVersions } from "../../../lib/supported-versions.ts";
 
 type Program = { /** Default: `restic` on the PATH. */ readonly program?: string | undefined };
 
@@ -92,11 +94,9 @@ export async function findLinkGuard(paths: readonly string[], options: Abortable
   return (await output([...wrapper, "true"], options)) === undefined ? [] : wrapper;
 }
 
-/** 14 for restic 0.14, 100 for 1.0, and 0 if it is not installed. */
-export async function resticVersion(options: Abortable & Program): Promise<number> {
-  const line = await output([options.program ?? "restic", "version"], options);
-  const [, major = 0, minor = 0] = /^restic (\d+)\.(\d+)/.exec(line ?? "") ?? [];
-  return 100 * Number(major) + Number(minor);
+/** Undefined if restic is not installed. */
+export function resticVersion({ program, signal }: Abortable & Program) {
+  return readProgramVersion("restic", { path: program, signal });
 }
 
 /**
@@ -115,9 +115,10 @@ export async function findResticProblem(
   options: Abortable & Program,
 ): Promise<string | undefined> {
   const version = await resticVersion(options);
-  if (version === 0)
+  if (version === undefined)
     return "restic is not installed. Install it, as with `apt-get install restic`.";
-  if (version < 14) return `restic 0.${version} is too old. Install 0.14 or newer.`;
+  if (classifyVersion("restic", version) === "too_old")
+    return `restic ${version} is too old. Install ${supportedVersions.restic.oldest} or newer.`;
   if (address.startsWith("sftp:") && (await output(["ssh", "-V"], options)) === undefined)
     return "The SSH client is not installed. Install it, as with `apt-get install openssh-client`.";
   return undefined;

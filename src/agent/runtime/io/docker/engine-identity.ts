@@ -1,6 +1,7 @@
 // Identifies an engine from its `/version` response, and negotiates the API version.
 
 import { z } from "zod";
+import { isAtLeast } from "../../../../lib/supported-versions.ts";
 
 /** The newest API that Skein is tested with: that of Docker 28.5. */
 const preferredApiVersion = "1.51";
@@ -31,11 +32,4 @@ export function parseEngineIdentity(response: unknown): EngineIdentity {
   return Components?.some(({ Name }) => Name.startsWith("Podman"))
     ? { name: "podman", version: `Podman ${Version}`, apiVersion }
     : { name: "docker", version: Version, apiVersion };
-}
-
-/** Compares dotted version numbers. */
-export function isAtLeast(version: string, minimum: string): boolean {
-  const parts = version.split(".").map((part) => Number.parseInt(part, 10) || 0);
-  const differences = minimum.split(".").map((part, index) => (parts[index] ?? 0) - Number(part));
-  return (differences.find((each) => each !== 0) ?? 0) >= 0;
 }

@@ -14,6 +14,7 @@ import { fullDiskThreshold } from "../../../../model/state/onsets.ts";
 import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
 import { describeMtuBlackHole } from "../../../../node/report/mtu-watch.ts";
 import type { ProbeReport } from "../../network/io/task-prober.ts";
+import type { ProgramVersions } from "../program-versions.ts";
 import { findClosedPorts, type PortProbe } from "../published-ports.ts";
 import { findDiscoveryProblems, toDiscoveryView } from "./discovery-findings.ts";
 
@@ -33,6 +34,7 @@ export type NodeCheckResult = {
   readonly warningReasons?: readonly NodeWarning["reason"][] | undefined;
   /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
+  readonly programs?: ProgramVersions | undefined;
   readonly names?: ProbeReport | undefined;
   readonly portProbe?: PortProbe | undefined;
   readonly links: readonly {

@@ -4,6 +4,7 @@ import { z } from "zod";
 import type { DoctorView } from "../../../../api/contract/index.ts";
 import { deadline, raceAbort } from "../../../../lib/async.ts";
 import { type Abortable, messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
+import { hostPrograms, readProgramVersion } from "../../../../lib/io/program-version.ts";
 import {
   isLegacyTunnelTimeout,
   parseLegacyWarning,
@@ -27,6 +28,7 @@ import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type ProbeReport, probeReportSchema } from "../../network/io/task-prober.ts";
+import { findUnsupportedPrograms, type ProgramVersions } from "../program-versions.ts";
 import { portProbeSchema, probePublishedPorts } from "../published-ports.ts";
 import { type CheckedNode, diagnose, type NodeCheckResult } from "./diagnose.ts";
 
@@ -38,6 +40,7 @@ const maxLeftovers = 20;
 const maxTextLength = 500;
 const pingTimeoutMs = 4_000;
 const engineTimeoutMs = 3_000;
+const versionTimeoutMs = 5_000;
 const storageTimeoutMs = 5_000;
 /** Covers all of a node's checks, which run concurrently. */
 const checkTimeoutMs = 8_000;
@@ -61,6 +64,8 @@ const checkResultSchema = z.object({
   /** Parallel to `warnings`. Not sent by 0.2. */
   warningReasons: z.array(nodeWarningSchema.shape.reason).max(maxWarnings).optional(),
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
+  /** Not sent by 0.4. */
+  programs: z.record(z.string().max(64), z.string().max(64)).optional(),
   /** The service discovery check. Not sent by older nodes. */
   names: probeReportSchema.optional(),
   /** Not sent by 0.2. */
@@ -140,12 +145,17 @@ export class Doctor {
     const nodes = [...state.get().nodes.values()].sort((a, b) => compareText(a.name, b.name));
     const checked = await Promise.all(nodes.map((node) => this.#checkNode(node, signal)));
     signal.throwIfAborted();
-    return diagnose(
+    const view = diagnose(
       checked.map((each) =>
         "result" in each ? { ...each, result: normalizeResult(each.result, audience) } : each,
       ),
       self,
     );
+    const installed = checked.flatMap((each) =>
+      "result" in each ? { name: each.node.name, programs: each.result.programs ?? {} } : [],
+    );
+    const unsupported = findUnsupportedPrograms(installed, state.get());
+    return { ...view, findings: [...view.findings, ...unsupported] };
   }
 
   async #checkNode(node: ClusterNode, signal: AbortSignal): Promise<CheckedNode> {
@@ -165,23 +175,35 @@ export class Doctor {
       const others = [...state.get().nodes.values()]
         .filter(({ id }) => id !== self)
         .slice(0, maxLinks);
-      const [engine, leftovers, disk, diskSyncMs, forwards, names, links, portProbe, storage] =
-        await Promise.all([
-          this.#checkEngine(signal),
-          this.#findLeftovers(signal),
-          readDiskSpace(dataDirectory),
-          measureSync(dataDirectory),
-          forwardsPackets(),
-          this.#options.checkDiscovery(signal),
-          Promise.all(others.map((other) => this.#checkLink(other, signal))),
-          this.#probePublishedPorts(signal),
-          this.#checkStorage(signal),
-          this.#options.refreshWarnings({ signal }),
-        ]);
+      const [
+        engine,
+        leftovers,
+        disk,
+        diskSyncMs,
+        forwards,
+        names,
+        links,
+        portProbe,
+        storage,
+        programs,
+      ] = await Promise.all([
+        this.#checkEngine(signal),
+        this.#findLeftovers(signal),
+        readDiskSpace(dataDirectory),
+        measureSync(dataDirectory),
+        forwardsPackets(),
+        this.#options.checkDiscovery(signal),
+        Promise.all(others.map((other) => this.#checkLink(other, signal))),
+        this.#probePublishedPorts(signal),
+        this.#checkStorage(signal),
+        this.#readProgramVersions(signal),
+        this.#options.refreshWarnings({ signal }),
+      ]);
       const reported = [...storage, ...warnings()].slice(0, maxWarnings);
       return {
         version,
         ...engine,
+        programs: { ...engine.programs, ...programs },
         leftovers,
         diskSyncMs: diskSyncMs ?? null,
         diskFreeBytes: disk?.freeBytes ?? null,
@@ -203,15 +225,30 @@ export class Doctor {
 
   async #checkEngine(
     signal: AbortSignal,
-  ): Promise<Pick<NodeCheckResult, "engine" | "engineError">> {
+  ): Promise<Pick<NodeCheckResult, "engine" | "engineError" | "programs">> {
     try {
       using limit = deadline(this.#options.clock, { timeoutMs: engineTimeoutMs, signal });
       const { kind, version, apiVersion } = await this.#options.runtime.info(limit);
       const api = apiVersion === undefined ? "" : ` (API ${apiVersion})`;
-      return { engine: formatRuntime(kind, version) + api, engineError: null };
+      const engine = formatRuntime(kind, version);
+      const [, name, number] = /^(docker|podman) (\d+\.\d+(?:\.\d+)?)/.exec(engine) ?? [];
+      const programs = name && number ? { [name]: number } : {};
+      return { engine: engine + api, engineError: null, programs };
     } catch (error) {
       return { engine: "", engineError: messageOf(error).slice(0, 2_000) };
     }
+  }
+
+  /** Leaves out a program that is missing or does not answer in time. */
+  async #readProgramVersions(signal: AbortSignal): Promise<ProgramVersions> {
+    using limit = deadline(this.#options.clock, { timeoutMs: versionTimeoutMs, signal });
+    const versions: Record<string, string> = {};
+    // One at a time, so that the load does not distort the node's other measurements.
+    for (const program of hostPrograms) {
+      const version = await readProgramVersion(program, limit).catch(() => undefined);
+      if (version !== undefined) versions[program] = version;
+    }
+    return versions;
   }
 
   async #findLeftovers(signal: AbortSignal): Promise<readonly string[]> {

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import { createMemoryFile } from "../../../../lib/io/memory-file.ts";
+import { readProgramVersion } from "../../../../lib/io/program-version.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
 import type { SignatureSettings } from "../../../../model/state/automation/image-checks.ts";
 import type { Verdict } from "../image-check.ts";
@@ -99,6 +100,6 @@ async function readResult(
 
 /** These versions download Sigstore's trusted root even to verify with a key. */
 export async function findOnlineOnlyVersion({ signal }: Abortable): Promise<string | undefined> {
-  const output = await runProgram(["cosign", "version"], { signal });
-  return /^GitVersion:\s+v?(3\.0\.[0-3])\b/m.exec(output)?.[1];
+  const version = await readProgramVersion("cosign", { signal });
+  return version !== undefined && /^3\.0\.[0-3]$/.test(version) ? version : undefined;
 }

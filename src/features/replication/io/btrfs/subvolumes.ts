@@ -3,6 +3,7 @@
 import { lstat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Abortable, codeOf } from "../../../../lib/index.ts";
+import { supportedVersions } from "../../../../lib/supported-versions.ts";
 import { run } from "./tools.ts";
 
 /** The inode number of every subvolume's top directory. */
@@ -23,7 +24,10 @@ export async function inspectSubvolume(path: string, options: Abortable): Promis
   const field = (name: string) => {
     const value = new RegExp(`^\\s+${name}:\\s+(\\S+)`, "m").exec(output)?.[1];
     if (value !== undefined) return value;
-    throw new Error(`btrfs shows no "${name}" for ${path}. Install btrfs-progs 6.2 or newer.`);
+    const { oldest } = supportedVersions["btrfs-progs"];
+    throw new Error(
+      `btrfs shows no "${name}" for ${path}. Install btrfs-progs ${oldest} or newer.`,
+    );
   };
   return {
     uuid: field("UUID"),

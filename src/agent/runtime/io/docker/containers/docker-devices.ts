@@ -1,12 +1,12 @@
 // Discovers an engine's GPUs, CDI devices and generic resources, and builds device requests.
 
 import { z } from "zod";
+import { isAtLeast } from "../../../../../lib/supported-versions.ts";
 import {
   type NodeDevices,
   sumResources,
   type TaskTemplate,
 } from "../../../../../model/spec/index.ts";
-import { isAtLeast } from "../engine-identity.ts";
 import { isOnPath } from "../engine-socket.ts";
 
 const infoSchema = z.object({

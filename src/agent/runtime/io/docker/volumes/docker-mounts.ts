@@ -2,10 +2,10 @@
 
 import type { HostConfig, MountSettings } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
+import { isAtLeast } from "../../../../../lib/supported-versions.ts";
 import { formatTmpfsOptions, type MountSpec } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
-import { isAtLeast } from "../engine-identity.ts";
 import type { AnonymousVolume } from "./anonymous-volumes.ts";
 
 /** Mount features that need a recent engine, newest first. `api` is the minor API version. */
