@@ -1,18 +1,23 @@
 // The programs beyond Debian's that the tests of off-site backups use.
 
-import { realpathSync } from "node:fs";
 import { findProgram } from "../src/lib/io/find-program.ts";
+import { hasVersionedTools, versionEnds, versionedToolPath } from "./versioned-tools.ts";
 
 export const backupToolsPrefix = "/var/cache/skein-test/backups";
 
-/** Every version of a program that is on the PATH, or that `setup:test` installed. */
-export function findBackupTools(name: "restic" | "weed"): readonly string[] {
-  const folders = [...(process.env["PATH"] ?? "").split(":"), `${backupToolsPrefix}/bin`];
-  const paths = folders.flatMap((folder) => findProgram(name, folder) ?? []);
-  return [...new Set(paths.map((path) => realpathSync(path)))];
+/** The oldest and the newest supported restic, or else the one on the PATH, if any. */
+export function findResticPrograms(): readonly string[] {
+  if (versionEnds.every(hasVersionedTools))
+    return versionEnds.map((end) => versionedToolPath(end, "restic"));
+  const installed = findProgram("restic");
+  return installed === undefined ? [] : [installed];
 }
 
-/** The conda-forge packages of an S3 server and a current restic. */
+/** SeaweedFS, from the PATH or from `setup:test`. */
+export function findS3Server(): string | undefined {
+  return findProgram("weed", `${process.env["PATH"]}:${backupToolsPrefix}/bin`);
+}
+
 export function findMissingBackupPackages(): string[] {
-  return findBackupTools("weed").length > 0 ? [] : ["seaweedfs=4.18", "restic>=0.18"];
+  return findS3Server() === undefined ? ["seaweedfs=4.18"] : [];
 }

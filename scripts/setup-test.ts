@@ -7,11 +7,12 @@ import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts"
 import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
-import { findMissingKubePackages, helm3Prefix, installCondaPackages } from "./kubernetes/tools.ts";
+import { findMissingKubePackages, installCondaPackages } from "./kubernetes/tools.ts";
 import { findMissingReleasePackages, releaseToolsPrefix } from "./release/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
+import { hasVersionedTools, installVersionedTools, versionEnds } from "./versioned-tools.ts";
 import { buildVmImage, canBuildVmImage, vmImageDirectory } from "./vm/image.ts";
 
 /**
@@ -67,25 +68,26 @@ try {
   const kubernetes = isFull ? findMissingKubePackages() : [];
   const backups = isFull ? findMissingBackupPackages() : [];
   const delivery = isFull ? findMissingDeliveryPackages() : [];
-  const helm3 = isFull && !existsSync(`${helm3Prefix}/bin/helm`) ? ["kubernetes-helm=3"] : [];
   const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
   const release = isFull ? findMissingReleasePackages() : [];
-  const conda = [...kubernetes, ...helm3, ...backups, ...delivery, ...authenticator, ...release];
+  const conda = [...kubernetes, ...backups, ...delivery, ...authenticator, ...release];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
+  const ends = isFull ? versionEnds.filter((end) => !hasVersionedTools(end)) : [];
+  if (ends.length > 0) console.log(`Supported versions of programs to unpack: ${ends.join(" ")}`);
   const lacksVmImage = tier === "long" && canBuildVmImage && !existsSync(vmImageDirectory);
   if (lacksVmImage) console.log(`Virtual machine image to build: ${vmImageDirectory}`);
   if (values.yes) {
     if (missing.length > 0) await install(missing);
     for (const engine of engines) await unpackEngine(engine);
     if (kubernetes.length > 0) await installCondaPackages(kubernetes);
-    if (helm3.length > 0) await installCondaPackages(helm3, helm3Prefix);
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
     if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
     if (release.length > 0) await installCondaPackages(release, releaseToolsPrefix);
+    for (const end of ends) await installVersionedTools(end);
     if (lacksVmImage) await buildVmImage();
-  } else if (lacksVmImage || missing.length + engines.length + conda.length > 0) {
+  } else if (lacksVmImage || missing.length + engines.length + conda.length + ends.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
   }
 } catch (error) {

@@ -86,5 +86,14 @@ export function longPackagesMissing(): string | undefined {
   return missing.length === 0 ? undefined : `needs Debian's ${missing.join(", ")}`;
 }
 
+/** Why the Debian test hosts cannot be built here; undefined when they can. */
+export function debianHostPackagesMissing(): string | undefined {
+  const builders = findMissingPackages("long").filter(
+    (name) => name === "mmdebstrap" || name === "dpkg-dev",
+  );
+  const missing = [...findMissingPackages("full"), ...builders];
+  return missing.length === 0 ? undefined : `needs Debian's ${missing.join(", ")}`;
+}
+
 /** An sshd option. Without it, Bash runs the user's `.bashrc` before each remote command. */
 export const sshdWithoutHome = "SetEnv=HOME=/nonexistent";

@@ -1,4 +1,4 @@
-// Unpacks an engine from a newer Debian suite into a directory, without installing anything.
+// Unpacks the packages of a Debian suite into a directory, without installing anything.
 
 import { execFile } from "node:child_process";
 import { globSync, mkdirSync, mkdtempDisposableSync, renameSync, writeFileSync } from "node:fs";
@@ -9,17 +9,25 @@ import { engineDirectory, enginePackages, type TestEngine } from "./engines.ts";
 
 const execute = promisify(execFile);
 
-/** Debian 14. Its versions change until it is released, so no test may expect a particular one. */
-const suite = "forky";
+/** Debian 12, 13 and 14. The versions of forky change until it is released. */
+type DebianSuite = "bookworm" | "trixie" | "forky";
+
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
-/** The engine's directory appears only when it is complete. */
 export async function unpackEngine(engine: TestEngine): Promise<void> {
-  const target = engineDirectory(engine);
+  // The host's `getent` and `ldconfig` work only with the host's libc.
+  await unpackPackages("forky", [...enginePackages[engine], "libc-bin"], engineDirectory(engine));
+}
+
+/** Includes all their dependencies. The directory `target` appears only when it is complete. */
+export async function unpackPackages(
+  suite: DebianSuite,
+  packages: readonly string[],
+  target: string,
+): Promise<void> {
   mkdirSync(dirname(target), { recursive: true });
   using scratch = mkdtempDisposableSync(`${target}-`);
-  // The host's `getent` and `ldconfig` work only with the host's libc.
-  const archives = (await download([...enginePackages[engine], "libc-bin"], scratch.path)).values();
+  const archives = (await download(suite, packages, scratch.path)).values();
   const files = join(scratch.path, "files");
   mkdirSync(files);
   const extract = async () => {
@@ -30,7 +38,11 @@ export async function unpackEngine(engine: TestEngine): Promise<void> {
 }
 
 /** apt gets an empty state in `directory`, so it downloads every dependency too. */
-async function download(packages: readonly string[], directory: string): Promise<string[]> {
+async function download(
+  suite: DebianSuite,
+  packages: readonly string[],
+  directory: string,
+): Promise<string[]> {
   const sources = join(directory, "sources.list");
   writeFileSync(sources, `deb [signed-by=${keyring}] ${await findMirror()} ${suite} main\n`);
   for (const each of ["lists", "archives"])

@@ -5,7 +5,6 @@ import { findProgram } from "../../src/lib/io/find-program.ts";
 import { run } from "../run.ts";
 
 export const kubeToolsPrefix = "/var/cache/skein-test/kubernetes";
-export const helm3Prefix = "/var/cache/skein-test/helm3";
 
 /** The conda-forge packages, and their programs. */
 const packages = {

@@ -1,13 +1,13 @@
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { findBackupTools } from "../../../scripts/backup-tools.ts";
+import { findResticPrograms } from "../../../scripts/backup-tools.ts";
 import { capture, DemoNode } from "../../../scripts/demo/cluster.ts";
 import { skein } from "../../../scripts/run.ts";
 import { shortDirectory } from "../directory.ts";
 import { startCluster } from "../process-cluster.ts";
 
-const skip = findBackupTools("restic").length === 0 && "needs restic";
+const skip = findResticPrograms().length === 0 && "needs restic";
 
 t.test(
   "a second cluster restores an earlier state while the original runs",

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import t, { type Test } from "tap";
-import { findBackupTools } from "../../../scripts/backup-tools.ts";
+import { findResticPrograms } from "../../../scripts/backup-tools.ts";
 import { Repository } from "../../../src/features/backups/io/repository.ts";
 import { checkRepositoryDirectory } from "../../../src/features/backups/io/repository-directory.ts";
 import { findResticProblem } from "../../../src/features/backups/io/restic.ts";
@@ -24,7 +24,7 @@ import { s3Unavailable, sftpUnavailable, startS3, startSftp } from "./servers.ts
 
 const timeout = 1_200_000;
 t.setTimeout(timeout);
-const programs = findBackupTools("restic");
+const programs = findResticPrograms();
 const skip = (programs.length === 0 || process.getuid?.() !== 0) && "needs restic and root";
 const options = { signal: new AbortController().signal };
 const labels = { host: "shop_data", tags: { note: "a,b=c&d" }, atMs: 1_700_000_000_123 };

@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import type { Test } from "tap";
-import { findBackupTools } from "../../../scripts/backup-tools.ts";
+import { findS3Server } from "../../../scripts/backup-tools.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { freePort } from "../../proxy/fixtures/harness.ts";
 
-const [weed] = findBackupTools("weed");
+const weed = findS3Server();
 const sshd = "/usr/sbin/sshd";
 const passwordLine = "RESTIC_PASSWORD=correct-horse";
 

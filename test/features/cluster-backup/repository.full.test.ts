@@ -1,7 +1,7 @@
 import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { findBackupTools } from "../../../scripts/backup-tools.ts";
+import { findResticPrograms } from "../../../scripts/backup-tools.ts";
 import { Repository } from "../../../src/features/backups/io/repository.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
 import { prepareVolumes } from "../../../src/features/cluster-backup/io/rebuild/prepare-volumes.ts";
@@ -16,7 +16,7 @@ import { parseValid } from "../../compose/parse.ts";
 import { spec, status } from "./fixtures.ts";
 
 const options = { signal: new AbortController().signal, note: () => undefined };
-const programs = findBackupTools("restic");
+const programs = findResticPrograms();
 
 t.test(
   "a state in a real repository",

@@ -1,0 +1,4 @@
+import t from "tap";
+import { testPrograms } from "./focused-cases.ts";
+
+testPrograms(t, "oldest");
