@@ -1,20 +1,23 @@
-// Debian test hosts: containers that boot systemd and run their own Docker engine.
+// Debian 13 test hosts: containers that boot systemd and run their own Docker engine.
 
 import { execFile } from "node:child_process";
 import { randomInt, randomUUID } from "node:crypto";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import manifest from "../../package.json" with { type: "json" };
 import { root } from "../../scripts/run.ts";
+import type { NodeView } from "../../src/api/contract/index.ts";
+import { describeOnTimeout, formatLogTail, until } from "../until.ts";
 import { buildImage } from "./images/build.ts";
+import { untilMembersReady } from "./readiness.ts";
 
-const basePackages = "systemd-sysv,dbus,docker.io,sudo,iproute2,procps,curl,busybox-static";
+const basePackages =
+  "systemd-sysv,dbus,docker.io,docker-cli,docker-buildx,sudo,iproute2,procps,curl,busybox-static";
 const variants = {
-  npm: { image: "skein-test/debian:2", packages: `${basePackages},libatomic1,nftables,nodejs,npm` },
-  server: { image: "skein-test/debian-server:2", packages: `${basePackages},openssh-server` },
+  npm: { image: "skein-test/debian:3", packages: `${basePackages},libatomic1,nftables,nodejs,npm` },
+  server: { image: "skein-test/debian-server:3", packages: `${basePackages},openssh-server` },
 };
 /** What `apt-get install` finds on a host, which has no internet access. */
 const offlinePackages = "btrfs-progs git keepalived libatomic1 nftables restic";
@@ -48,7 +51,8 @@ const boot = `
   mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
   [ -e /etc/machine-id.own ] || tr -d - </run/boot_id | tee /etc/machine-id >/etc/machine-id.own
   mount --make-rshared /
-  exec /sbin/init`;
+  # Without this argument, systemd refuses to boot if the real host has cgroup v1.
+  exec /sbin/init SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1`;
 
 const provision = `
   apt-get update
@@ -60,10 +64,18 @@ const provision = `
   echo 'trap exit TERM; busybox httpd -f -h /www & wait' >serve
   tar c . | docker import --change 'CMD ["sh", "/serve"]' - hello:1`;
 
+/** Each probe starts a process on the host. */
+const pollMs = 500;
+
 export type Outcome = { readonly status: number; readonly stdout: string; readonly stderr: string };
 
 async function run(program: string, ...args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(program, args, { maxBuffer: 64 << 20 })).stdout.trim();
+}
+
+/** The command that sends a GET request to the host's daemon. It starts faster than the CLI. */
+export function queryApi(path: string): string {
+  return `curl -fsS --unix-socket /run/skein/skein.sock http://localhost${path}`;
 }
 
 /** Creates clean Debian hosts on an internal network, and removes both on disposal. */
@@ -105,7 +117,8 @@ export class DebianHosts implements AsyncDisposable {
     this.#resources.defer(
       async () => void (await run("docker", "rm", "--force", "--volumes", name)),
     );
-    const host = new DebianHost(name, address);
+    const host = new DebianHost(hostname, name, address);
+    this.#resources.defer(describeOnTimeout(() => host.describeJournal()));
     if (cache !== undefined) await host.copy(cache, "/root/.npm");
     await host.reboot();
     await host.must(provision);
@@ -167,7 +180,7 @@ export class DebianHosts implements AsyncDisposable {
       await using directory = await mkdtempDisposable(join(tmpdir(), "skein-debian-"));
       const archive = join(directory.path, "root.tar");
       const contents = [`--include=${packages}`, `--customize-hook=${createRepository}`];
-      await run("mmdebstrap", "--variant=apt", ...contents, "bookworm", archive);
+      await run("mmdebstrap", "--variant=apt", ...contents, "trixie", archive);
       await run("docker", "import", archive, image);
     }
     const subnet = `--subnet=${this.#subnet}.0/24`;
@@ -185,13 +198,25 @@ export class DebianHosts implements AsyncDisposable {
   }
 }
 
+/** Installs the service on hosts that have the `skein` command, and waits until all are ready. */
+export async function startCluster(hosts: readonly [DebianHost, ...DebianHost[]]): Promise<void> {
+  const [first, ...others] = hosts;
+  await first.must("skein install");
+  const token = await first.must("skein token create");
+  for (const host of others)
+    await host.must(`skein install --join ${first.address} --token ${token}`);
+  await untilMembersReady(hosts, { pollMs });
+}
+
 /** A container whose first process is systemd. */
 export class DebianHost {
+  readonly name: string;
   readonly container: string;
   /** Stays the same across reboots. */
   readonly address: string;
 
-  constructor(container: string, address: string) {
+  constructor(name: string, container: string, address: string) {
+    this.name = name;
     this.address = address;
     this.container = container;
   }
@@ -212,9 +237,27 @@ export class DebianHost {
     return stdout.trim();
   }
 
-  /** Repeats a command until it succeeds, for at most two minutes. */
+  /** Repeats a command until it succeeds, and returns its output. A timeout shows the journals. */
   async eventually(command: string): Promise<string> {
-    return await this.must(`until ${command}; do [ $SECONDS -lt 120 ]; sleep 0.5; done`);
+    let last: Outcome = { status: -1, stdout: "", stderr: "" };
+    const succeeds = async () => {
+      last = await this.shell(command);
+      return last.status === 0;
+    };
+    const describe = () => `status ${last.status}\n${last.stdout}${last.stderr}`;
+    await until(`${command} on ${this.name}`, succeeds, { pollMs, describe });
+    return last.stdout.trim();
+  }
+
+  async describeJournal(): Promise<string> {
+    const { stdout, stderr } = await this.shell("journalctl --merge --lines=40 --no-hostname");
+    return formatLogTail(this.name, stdout + stderr);
+  }
+
+  /** Empty while the daemon does not answer. */
+  async listNodes(): Promise<readonly NodeView[]> {
+    const { status, stdout } = await this.shell(queryApi("/v1/nodes"));
+    return status === 0 ? JSON.parse(stdout) : [];
   }
 
   async copy(from: string, to: string): Promise<void> {
@@ -240,8 +283,8 @@ export class DebianHost {
     const before = await startTime();
     // The shutdown may kill the command, so its status means nothing.
     await this.shell("reboot");
-    const signal = AbortSignal.timeout(300_000);
-    while ((await startTime()) === before) await sleep(500, undefined, { signal });
+    const hasRestarted = async () => (await startTime()) !== before;
+    await until(`${this.name} restarts`, hasRestarted, { timeoutMs: 300_000, pollMs });
     await this.eventually("systemctl is-active --quiet multi-user.target");
   }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import manifest from "../../../package.json" with { type: "json" };
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { AlertView, StatusView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianHost, DebianHosts } from "../debian-host.ts";
@@ -10,7 +10,7 @@ import { build, pack } from "../upgrade/packages.ts";
 
 /** Faults whose remedies need a full host, with systemd and its own container engine. */
 
-const skip = notLong ?? longPackagesMissing() ?? false;
+const skip = notLong ?? debianHostPackagesMissing() ?? false;
 
 /** Puts the data of the engine and the daemon on one small disk. */
 const install = `

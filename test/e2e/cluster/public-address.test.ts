@@ -113,8 +113,8 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
       () => holders().length === 1 && holder() !== before && answers(),
     );
   // One node has a specific listen address, which does not cover the floating one.
-  const startDaemon = (number: number, ...flags: string[]) =>
-    hosts.startDaemon(number, ...(number === 2 ? ["--listen", hosts.address(2)] : []), ...flags);
+  const listenFlags = (number: number) => (number === 2 ? ["--listen", hosts.address(2)] : []);
+  const startDaemon = (number: number) => hosts.startDaemon(number, ...listenFlags(number));
   const powerOff = async (number: number) => {
     running.delete(number);
     await hosts.kill(number);
@@ -129,9 +129,7 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
     shell(number, `kill -${signal} ${pid}`);
   };
 
-  startDaemon(1);
-  await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
-  const token = (await must(1, "token", "create")).trim();
+  await watch.startCluster({ members: [1], flags: listenFlags });
 
   await step("a mistyped address is refused", async (t) => {
     for (const [typo, reason] of [
@@ -146,11 +144,7 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
 
   await step("neither joining nodes, firewalls nor a daemon restart move it", async (t) => {
     t.match(await must(1, "node", "address", "set", address), `m1 holds ${address}`);
-    for (const number of [2, 3]) startDaemon(number, "--join", hosts.address(1), "--token", token);
-    await until(
-      "three voters",
-      async () => (await watch.seesAllReady(3)) && (await watch.voters(2)) === 3,
-    );
+    await watch.joinCluster([1], [2, 3], { flags: listenFlags });
     for (const number of numbers) {
       await must(number, "firewall", "enable");
       await must(number, "firewall", "confirm");

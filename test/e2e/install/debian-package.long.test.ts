@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import t, { type Test } from "tap";
 import { buildDebianPackage } from "../../../scripts/debian-package.ts";
 import { root } from "../../../scripts/run.ts";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
@@ -12,7 +12,7 @@ import { ownVersion, pack } from "../upgrade/packages.ts";
 
 /** The Debian package and `ssh://` hosts, on Debian hosts with systemd and sshd but without Node. */
 
-const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
+const options = { skip: notLong ?? debianHostPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
 
 const architecture = process.arch === "arm64" ? "arm64" : "amd64";

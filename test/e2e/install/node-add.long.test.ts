@@ -1,5 +1,5 @@
 import t from "tap";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { NodeView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
@@ -9,7 +9,7 @@ import { addWorkstation, grantLogin, notAmd64 } from "./workstation.ts";
 
 /** `skein node add` with real sshd, sudo, apt and systemd, on servers that each make it harder. */
 
-const options = { skip: notLong ?? longPackagesMissing() ?? notAmd64, timeout: 1_800_000 };
+const options = { skip: notLong ?? debianHostPackagesMissing() ?? notAmd64, timeout: 1_800_000 };
 t.setTimeout(options.timeout);
 
 const password = "two words";
@@ -87,7 +87,7 @@ t.test("node add", options, async (t) => {
       const first = run(
         `exec setsid -w sh -c 'echo $$ >pid; exec skein node add ssh://root@a ssh://bob@b ${fixes}'`,
       );
-      await Promise.race([first, a.must("until [ -e /usr/local/lib/skein ]; do sleep 0.2; done")]);
+      await Promise.race([first, a.eventually("[ -e /usr/local/lib/skein ]")]);
       await run(
         "kill -KILL -- -$(cat pid); for socket in /tmp/skein-ssh-*/socket; do ssh -S $socket -O exit a; done",
       );

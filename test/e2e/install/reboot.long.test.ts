@@ -2,22 +2,22 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
-import { buildDebianPackage, npmPack } from "../../../scripts/debian-package.ts";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { formatSeconds } from "../../../src/lib/units.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-host.ts";
+import { until } from "../../until.ts";
+import { type DebianHost, DebianHosts, queryApi, startCluster } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { databaseImage, skip as poolsUnavailable } from "../replication/cluster.ts";
 import { checks, findMissing } from "../replication/databases.ts";
 import type { Sample } from "../test-hosts.ts";
 import { OutsideClients, webPort } from "./reboot-clients.ts";
+import { findOrBuildPackage } from "./workstation.ts";
 
 const timeout = 1_800_000;
 t.setTimeout(timeout);
-const skip = notLong ?? longPackagesMissing() ?? poolsUnavailable;
+const skip = notLong ?? debianHostPackagesMissing() ?? poolsUnavailable;
 
 /** Incompressible, so that a full copy shows in the network's counters. */
 const ballastBytes = 128 << 20;
@@ -46,10 +46,9 @@ const manifest = {
   volumes: { pg: { "x-copies": 2 } },
 };
 
-async function startCluster(t: Test) {
+async function deployShop(t: Test) {
   const directory = shortDirectory(t);
-  const architecture = process.arch === "arm64" ? "arm64" : "amd64";
-  const deb = buildDebianPackage(npmPack(".", directory), architecture, directory);
+  const deb = findOrBuildPackage(directory);
   const resources = new AsyncDisposableStack();
   t.teardown(() => resources.disposeAsync());
   const hosts = resources.use(new DebianHosts("server"));
@@ -61,17 +60,13 @@ async function startCluster(t: Test) {
     return host;
   };
   const [laptop, ...nodes] = await Promise.all([add("laptop"), add("m1"), add("m2"), add("m3")]);
-  const [first, ...others] = nodes;
+  const [first] = nodes;
   for (const node of nodes) {
     await node.loadImage(databaseImage);
     await node.must(`echo '${counterUnit}' >/etc/systemd/system/counter.service
       touch received; systemctl enable --now counter`);
   }
-  await first.must("skein install");
-  const token = await first.must("skein token create");
-  for (const node of others)
-    await node.must(`skein install --join ${first.address} --token ${token}`);
-  await first.eventually("[ $(skein node ls | grep -cwE 'leader|voter') = 3 ]");
+  await startCluster(nodes);
 
   const key = await laptop.must(`ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
     ssh-keyscan ${first.address} >.ssh/known_hosts; cat .ssh/id_ed25519.pub`);
@@ -93,10 +88,11 @@ async function startCluster(t: Test) {
   );
   // The standby has the ballast once it has a snapshot that is newer.
   const writtenMs = Date.now();
-  await until(async () => {
-    const [volume] = JSON.parse(await first.must(query("/v1/protected-volumes")));
+  const hasBallast = async () => {
+    const [volume] = JSON.parse(await first.must(queryApi("/v1/protected-volumes")));
     return Date.parse(volume.copies[1].snapshotAt) > writtenMs;
-  });
+  };
+  await until("the standby has the ballast", hasBallast, { pollMs: 500 });
   return cluster;
 }
 
@@ -114,19 +110,10 @@ async function saveJournal(name: string, host: DebianHost): Promise<void> {
   writeFileSync(join(logs, `${name}.log`), stdout);
 }
 
-function query(path: string): string {
-  return `curl -fsS --unix-socket /run/skein/skein.sock http://localhost${path}`;
-}
-
-async function until(test: () => boolean | Promise<boolean>): Promise<void> {
-  const signal = AbortSignal.timeout(120_000);
-  while (!(await test())) await sleep(500, undefined, { signal });
-}
-
 async function awaitRecovery({ first, clients }: Cluster): Promise<void> {
-  await first.eventually(`${query("/v1/reboot")} | grep -F '"blockers":[]'`);
+  await first.eventually(`${queryApi("/v1/reboot")} | grep -F '"blockers":[]'`);
   const count = clients.commits.length;
-  await until(() => clients.commits.length > count);
+  await until("the database commits a row", () => clients.commits.length > count);
 }
 
 /** The total of all boots. */
@@ -184,7 +171,7 @@ async function expectNoOutage(t: Test, cluster: Cluster, work: () => Promise<unk
 }
 
 t.test("three hosts reboot under load", { skip, timeout }, async (t) => {
-  const cluster = await startCluster(t);
+  const cluster = await deployShop(t);
   const { laptop, nodes, first } = cluster;
 
   await t.test("a restart of the daemon moves nothing", { timeout }, async (t) => {
@@ -213,7 +200,10 @@ t.test("three hosts reboot under load", { skip, timeout }, async (t) => {
       t.equal(await list("db"), "");
       t.equal(await list("web"), web);
       const count = cluster.clients.commits.length;
-      await until(() => cluster.clients.commits.length > count);
+      await until(
+        "the database commits on another node",
+        () => cluster.clients.commits.length > count,
+      );
       await primary.must("systemctl start skein");
     });
   });

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../../scripts/run.ts";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianHost, DebianHosts } from "../debian-host.ts";
@@ -13,7 +13,7 @@ import { errorProgram, errorProgramOutput } from "./library-user.ts";
 
 /** Tests `skein install` and `uninstall` with a real systemd, using the README's commands. */
 
-const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
+const options = { skip: notLong ?? debianHostPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
 
 const npx = "sudo npx -y ./skein.tgz";
@@ -89,7 +89,7 @@ t.test(
       "0 newly installed",
       "the test host already has these packages",
     );
-    t.match(await a.must("node --version"), /^v18\./);
+    t.match(await a.must("node --version"), /^v20\./);
     await a.copy(join(packages, "debian.tgz"), `/home/ann/${file}`);
     await a.must(
       `${installing}; skein run -d --restart always --name web -p 8080:80 hello:1`,
@@ -372,7 +372,7 @@ t.test(
     t.equal(await host.must(daemonId), before, "systemd saw no exit");
     t.match(await host.must("skein events --reason UpgradeFailed"), /a reverted to 9\.0\.0/);
     await host.reboot();
-    await host.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
+    await host.eventually("skein node ls | grep -F 9.0.0+");
     for (const user of ["ann", undefined]) t.match(await host.must("skein -V", user), /^9\.0\.0\+/);
     t.match(await host.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
     t.match(await host.must("skein upgrade --rollback --yes --watch 1s", "ann"), "rolled back 1");

@@ -1,13 +1,13 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
 import { DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, buildOlder, pack } from "../upgrade/packages.ts";
 
-const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_000 };
+const options = { skip: notLong ?? debianHostPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(options.timeout);
 
 const release03 = "98ce1d67";

@@ -1,18 +1,18 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { root } from "../../../scripts/run.ts";
-import { longPackagesMissing } from "../../../scripts/test-tools.ts";
+import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-host.ts";
+import { untilValue } from "../../until.ts";
+import { type DebianHost, DebianHosts, type Outcome } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { addWorkstation, grantLogin, notAmd64 } from "./workstation.ts";
 
 /** Follows docs/tutorial.md on Debian hosts, with the page's own files and commands. */
 
-const options = { skip: notLong ?? longPackagesMissing() ?? notAmd64, timeout: 1_800_000 };
+const options = { skip: notLong ?? debianHostPackagesMissing() ?? notAmd64, timeout: 1_800_000 };
 t.setTimeout(options.timeout);
 
 const user = "ann";
@@ -41,19 +41,17 @@ function matchesOutput(actual: string, expected: string): boolean {
   return new RegExp(`^${pattern.join("")}$`).test([...splitLines(actual), ""].join("\n"));
 }
 
-async function runCommands(t: Test, block: string, workstation: DebianHost, retryMs: number) {
+async function runCommands(t: Test, block: string, workstation: DebianHost, repeats: boolean) {
   for (const step of block.split(/^(?=\$ )/m)) {
     const [, command = "", expected = ""] = /^\$ (.*?)\n(.*)/s.exec(step) ?? [];
     const run = () => workstation.shell(`exec 2>&1; ${command}`, user);
-    const deadlineMs = Date.now() + retryMs;
-    let result = await run();
-    while (!matchesOutput(result.stdout, expected) && Date.now() < deadlineMs) {
-      await sleep(1_000);
-      result = await run();
-    }
+    const isExpected = ({ stdout }: Outcome) => matchesOutput(stdout, expected);
+    const result = repeats
+      ? await untilValue(command, run, isExpected, { pollMs: 1_000 })
+      : await run();
     if (result.status !== 0)
       throw new Error(`${command}: status ${result.status}\n${result.stdout}`);
-    t.ok(matchesOutput(result.stdout, expected), command);
+    t.ok(isExpected(result), command);
     // dpkg prints carriage returns, which stall the TAP parser.
     t.comment(result.stdout.replaceAll("\r", ""));
   }
@@ -87,7 +85,7 @@ t.test("the tutorial's commands succeed and print the expected output", options,
     if (prose.includes("Power it on")) await poweredOff?.reboot();
     const file = /[Ss]ave this as `(.+?)`/.exec(prose)?.[1];
     if (file !== undefined) await workstation.must(`printf %s ${shellQuote(block)} >${file}`, user);
-    else await runCommands(t, block, workstation, /\bRepeat\b/.test(prose) ? 120_000 : 0);
+    else await runCommands(t, block, workstation, /\bRepeat\b/.test(prose));
   }
   t.equal(t.count, page.match(/^ *\$ /gm)?.length, "no command was skipped");
   t.ok(poweredOff, "a node lost power");

@@ -7,10 +7,17 @@ import type { DebianHost, DebianHosts } from "../debian-host.ts";
 
 export const notAmd64 = process.arch !== "x64" && "the test installs the amd64 package";
 
-/** The package is in ann's home, and not installed. `SKEIN_DEB` names one that is already built. */
+/** The Debian package of this checkout. `SKEIN_DEB` names one that is already built. */
+export function findOrBuildPackage(scratch: string): string {
+  const architecture = process.arch === "arm64" ? "arm64" : "amd64";
+  return (
+    process.env["SKEIN_DEB"] ?? buildDebianPackage(npmPack(".", scratch), architecture, scratch)
+  );
+}
+
+/** The package is in ann's home, and not installed. */
 export async function addWorkstation(pool: DebianHosts, scratch: string): Promise<DebianHost> {
-  const file =
-    process.env["SKEIN_DEB"] ?? buildDebianPackage(npmPack(".", scratch), "amd64", scratch);
+  const file = findOrBuildPackage(scratch);
   const workstation = await pool.add("workstation");
   await workstation.copy(file, `/home/ann/${basename(file)}`);
   await workstation.must("systemctl stop docker.socket docker containerd");

@@ -4,11 +4,11 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { vmImageDirectory } from "../../../scripts/vm/image.ts";
 import { messageOf } from "../../../src/lib/index.ts";
 import { freePort } from "../../proxy/fixtures/harness.ts";
+import { formatLogTail, until } from "../../until.ts";
 import { shortDirectory, type TestScope } from "../directory.ts";
 
 const execute = promisify(execFile);
@@ -62,9 +62,24 @@ export class VirtualMachine {
     return stdout.trim();
   }
 
-  /** Repeats a command until it succeeds, for at most five minutes. */
+  /** Repeats a command until it succeeds, and returns its output. A timeout shows the journal. */
   async eventually(command: string): Promise<string> {
-    return await this.must(`until ${command}; do [ $SECONDS -lt 300 ]; sleep 5; done`);
+    let failure = "";
+    const attempt = async () => {
+      if (this.#qemu.exitCode !== null) throw new Error(`QEMU has exited.\n${this.#readConsole()}`);
+      try {
+        return { output: await this.must(command) };
+      } catch (error) {
+        failure = messageOf(error);
+        return undefined;
+      }
+    };
+    const describe = async () => {
+      const journal = await this.must("journalctl --lines=40").catch(() => this.#readConsole());
+      return `${failure}\n${formatLogTail("the guest", journal)}`;
+    };
+    const { output } = await until(command, attempt, { timeoutMs, pollMs, describe });
+    return output;
   }
 
   /** Copies files and directories into root's home. */
@@ -80,21 +95,12 @@ export class VirtualMachine {
   }
 
   async #waitForBoot(previousId = ""): Promise<void> {
-    const deadline = AbortSignal.timeout(timeoutMs);
-    const hasBooted = `[ "$(cat /proc/sys/kernel/random/boot_id)" != "${previousId}" ]
-      systemctl is-active multi-user.target`;
-    let failure = "";
-    while (!deadline.aborted && this.#qemu.exitCode === null) {
-      try {
-        await this.must(hasBooted);
-        return;
-      } catch (error) {
-        failure = messageOf(error);
-      }
-      await sleep(pollMs);
-    }
-    const output = existsSync(this.#consoleLog) ? readFileSync(this.#consoleLog, "utf8") : "";
-    throw new Error(`The guest did not boot. ${failure}\n${output.slice(-4_000)}`);
+    await this.eventually(`[ "$(cat /proc/sys/kernel/random/boot_id)" != "${previousId}" ]
+      systemctl is-active multi-user.target`);
+  }
+
+  #readConsole(): string {
+    return existsSync(this.#consoleLog) ? readFileSync(this.#consoleLog, "utf8").slice(-4_000) : "";
   }
 }
 
