@@ -1,15 +1,103 @@
-import type { ClusterNode, ClusterState, Observations } from "../../model/state/index.ts";
+// Chooses the firewall hook's `targets`: the nodes that a load balancer should use. The hook's
+// `nodes` never depend on this, because a node that a firewall locks out cannot become ready.
+
+import {
+  type Abortable,
+  Cell,
+  type NodeId,
+  type ReadableCell,
+  startController,
+} from "../../lib/index.ts";
+import { isRehearsal } from "../../model/state/backups/rehearsal.ts";
+import { type ClusterNode, clusterVersionOf, sameValue } from "../../model/state/index.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
 import { isInService } from "../../model/state/scheduling/shutdown.ts";
+import type { NodeContext } from "../../node/context.ts";
+import {
+  type ProbeProxy,
+  type ProbeRound,
+  probeIntervalMs,
+  probeProxies,
+  ReadinessTracker,
+  selectServingNodes,
+} from "../../proxy/readiness-tracker.ts";
 
-/** The nodes that a load balancer should use. Drained ones still proxy, so they are the fallback. */
-export function listBalancerTargets(
-  { nodes }: ClusterState,
-  { members }: Observations,
-): readonly ClusterNode[] {
-  const live = [...nodes.values()].filter(({ id }) => {
-    const status = members.get(id)?.status;
-    return !isDownStatus(status);
-  });
-  return live.some(isInService) ? live.filter(isInService) : live;
+/** The proxies of earlier releases do not answer the readiness check, although they serve. */
+const readinessMinVersion = 8;
+/** Every node may have a hook and check all others, so a large cluster is checked less often. */
+const intervalPerNodeMs = 200;
+
+type Deps = Pick<NodeContext, "state" | "observations" | "isReady" | "clock" | "logger"> & {
+  readonly probe: ProbeProxy;
+  readonly log: ReadableCell<{ readonly hasQuorum: boolean; readonly voters: readonly NodeId[] }>;
+};
+
+export class HookTargets implements AsyncDisposable {
+  /** The nodes whose proxies are ready. Undefined until the first round of checks has ended. */
+  readonly ready = new Cell<readonly NodeId[] | undefined>(undefined);
+  readonly #deps: Deps;
+  readonly #tracker = new ReadinessTracker();
+  readonly #controller: AsyncDisposable;
+  #targets: readonly ClusterNode[] | undefined;
+
+  constructor(deps: Deps) {
+    const { state, isReady, clock, logger } = deps;
+    this.#deps = deps;
+    this.#controller = startController({
+      watch: [isReady],
+      reconcile: async (options) => {
+        if (!isReady.get()) return;
+        const ready = (await this.#checkProxies(options)) ?? this.ready.get() ?? [];
+        if (!sameValue(ready, this.ready.get())) this.ready.set(ready);
+      },
+      resyncMs: () => Math.max(probeIntervalMs, state.get().nodes.size * intervalPerNodeMs),
+      retryMaxMs: probeIntervalMs,
+      failureMessage: "cannot check the readiness of nodes; will retry",
+      clock,
+      logger,
+    });
+  }
+
+  /** Returns undefined until the first round of checks has ended. */
+  choose(): readonly ClusterNode[] | undefined {
+    const ready = this.ready.get();
+    if (ready === undefined) return undefined;
+    // A node that is cut off sees all others as down, and must not make itself the only target.
+    if (this.#targets === undefined || this.#deps.log.get().hasQuorum)
+      this.#targets = selectTargets(this.#listLiveNodes(), ready);
+    return this.#targets;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#controller[Symbol.asyncDispose]();
+  }
+
+  /** Returns undefined if checks can say nothing about the nodes. */
+  async #checkProxies(options: Abortable): Promise<readonly NodeId[] | undefined> {
+    const { state, probe, log } = this.#deps;
+    if (clusterVersionOf(state.get()) < readinessMinVersion) return undefined;
+    if (isRehearsal(state.get())) return undefined; // The hook is not called.
+    const round = await probeProxies(this.#listLiveNodes(), probe, options);
+    // Checks can fail before a node that is cut off has noticed the loss of its quorum.
+    return reachesMajority(round, log.get().voters) ? this.#tracker.record(round) : undefined;
+  }
+
+  #listLiveNodes(): readonly ClusterNode[] {
+    const { members } = this.#deps.observations.get();
+    const nodes = [...this.#deps.state.get().nodes.values()];
+    return nodes.filter(({ id }) => !isDownStatus(members.get(id)?.status));
+  }
+}
+
+function reachesMajority(round: ProbeRound, voters: readonly NodeId[]): boolean {
+  const reached = voters.filter((id) => round.has(id) && round.get(id) !== "unreachable");
+  return reached.length > voters.length / 2;
+}
+
+/** A proxy that is not ready still serves, which is better than a load balancer without targets. */
+function selectTargets(live: readonly ClusterNode[], ready: readonly NodeId[]) {
+  const serving = selectServingNodes(live, ready);
+  if (serving.length > 0) return serving;
+  const inService = live.filter(isInService);
+  return inService.length > 0 ? inService : live;
 }

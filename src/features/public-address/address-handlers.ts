@@ -18,12 +18,12 @@ import {
   publicAddressName,
 } from "../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { ProbeNode } from "./address-hook.ts";
+import type { ProbeProxy } from "../../proxy/readiness-tracker.ts";
 import { type CheckDeps, checkAddress } from "./check-address.ts";
 
 type Deps = CheckDeps &
   Pick<NodeContext, "observations" | "submit"> & {
-    readonly probe: ProbeNode;
+    readonly probe: ProbeProxy;
     readonly sealToken: (token: string | undefined) => Envelope;
   };
 

@@ -10,29 +10,26 @@ import {
 } from "../../lib/index.ts";
 import type { AddressHookCall } from "../../model/state/automation/public-address.ts";
 import { toUpdateCommand } from "../../model/state/automation/records.ts";
-import { type ClusterNode, type ClusterState, sameValue } from "../../model/state/index.ts";
+import { type ClusterState, sameValue } from "../../model/state/index.ts";
 import {
   findActiveAddress,
   hostOf,
   listAddressCandidates,
   type PublicAddress,
 } from "../../model/state/network/address-holders.ts";
-import { isInService } from "../../model/state/scheduling/shutdown.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { Readiness } from "../../proxy/readiness.ts";
+import {
+  type ProbeProxy,
+  probeIntervalMs,
+  probeProxies,
+  ReadinessTracker,
+  selectServingNodes,
+} from "../../proxy/readiness-tracker.ts";
 
-const probeIntervalMs = 1_000;
-/** The consecutive results that change a node's readiness. A proxy restarts in less time. */
-const probesToChange = 3;
 const maxErrorLength = 500;
 
-export type ProbeNode = (
-  node: ClusterNode,
-  options: Abortable,
-) => Promise<Readiness | "unreachable">;
-
 type Deps = Pick<NodeContext, "state" | "submit" | "clock" | "logger"> & {
-  readonly probe: ProbeNode;
+  readonly probe: ProbeProxy;
   readonly callHook: (
     record: PublicAddress,
     message: object,
@@ -67,24 +64,13 @@ export function startAddressHook(deps: Deps): AsyncDisposable {
 
 function startProbing(deps: Deps, ready: Cell<readonly NodeId[] | undefined>): AsyncDisposable {
   const { state, probe, clock, logger } = deps;
-  let history = new Map<NodeId, readonly boolean[]>();
-  const probeNode = async (node: ClusterNode, options: Abortable) => {
-    const results = [...(history.get(node.id) ?? []), (await probe(node, options)) === "ready"];
-    return [node.id, results.slice(-probesToChange)] as const;
-  };
+  // A new leader starts from the last call, and makes none before it has checked those nodes.
+  const lastCall = findActiveAddress(state.get())?.status;
+  const tracker = new ReadinessTracker(lastCall?.nodes.map(({ id }) => id));
   return startController({
     reconcile: async (options) => {
       const candidates = listAddressCandidates(state.get());
-      history = new Map(await Promise.all(candidates.map((node) => probeNode(node, options))));
-      // A new leader starts from the last call, and makes none before it has checked those nodes.
-      const isFirst = ready.get() === undefined;
-      if (isFirst && history.values().some(isUndecided)) return;
-      const before: readonly string[] =
-        ready.get() ?? findActiveAddress(state.get())?.status?.nodes.map(({ id }) => id) ?? [];
-      const next = [...history].flatMap(([id, results]) => {
-        const isReady = before.includes(id) ? results.includes(true) : !results.includes(false);
-        return isReady ? id : [];
-      });
+      const next = tracker.record(await probeProxies(candidates, probe, options));
       if (!sameValue(next, ready.get())) ready.set(next);
     },
     resyncMs: probeIntervalMs,
@@ -95,15 +81,14 @@ function startProbing(deps: Deps, ready: Cell<readonly NodeId[] | undefined>): A
   });
 }
 
-function isUndecided(results: readonly boolean[]): boolean {
-  return results.length < probesToChange && !results.includes(true);
-}
-
 /** Returns undefined if no node is ready: stale targets may recover, but an empty set cannot. */
 function planCall(state: ClusterState, record: PublicAddress, ready: readonly NodeId[]) {
-  const nodes = listAddressCandidates(state)
-    .filter((node) => ready.includes(node.id) && isInService(node))
-    .map((node) => ({ id: node.id, name: node.name, address: hostOf(node), labels: node.labels }));
+  const nodes = selectServingNodes(listAddressCandidates(state), ready).map((node) => ({
+    id: node.id,
+    name: node.name,
+    address: hostOf(node),
+    labels: node.labels,
+  }));
   const preferred = nodes.find(({ id }) => id === record.status?.preferred.id) ?? nodes[0];
   return preferred && { generation: record.generation, nodes, preferred };
 }

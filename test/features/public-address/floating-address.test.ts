@@ -3,8 +3,8 @@ import { removeAddress } from "../../../src/cli/commands/cluster/node-address.ts
 import type { Session } from "../../../src/cli/session/session.ts";
 import { automationBackupHandlers } from "../../../src/features/cluster-backup/io/automation-backup-handlers.ts";
 import { describeAddressOutcome } from "../../../src/features/diagnostics/address-outcome.ts";
-import { listBalancerTargets } from "../../../src/features/firewall/hook-targets.ts";
 import { listIngressAddresses } from "../../../src/features/kubernetes/cluster/facts.ts";
+import { addressHandlers } from "../../../src/features/public-address/address-handlers.ts";
 import { checkAddress } from "../../../src/features/public-address/check-address.ts";
 import { chooseInterfaces } from "../../../src/features/public-address/io/inspect-host.ts";
 import { isUnknownToHolder, planVrrp } from "../../../src/features/public-address/plan-vrrp.ts";
@@ -102,6 +102,32 @@ t.test("settings that would leave the address without a holder are refused", asy
   t.match(checkVersionGates(setAddress(), old), /requires a newer version/);
 });
 
+t.test("during an upgrade, setting an address is refused before any node is asked", async (t) => {
+  const cluster = createCluster();
+  const inspected: string[] = [];
+  const deps = {
+    state: new Cell({ ...cluster.state, rules: 7 }),
+    observations: new Cell(cluster.observations),
+    clock: new VirtualClock(),
+    inspect: async (node: string) => {
+      inspected.push(node);
+      throw new Error("A daemon of 0.3 does not know this protocol.");
+    },
+  };
+  const request = {
+    body: { spec: { address, constraints: [] } },
+    signal: new AbortController().signal,
+  };
+  await t.rejects(
+    async () => addressHandlers.setPublicAddress.handle(request as never, deps as never),
+    {
+      code: "conflict",
+      message: /requires a newer version of Skein on every node/,
+    },
+  );
+  t.strictSame(inspected, []);
+});
+
 t.test("on a terminal, the address is removed only after a confirmation", async (t) => {
   const responses: Record<string, object> = {
     getPublicAddress: { address },
@@ -135,7 +161,7 @@ t.test("no holder and two holders raise alerts, but a move does not", async (t) 
   t.same(harness.record(30), ["node_lost"], "nor does a holder without a daemon");
 });
 
-t.test("plans, Ingress status and the firewall hook know where clients go", async (t) => {
+t.test("plans and Ingress status know where clients go", async (t) => {
   const { cluster, harness } = setUp();
   const kill = (...names: readonly string[]) =>
     describeAddressOutcome(harness.inputs, {
@@ -146,13 +172,6 @@ t.test("plans, Ingress status and the firewall hook know where clients go", asyn
   t.match(kill("n1", "n2"), "would move from n2 to n3");
   t.match(kill("n1", "n2", "n3"), "would be unreachable");
   t.same(listIngressAddresses(cluster), [{ ip: address }]);
-  const targets = () =>
-    listBalancerTargets(cluster.state, cluster.observations).map(({ name }) => name);
-  cluster.setMember("n2", "failed");
-  cluster.drain("n3");
-  t.same(targets(), ["n1"]);
-  cluster.drain("n1");
-  t.same(targets(), ["n1", "n3"]);
 });
 
 t.test("a restored cluster neither takes the address nor calls the hook", async (t) => {

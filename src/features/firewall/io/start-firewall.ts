@@ -13,8 +13,9 @@ import { isRehearsal } from "../../../model/state/backups/rehearsal.ts";
 import { type ClusterNode, compareText } from "../../../model/state/index.ts";
 import { hostOf } from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { createProxyProbe } from "../../../node/probe-proxy.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
-import { listBalancerTargets } from "../hook-targets.ts";
+import { HookTargets } from "../hook-targets.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
 import { HostFirewall } from "./host-firewall.ts";
@@ -73,13 +74,11 @@ export function startFirewall(context: NodeContext): Firewall {
     isReady,
     selectChanges(observations, ({ reports }) => [reports.get(self)]),
   ];
-  let targets: readonly ClusterNode[] | undefined;
-  const chooseTargets = () => {
-    // A node that is cut off sees all others as down, and must not make itself the only target.
-    if (targets === undefined || context.raft.status.get().hasQuorum)
-      targets = listBalancerTargets(state.get(), observations.get());
-    return targets;
-  };
+  const probe = createProxyProbe(context);
+  const hookTargets = hook
+    ? resources.use(new HookTargets({ ...context, logger, probe, log: context.raft.status }))
+    : undefined;
+  const members = selectChanges(observations, (current) => [current.members]);
   // Separate controllers, so that a slow cloud API does not delay the host's rules.
   const controllers = [
     startController({
@@ -99,17 +98,16 @@ export function startFirewall(context: NodeContext): Firewall {
     }),
     startController({
       ...common,
-      watch: hook ? [...inputs, selectChanges(observations, ({ members }) => [members])] : [],
+      watch: hookTargets ? [...inputs, members, hookTargets.ready] : [],
       reconcile: async ({ signal }) => {
         if (!(hook && isReady.get())) return;
         // The hook may manage the firewall or load balancer of the original cluster.
         if (isRehearsal(state.get())) return;
         const ports = [...(await requirements.ports()), ...(firewall.confirmed?.allowed ?? [])];
+        const targets = hookTargets?.choose();
+        if (targets === undefined) return;
         const nodes = toHookNodes([...state.get().nodes.values()]);
-        await hook.notify(
-          { node: name(), nodes, targets: toHookNodes(chooseTargets()), ports },
-          signal,
-        );
+        await hook.notify({ node: name(), nodes, targets: toHookNodes(targets), ports }, signal);
       },
     }),
   ].map((controller) => resources.use(controller));

@@ -13,13 +13,13 @@ import {
   publicAddressName,
 } from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { createProxyProbe } from "../../../node/probe-proxy.ts";
 import { localClusterAddress } from "../../../node/start-proxy.ts";
 import { probeReadiness } from "../../../proxy/io/listeners/probe-readiness.ts";
+import type { ProbeProxy } from "../../../proxy/readiness-tracker.ts";
 import { serveUnary } from "../../../transport/index.ts";
-import { splitPeerAddress } from "../../../transport/io/peer-address.ts";
 import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
 import { addressHandlers } from "../address-handlers.ts";
-import type { ProbeNode } from "../address-hook.ts";
 import { inspectionProtocol } from "../check-address.ts";
 import { awaitWithdrawal } from "../withdraw.ts";
 import type { VrrpStatus } from "./vrrp-controller.ts";
@@ -31,8 +31,7 @@ const releaseTimeoutMs = 10_000;
 export function startPublicAddress(nodeContext: NodeContext, vault: AutomationCredentials) {
   const context = { ...nodeContext, logger: nodeContext.logger.child({ part: "address" }) };
   const ownProxy = localClusterAddress(context.settings);
-  const probe: ProbeNode = ({ id, address }, options) =>
-    probeReadiness(id === context.self ? ownProxy : splitPeerAddress(address), options);
+  const probe = createProxyProbe(context);
   const { report, warning } = superviseKeepalived(context);
   runHookOnLeader(context, vault, probe);
   context.shutdown.addStep({
@@ -88,7 +87,7 @@ function superviseKeepalived(context: NodeContext): VrrpStatus {
   return status;
 }
 
-function runHookOnLeader(context: NodeContext, vault: AutomationCredentials, probe: ProbeNode) {
+function runHookOnLeader(context: NodeContext, vault: AutomationCredentials, probe: ProbeProxy) {
   const { state, isLeader, clock, logger, resources } = context;
   const start = async () => {
     const { startAddressHook } = await import("../address-hook.ts");
