@@ -5,7 +5,7 @@ import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import type { Session } from "../session/session.ts";
 
 export const pollMs = { cluster: 250, ssh: 2_000 };
-const attemptTimeoutMs = 15_000;
+export const attemptTimeoutMs = 15_000;
 export const finalCodes: readonly string[] = ["unauthorized", "forbidden", "usage"];
 
 type RetryOptions = {

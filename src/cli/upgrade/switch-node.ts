@@ -1,4 +1,4 @@
-// Switches one node to another version, and waits for its verification and the cluster's health.
+// Switches one node to another version, and waits for its verification.
 
 import {
   maxVerificationMs,
@@ -6,42 +6,12 @@ import {
   type UpgradeStatus,
   upgradeStartTimeoutMs,
 } from "../../api/contract/cluster/upgrade.ts";
-import type { NodeView } from "../../api/contract/index.ts";
-import { findUpgradeBlocker, type VersionChange } from "../../features/upgrade/index.ts";
+import type { VersionChange } from "../../features/upgrade/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { pollMs, retryDuringRestart } from "./retry.ts";
 import type { UpgradeTarget } from "./targets.ts";
-
-/**
- * Waits until all nodes are ready and there is a leader, so that one can safely restart. A daemon
- * that an earlier run restarted gets time to verify its version and to fall back.
- */
-export function awaitHealthyCluster(
-  session: Session,
-  withinMs: number,
-): Promise<readonly NodeView[]> {
-  let awaited: string | undefined;
-  const retryOptions = {
-    withinMs,
-    graceMs: () => (awaited === undefined ? 0 : 2 * upgradeStartTimeoutMs),
-  };
-  return retryDuringRestart(session, retryOptions, async (options) => {
-    const nodes = await session.client.call("listNodes", options);
-    const restarted = nodes.find(({ status, isUpgrading }) => status !== "ready" && isUpgrading);
-    if (restarted !== undefined && awaited === undefined) {
-      awaited = restarted.name;
-      session.note(`${awaited}: waiting for its daemon, which an upgrade has restarted\n`);
-    }
-    const reason = findUpgradeBlocker(nodes);
-    if (reason === undefined) return nodes;
-    throw new CliError(
-      "conflict",
-      `Cannot restart a daemon while ${reason}. Bring nodes back, or remove those that are permanently gone. See: skein node ls`,
-    );
-  });
-}
 
 /** Waits until a node's verification ends and the cluster sees the resulting version. */
 export async function awaitVerification(

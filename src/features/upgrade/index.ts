@@ -7,7 +7,6 @@ export { requireClusterVersionSupport } from "./check-cluster-version.ts";
 export { UpgradeError } from "./errors.ts";
 export {
   findUnrevertedNodes,
-  findUpgradeBlocker,
   isOlderRelease,
   planRollback,
   planUpgrade,

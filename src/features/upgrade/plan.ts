@@ -15,10 +15,8 @@ const roles = ["follower", "learner", "voter", "leader"] as const;
 
 type Member = {
   readonly name: string;
-  readonly status: string;
   readonly role: (typeof roles)[number];
   readonly isSelf: boolean;
-  readonly shutdown?: unknown;
 };
 
 /** A resumed upgrade keeps its round number, so that it is rolled back as a whole. */
@@ -110,14 +108,4 @@ export function sortForRestart<Step>(
   );
   const rankOf = (step: Step) => ranks.get(nodeOf(step)) ?? 0;
   return steps.toSorted((a, b) => rankOf(a) - rankOf(b));
-}
-
-/** Returns why no daemon may be stopped now, or undefined if the cluster is healthy. */
-export function findUpgradeBlocker(members: readonly Member[]): string | undefined {
-  const unready = members.filter(({ status }) => status !== "ready");
-  if (unready.length > 0)
-    return unready.map(({ name, status }) => `${name} is not ready (${status})`).join(", ");
-  const leaving = members.find(({ shutdown }) => shutdown !== undefined);
-  if (leaving) return `${leaving.name} is shutting down`;
-  return members.some(({ role }) => role === "leader") ? undefined : "there is no leader";
 }

@@ -21,6 +21,7 @@ function cluster(onB: string, overrides: Partial<Session> = {}) {
     request: { params: { node: string }; body: UpgradeRequest },
   ) => {
     if (route === "status") return statusWith({ hasQuorum: true });
+    if (route === "listProtectedVolumes") return [];
     if (route === "listNodes") {
       return [...statuses].map(([name, { current }]) =>
         nodeDetail({ name, version: current.name, status: "ready", role: "leader" }),

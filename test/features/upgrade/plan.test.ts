@@ -2,7 +2,6 @@ import t from "tap";
 import { root } from "../../../scripts/run.ts";
 import type { UpgradeStatus } from "../../../src/api/contract/cluster/upgrade.ts";
 import {
-  findUpgradeBlocker,
   planRollback,
   planUpgrade,
   sortForUpgrade,
@@ -54,30 +53,20 @@ t.test(
   },
 );
 
-t.test(
-  "followers are upgraded first, the leader last, and none while a node is not ready",
-  async (t) => {
-    const members = (["leader", "voter", "follower"] as const).map((role) => ({
-      name: role,
-      role,
-      status: "ready",
-      isSelf: false,
-    }));
-    const { changes } = planUpgrade(
-      members.map(({ name }) => candidate(name)),
-      version("3"),
-    );
-    t.strictSame(describe(sortForUpgrade(changes, members)), ["follower 3", "voter 3", "leader 3"]);
-    t.strictSame(describe(sortForUpgrade(changes, members, new Set(["follower", "voter"]))), [
-      "leader 3",
-      "voter 3",
-      "follower 3",
-    ]);
-    t.equal(findUpgradeBlocker(members), undefined);
-    t.match(findUpgradeBlocker(members.slice(1)), /no leader/);
-    t.match(
-      findUpgradeBlocker(members.map((each) => ({ ...each, status: "left" }))),
-      /voter is not ready/,
-    );
-  },
-);
+t.test("followers are upgraded first, and the leader last", async (t) => {
+  const members = (["leader", "voter", "follower"] as const).map((role) => ({
+    name: role,
+    role,
+    isSelf: false,
+  }));
+  const { changes } = planUpgrade(
+    members.map(({ name }) => candidate(name)),
+    version("3"),
+  );
+  t.strictSame(describe(sortForUpgrade(changes, members)), ["follower 3", "voter 3", "leader 3"]);
+  t.strictSame(describe(sortForUpgrade(changes, members, new Set(["follower", "voter"]))), [
+    "leader 3",
+    "voter 3",
+    "follower 3",
+  ]);
+});

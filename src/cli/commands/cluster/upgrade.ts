@@ -17,9 +17,10 @@ import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
+import { awaitHealthyCluster, RestartGate } from "../../upgrade/await-cluster.ts";
 import { findExposedPrimaries, warnOfExposedVoters } from "../../upgrade/exposed-primaries.ts";
 import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
-import { awaitHealthyCluster, awaitVerification, switchNode } from "../../upgrade/switch-node.ts";
+import { awaitVerification, switchNode } from "../../upgrade/switch-node.ts";
 import {
   acquireUpgradeLock,
   connectTargets,
@@ -212,9 +213,13 @@ async function executePlan(
   try {
     if (newPackage)
       for (const { node: target } of changes) await stagePackage(session, target, newPackage);
+    const gate = new RestartGate(session);
     for (;;) {
+      const nodes =
+        remaining.length > 0
+          ? await gate.wait()
+          : await awaitHealthyCluster(session, upgradeStartTimeoutMs);
       // Reorder each time, because the leader may have changed.
-      const nodes = await awaitHealthyCluster(session, upgradeStartTimeoutMs);
       const [move, ...rest] = sortForUpgrade(remaining, nodes, exposed);
       if (move === undefined) return;
       await lock.renew();

@@ -9,7 +9,8 @@ import { type Abortable, messageOf, type NodeId } from "../../../lib/index.ts";
 import { shutdownExpiryMs } from "../../../model/state/scheduling/shutdown.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { fanOut, type RpcHost, serveUnary, unaryProtocol } from "../../../transport/index.ts";
-import { type HostStatus, listRebootBlockers } from "./blockers.ts";
+import type { HostStatus } from "../restart-blockers.ts";
+import { listRebootBlockers } from "./blockers.ts";
 import { withoutIgnored } from "./ignore.ts";
 
 const statusProtocol = unaryProtocol({
