@@ -2,7 +2,10 @@ import { generateKeyPairSync } from "node:crypto";
 import t from "tap";
 import { detectKeyRotationAlerts } from "../../../src/features/alerts/key-rotation-alerts.ts";
 import { resealEntry } from "../../../src/features/key-rotation/io/reseal.ts";
-import { planRotation } from "../../../src/features/key-rotation/plan-rotation.ts";
+import {
+  listUnrecordedHolders,
+  planRotation,
+} from "../../../src/features/key-rotation/plan-rotation.ts";
 import { rotationView } from "../../../src/features/key-rotation/rotation-view.ts";
 import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { assert, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
@@ -182,6 +185,20 @@ t.test("a new key is used only once a majority has it, whatever the admin agrees
     "generate",
     "its holder is lost",
   );
+});
+
+t.test(
+  "a new leader waits ten seconds for a report of the next key before replacing it",
+  async (t) => {
+    const unreported = factsOf(added, { keyless: [n1, n2, n3] });
+    t.equal(plan({ ...unreported, unchangedForMs: 9_999 }), "wait");
+    t.equal(plan({ ...unreported, unchangedForMs: 10_000 }), "generate");
+  },
+);
+
+t.test("key holders are not recorded while a node could not apply that command", async (t) => {
+  t.strictSame(listUnrecordedHolders(factsOf({ ...empty, rules: 7 })), []);
+  t.strictSame(listUnrecordedHolders(factsOf({ ...empty, rules: 8 })), [n1, n2, n3]);
 });
 
 t.test("retirement waits for consent to valid old tokens, and revokes only old ones", async (t) => {

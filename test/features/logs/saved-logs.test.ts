@@ -113,6 +113,15 @@ t.test("a recreated namespace reads nothing of its predecessor", async (t) => {
   t.strictSame(readdirSync(holder.directory), []);
 });
 
+t.test("the log of a container that outlives its namespace is never written", async (t) => {
+  const { run, remove, submit, holder } = startLogCluster(t);
+  const stopping = await run(first, ["private"]);
+  submit({ kind: "remove_namespace", namespace: "shop" });
+  await remove(stopping);
+  await holder.saver[Symbol.asyncDispose]();
+  t.strictSame(await holder.store.list(), []);
+});
+
 t.test("a node that does not respond is reported, and one of release 0.3 is not", async (t) => {
   const { change, hub, open } = startLogCluster(t);
   change((state) => ({ ...state, nodes: clusterOf("n1", "n2", "old", "down").nodes }));

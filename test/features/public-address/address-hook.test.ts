@@ -75,6 +75,16 @@ t.test("the hook gets the ready nodes and a stable preferred one, and never none
   t.same(await world.run(10), []);
 });
 
+t.test("a new leader does not move the address for one failed check", async (t) => {
+  await using world = new HookWorld();
+  await world.run(5);
+  world.down.add("n1");
+  await world.changeLeader();
+  await world.clock.advance(0);
+  world.down.clear();
+  t.same(await world.run(5), []);
+});
+
 t.test(
   "a leader without a quorum makes no call, and the next one lists no dead node",
   async (t) => {

@@ -63,3 +63,16 @@ t.test("keeping a rotated value leaves the other objects of a revision as they a
   t.has(kept.objects[0]?.object, { data: { password: btoa("rotated") } });
   t.strictSame(kept.objects[1]?.object, account);
 });
+
+t.test("a sync that corrects nothing runs no Helm for a rotated value", async (t) => {
+  const { kube, sync } = await startScriptedRelease(t, { objects: [secret("rotated")] });
+  const takePreviews = t.capture(Helm.prototype, "preview", async () => release);
+  await kube.apply(secret("rotated"));
+  const applied = { digest: "helm:app:1", createdAtMs: 0, settings: "" };
+  const inventory = { resources: [{ kind: "Secret", name: "db", applied }], images: {} };
+  const objects = [{ object: secret("first"), place: "app.yaml" }];
+  const stored = { objects, hooks: [], warnings: [], signature: "" };
+  const request = { ...sync.request, inventory, corrects: "none" } as const;
+  t.equal(await keepRotatedValues({ ...sync, request }, stored), stored);
+  t.equal(takePreviews().length, 0, "so it does not need the chart's registry");
+});
