@@ -24,8 +24,9 @@ export class ClusterHistory {
     if (roll < 0.2) {
       this.bootstrap = roll < 0.1 ? {} : { rules: 2 };
       for (const host of cluster.hosts) host.maxClusterVersion = 2;
-    } else if (roll >= 0.8 && roll < 0.89) {
-      const previous = maxClusterVersion - 1;
+    } else if (roll >= 0.8 && roll < 0.93) {
+      // Users may skip a release.
+      const previous = maxClusterVersion - (roll < 0.89 ? 1 : 2);
       this.bootstrap = { rules: previous };
       for (const host of cluster.hosts) host.maxClusterVersion = previous;
     } else {

@@ -2,7 +2,6 @@
 
 import type { TaskId } from "../lib/index.ts";
 import { reportedFailure, truncateTexts } from "../model/reasons/failure.ts";
-import { decodeStoredFailure } from "../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import {
@@ -15,6 +14,7 @@ import {
   type TaskResult,
   type TaskStatus,
 } from "../model/state/index.ts";
+import { resultFailureOf } from "../model/state/stored-reasons.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { aggregatePodHealth, buildContainerStatuses, isPodUp } from "./pod-status.ts";
 import { type Container, formatEngineName } from "./runtime/index.ts";
@@ -313,11 +313,12 @@ function buildFinishedStatus(
   input: ReportInput,
   task: Task,
   record: TaskRecord | undefined,
-  { outcome, exitCode, message, atMs }: TaskResult,
+  result: TaskResult,
 ): TaskStatus {
+  const { outcome, exitCode, atMs } = result;
   const phase = outcome === "succeeded" ? "completed" : "failed";
   const code = exitCode === undefined ? {} : { exitCode };
-  const failure = decodeStoredFailure(message);
+  const failure = resultFailureOf(result);
   const { failure: _, ...history } = record ?? emptyTaskRecord;
   return {
     ...buildInactiveStatus(input, task, history, phase),

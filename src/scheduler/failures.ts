@@ -2,8 +2,7 @@
 // or the node.
 
 import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/index.ts";
-import { reportedFailure } from "../model/reasons/failure.ts";
-import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
+import { reportedFailure, uncodedFailure } from "../model/reasons/failure.ts";
 import type { FailureCode } from "../model/reasons/schemas.ts";
 import { claimSpecsOf } from "../model/state/claims/claim-mounts.ts";
 import {
@@ -16,10 +15,11 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { isInService } from "../model/state/scheduling/shutdown.ts";
+import { wasStoppedAsFailed } from "../model/state/stored-reasons.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { isUpToDate, type SchedulerView } from "./scheduler-view.ts";
 import type { SlotState } from "./slots.ts";
-import { failedReason, notStartedReason, wasNotStarted } from "./stop-reasons.ts";
+import { wasNotStarted } from "./stop-reasons.ts";
 
 const initialBackoffMs = 1_000;
 const maxBackoffMs = 60_000;
@@ -34,6 +34,7 @@ export const maxRetainedFailures = 7;
  */
 export function stopFailedTasks(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.runningTasks(key)) {
+    if (draft.isFullOfFailures) return;
     const node = draft.view.node(task.nodeId);
     if (node === undefined) {
       draft.forget(task);
@@ -44,9 +45,13 @@ export function stopFailedTasks(draft: PlanDraft, key: ServiceKey): void {
     const status = draft.view.status(task);
     if (rescheduleFailedStart(draft, task)) continue;
     if (status?.phase !== "failed") continue;
-    if (isReplaceable(draft.view, task)) draft.stop(task, failedReason(reportedFailure(status)));
-    // Commit the result, or the node would start the task again once its daemon loses track of it.
-    else if (task.result === undefined) draft.finish(task, status);
+    if (isReplaceable(draft.view, task)) {
+      const failure = reportedFailure(status) ?? uncodedFailure("its node gave it up.");
+      draft.stop(task, { code: "failed" }, failure);
+    } else if (task.result === undefined) {
+      // Commit the result, or the node would start the task again once its daemon loses track of it.
+      draft.finish(task, status);
+    }
   }
 }
 
@@ -177,7 +182,7 @@ export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
   if (waitsInPlace(view, service, task)) return false;
   if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
   const name = view.node(task.nodeId)?.node.name ?? task.nodeId;
-  draft.stop(task, notStartedReason(name, reportedFailure(status)));
+  draft.stop(task, { code: "not_started", node: name }, reportedFailure(status));
   return true;
 }
 

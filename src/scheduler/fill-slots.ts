@@ -1,6 +1,7 @@
 // Creates the task for an empty slot, and replaces tasks that are lost, draining or outdated.
 
 import type { ServiceKey } from "../lib/index.ts";
+import type { StopCause } from "../model/reasons/stop-cause.ts";
 import { reservationOf } from "../model/spec/index.ts";
 import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import { atRevision } from "../model/state/at-revision.ts";
@@ -38,19 +39,15 @@ import { requiresStopFirst } from "./rollout/update-order.ts";
 import { findLastOccupant } from "./rollout/working-revision.ts";
 import { isUpToDate } from "./scheduler-view.ts";
 import { buildRequest, newestRevision, placeSlot, type TargetRevision } from "./slot-request.ts";
-import { isDisplaced, type LeavingCause, type SlotState } from "./slots.ts";
+import { isDisplaced, type SlotState } from "./slots.ts";
 import {
-  dependencyReason,
   replacesLostReason,
-  updateReason,
   wasDisrupted,
   wasPreempted,
   wasStoppedFirst,
   wasStoppedForLock,
   wasWithdrawn,
 } from "./stop-reasons.ts";
-
-const unmetReason = "Its node does not meet the constraints any more.";
 
 /** Finds the stopped predecessor that a slot must wait for, if tasks must not overlap. */
 function findStoppingPredecessor(
@@ -144,9 +141,11 @@ export function replaceSlotTask(
     const next = chooseSuccessorRevision(draft, service, first);
     if (isBackingOff(draft, slotState, next)) return false;
     if (!mayStopFirst(draft, atRevision(service, next.revision), slotState, all)) return false;
-    for (const { task } of slotState.leaving) {
-      draft.stop(task, first.cause === "revision" ? updateReason(service) : dependencyReason);
-    }
+    const cause: StopCause =
+      first.cause === "revision"
+        ? { code: "stopped_for_update", revision: service.revision }
+        : { code: "stopped_for_dependency" };
+    for (const { task } of slotState.leaving) draft.stop(task, cause);
     return true;
   }
   if (isFenced(service) && first.cause === "lost")
@@ -169,7 +168,8 @@ export function replaceSlotTask(
     isBlockedByFailingTask(draft, service, slotState, target, placement.refusals);
   if (mustStopFirst) {
     if (!mayStopFirst(draft, service, slotState, all)) return false;
-    for (const { task } of slotState.leaving) draft.stop(task, updateReason(service));
+    for (const { task } of slotState.leaving)
+      draft.stop(task, { code: "stopped_for_update", revision: service.revision });
     return true;
   }
   // An update can wait for capacity, but a task that lost its node may preempt.
@@ -285,7 +285,10 @@ function stopForMove(
   if (isUpdate && !mayStopFirst(draft, service, slotState, all)) return false;
   if (leaving.some(({ task, cause }) => cause === "drain" && awaitsBudget(draft, slotState, task)))
     return false;
-  for (const { task, cause } of leaving) draft.stop(task, fencedReason(cause));
+  for (const { task, cause } of leaving) {
+    const code = cause === "drain" ? "node_draining" : "constraint_unmet";
+    draft.stop(task, { code, isFenced: true });
+  }
   return true;
 }
 
@@ -309,7 +312,7 @@ function startSuccessor(
   if (before.id === first.task.id) return;
   // The state machine allows a new task beside one running task of its revision, but not two.
   if (first.cause === "lost") draft.stopLost(first.task);
-  else if (first.cause === "constraint") draft.stop(first.task, unmetReason);
+  else if (first.cause === "constraint") draft.stop(first.task, { code: "constraint_unmet" });
 }
 
 /** The stop reason of the slot's last preempted task, if any. */
@@ -454,10 +457,4 @@ function describeReplacement(
     case "revision":
       return `Updates ${task} from revision ${before.revision}.`;
   }
-}
-
-function fencedReason(cause: LeavingCause): string {
-  return cause === "drain"
-    ? "Its node is draining; it stops before another one starts."
-    : "Its node does not meet the constraints any more; it stops before another one starts.";
 }

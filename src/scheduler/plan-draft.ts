@@ -2,7 +2,9 @@
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
-import { encodeStoredFailure } from "../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../model/reasons/schemas.ts";
+import type { StopCause } from "../model/reasons/stop-cause.ts";
+import type { StoredFailure } from "../model/reasons/stored-failure.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import {
   type Command,
@@ -18,15 +20,20 @@ import {
   tasksOnNode,
   templateResources,
 } from "../model/state/index.ts";
+import { recordResultFailure, recordStop } from "../model/state/stored-reasons.ts";
 import type { Explanations, PendingReplica } from "./explain/pending.ts";
 import { type NodeUsage, NodeUsages } from "./placement/node-usage.ts";
 import type { SchedulerView } from "./scheduler-view.ts";
-import { withVolumesLeft } from "./stop-reasons.ts";
+import { lostCode } from "./stop-reasons.ts";
 
 export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 
 /** Keeps log entries small. The next pass continues with the remaining changes. */
 const maxChangesPerPlan = 500;
+/** Failures quote output, so that fewer changes than that could exceed the size of an entry. */
+const maxFailureBytesPerPlan = 128 * 2 ** 10;
+
+const encoder = new TextEncoder();
 
 type DraftOptions = {
   /** The usage of nodes before this plan, as far as it is already known. */
@@ -51,7 +58,7 @@ export class PlanDraft {
   /** Has only the services that this plan has looked at. */
   readonly #tasksByService = new Map<ServiceKey, ServiceTasks>();
   readonly #create: Task[] = [];
-  readonly #stop: { readonly id: TaskId; readonly reason: string }[] = [];
+  readonly #stop: UpdateTasks["stop"][number][] = [];
   readonly #forget: TaskId[] = [];
   readonly #rollouts: RolloutChange[] = [];
   readonly #runs: { readonly service: ServiceKey; readonly change: RunChange }[] = [];
@@ -65,6 +72,7 @@ export class PlanDraft {
   #filter: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
   #maxChanges = maxChangesPerPlan;
+  #failureBytes = 0;
 
   constructor(view: SchedulerView, newTaskId: () => TaskId, options: DraftOptions = {}) {
     this.view = view;
@@ -87,7 +95,12 @@ export class PlanDraft {
   }
 
   get isFull(): boolean {
-    return this.#changes >= this.#maxChanges;
+    return this.#changes >= this.#maxChanges || this.isFullOfFailures;
+  }
+
+  /** If so, further failed tasks wait for the next plan, and so does the rest of their service. */
+  get isFullOfFailures(): boolean {
+    return this.#failureBytes >= maxFailureBytesPerPlan;
   }
 
   get #changes(): number {
@@ -185,12 +198,19 @@ export class PlanDraft {
     return task;
   }
 
-  stop(task: Task, cause: string): void {
+  stop(task: Task, cause: StopCause, failure?: TaskFailure): void {
     // A job's anonymous volumes are removed with its task.
     const leavesVolumes = task.run === undefined && this.view.status(task)?.holdsVolumes === true;
-    const reason = leavesVolumes ? withVolumesLeft(cause) : cause;
-    this.#stop.push({ id: task.id, reason });
-    this.#put({ ...task, desired: "stopped", stopReason: reason });
+    const stop = recordStop(this.view.stateFor(task.service), cause, { failure, leavesVolumes });
+    const { reason, record } = stop;
+    this.#stop.push({ id: task.id, ...stop });
+    this.#put({
+      ...task,
+      desired: "stopped",
+      stopReason: reason,
+      ...(record && { stopRecord: record }),
+    });
+    this.#countFailure(record?.failure);
     this.#touch(task.service);
   }
 
@@ -201,23 +221,25 @@ export class PlanDraft {
 
   /** Stops an unreachable task, which may or may not still be running. */
   stopLost(task: Task): void {
-    this.stop(task, `Its ${this.view.lostComponent(task)} was lost.`);
+    this.stop(task, { code: lostCode(this.view, task) });
   }
 
   /** Records the result that a task's node reported. The task never starts again. */
   finish(task: Task, status: TaskStatus): void {
     const { phase, exitCode, sinceMs } = status;
-    const message = encodeStoredFailure(reportedFailure(status));
+    const recorded = recordResultFailure(this.view.stateFor(task.service), reportedFailure(status));
     const outcome = phase === "completed" ? "succeeded" : "failed";
     const code = exitCode === undefined ? {} : { exitCode };
-    const result = { outcome, ...code, message, atMs: sinceMs } as const;
+    const result = { outcome, ...code, ...recorded, atMs: sinceMs } as const;
     this.#results.push({ id: task.id, result });
     this.#put({ ...task, result });
+    this.#countFailure(recorded.failure);
     this.#touch(task.service);
   }
 
   changeRun(service: ServiceKey, change: RunChange): void {
     this.#runs.push({ service, change });
+    if (change.kind === "end") this.#countFailure(change.failure);
     this.#touch(service);
   }
 
@@ -325,6 +347,10 @@ export class PlanDraft {
     tasks.byId.set(task.id, task);
     tasks.sorted = undefined;
     if (task.desired === "stopped") tasks.stopped = undefined;
+  }
+
+  #countFailure(failure: StoredFailure | null | undefined): void {
+    if (failure) this.#failureBytes += encoder.encode(JSON.stringify(failure)).length;
   }
 
   #touch(service: ServiceKey): void {

@@ -1,7 +1,6 @@
 // One scheduling pass: computes the task changes that move all services toward their desired state.
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
-import { storageStopReason } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
 import { findClaimProblem } from "../model/state/claims/claim-problems.ts";
 import {
@@ -35,7 +34,6 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "./scheduler-view.ts";
-import { lockedReason } from "./stop-reasons.ts";
 
 export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
   readonly state: ClusterState;
@@ -114,10 +112,11 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
   }
   stopRuns(draft, key);
   if (service.spec.isStopped === true) {
-    for (const task of draft.runningTasks(key)) draft.stop(task, "The service was stopped.");
+    for (const task of draft.runningTasks(key)) draft.stop(task, { code: "service_stopped" });
     return;
   }
   stopFailedTasks(draft, key);
+  if (draft.isFullOfFailures) return;
   if (service.spec.update.pods !== undefined) {
     planPods(draft, key, service);
     return;
@@ -138,7 +137,7 @@ export function stopTasksWithLockedVolumes(draft: PlanDraft): void {
     for (const task of tasksWithVolumes(state, lock)) {
       if (draft.isFull) return;
       if (task.desired === "running" && task.run === undefined)
-        draft.stop(task, lockedReason(lock.purpose));
+        draft.stop(task, { code: "volume_locked", purpose: lock.purpose });
     }
   }
 }
@@ -164,18 +163,18 @@ function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
         locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
       );
     if (isMisplaced || findClaimProblem(view.state, task, node))
-      draft.stop(task, storageStopReason);
+      draft.stop(task, { code: "data_elsewhere" });
   }
 }
 
 /** Stops the leftover tasks of a job that became a long-running service. */
 function stopRuns(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.runningTasks(key)) {
-    if (task.run !== undefined) draft.stop(task, "The service is no job any more.");
+    if (task.run !== undefined) draft.stop(task, { code: "left_job" });
   }
 }
 
 /** Stops the tasks of a missing service. This is a safeguard: removal already stops them. */
 function stopOrphans(draft: PlanDraft, key: ServiceKey): void {
-  for (const task of draft.runningTasks(key)) draft.stop(task, "The service was removed.");
+  for (const task of draft.runningTasks(key)) draft.stop(task, { code: "service_removed" });
 }

@@ -1,7 +1,6 @@
 // Deletes stopped tasks from the state once later plans no longer need them.
 
 import type { ServiceKey } from "../lib/index.ts";
-import { hasLeftVolumes, wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
 import { claimsOfTask } from "../model/state/claims/claim-mounts.ts";
 import {
@@ -11,6 +10,7 @@ import {
   type Task,
 } from "../model/state/index.ts";
 import { awaitsHandover, wasEvictedOrDeleted } from "../model/state/replication/evacuation.ts";
+import { hasLeftVolumes, wasStoppedAsFailed } from "../model/state/stored-reasons.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
 import { awaitClaimLeases } from "./fencing.ts";
 import type { PlanDraft } from "./plan-draft.ts";

@@ -1,7 +1,6 @@
 // Scales a service: chooses the replicas to stop and the slots to fill.
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
-import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
   desiredReplicas,
@@ -9,6 +8,7 @@ import {
   slotsWithData,
   type Task,
 } from "../model/state/index.ts";
+import { wasStoppedAsFailed } from "../model/state/stored-reasons.ts";
 import { mayRunUnobserved, revokeClaimLeases } from "./fencing.ts";
 import { pinningVolumes } from "./placement/shared-volumes.ts";
 import { countByNode, type PlanDraft } from "./plan-draft.ts";
@@ -65,7 +65,7 @@ function stopMisplacedGlobals(
   const nodes = new Set(desired.map(({ only }) => only));
   for (const task of draft.runningTasks(key)) {
     if (nodes.has(task.nodeId)) continue;
-    draft.stop(task, "Its node is draining or does not meet the constraints any more.");
+    draft.stop(task, { code: "node_ineligible" });
   }
 }
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { hasLeftVolumes, wasStoppedAsFailed } from "../../src/model/reasons/legacy/state.ts";
+import { hasLeftVolumes, wasStoppedAsFailed } from "../../src/model/state/stored-reasons.ts";
 import {
   countPlacementFailures,
   countRestarts,
@@ -7,17 +7,7 @@ import {
   isSkippedByRollout,
   rescheduleFailedStart,
 } from "../../src/scheduler/failures.ts";
-import {
-  dependencyReason,
-  failedReason,
-  notStartedReason,
-  preemptedReason,
-  updateReason,
-  wasNotStarted,
-  wasPreempted,
-  wasStoppedFirst,
-  withVolumesLeft,
-} from "../../src/scheduler/stop-reasons.ts";
+import { wasNotStarted, wasPreempted, wasStoppedFirst } from "../../src/scheduler/stop-reasons.ts";
 import { task } from "../builders.ts";
 import { uncoded } from "../model/reasons/uncoded.ts";
 import { web } from "./fake-cluster.ts";
@@ -25,7 +15,6 @@ import {
   draining,
   failedAgo,
   globalMode,
-  gone,
   manyTasks,
   type Nodes,
   notOn,
@@ -34,6 +23,7 @@ import {
   planOnce,
   planSteps,
   type ServiceSketch,
+  stoppedFor,
   stopping,
   suspect,
   type TaskSketch,
@@ -43,7 +33,10 @@ import {
 
 const never = { restart: { condition: "none", delayMs: 0, windowMs: 0 } } as const;
 const refused = { status: { phase: "preparing", startFailures: 2, message: "no space" } } as const;
-const notStarted = { ...gone, stopReason: notStartedReason("n1", uncoded("no space")) };
+const notStarted = stoppedFor(
+  { code: "not_started", node: "n1" },
+  { failure: uncoded("no space") },
+);
 
 function classify(
   a: TaskSketch,
@@ -115,29 +108,31 @@ t.test("a failed start counts against its node for every slot of the revision", 
   );
 });
 
-t.test("a failure's stop reason is non-empty and at most 500 characters long", async (t) => {
-  t.equal(failedReason(undefined), "Failed: its node gave it up.");
-  t.equal(failedReason(uncoded("x".repeat(600))), "Failed: ".padEnd(500, "x"));
-  t.equal(notStartedReason("n1", uncoded("x".repeat(600))).length, 500);
+t.test("a failure without a message still gives a stop reason", async (t) => {
+  const { reasons } = planOnce({}, { a: { status: { phase: "failed" } } });
+  t.equal(reasons[0], "Failed: its node gave it up.");
 });
 
 t.test("a stop reason is recognized only on a stopped task that has it", async (t) => {
-  for (const [test, stopReason] of [
-    [wasStoppedAsFailed, failedReason(undefined)],
-    [wasNotStarted, notStarted.stopReason],
-    [wasPreempted, preemptedReason("x", { higher: 1, lower: 0 })],
-    [wasStoppedFirst, dependencyReason],
-    [hasLeftVolumes, withVolumesLeft(updateReason({ revision: 2 }))],
+  for (const [test, stopped] of [
+    [wasStoppedAsFailed, stoppedFor({ code: "failed" })],
+    [wasNotStarted, notStarted],
+    [
+      wasPreempted,
+      stoppedFor({ code: "preempted", preemptor: "x", preemptorPriority: 1, priority: 0 }),
+    ],
+    [wasStoppedFirst, stoppedFor({ code: "stopped_for_dependency" })],
+    [hasLeftVolumes, stoppedFor({ code: "duplicate" }, { leavesVolumes: true })],
   ] as const) {
-    t.strictSame(
-      [
-        task({ desired: "stopped", stopReason }),
-        task({ desired: "stopped" }),
-        task({ stopReason }),
-      ].map(test),
-      [true, false, false],
-      stopReason,
+    const { stopReason } = stopped;
+    t.equal(test(task(stopped)), true, stopReason);
+    t.equal(
+      test(task({ desired: "stopped", stopReason })),
+      true,
+      `without a record: ${stopReason}`,
     );
+    t.equal(test(task({ desired: "stopped" })), false, "without a reason");
+    t.equal(test(task({ ...stopped, desired: "running" })), false, `running: ${stopReason}`);
   }
 });
 
@@ -147,7 +142,7 @@ t.test("the failure of a task that never restarts is committed once", async (t) 
   for (const code of [{}, { exitCode: 3 }]) {
     t.strictSame(
       planOnce({ template: never }, { a: { status: { ...status, ...code } } }).command?.results,
-      [{ id: "a", result: { ...result, ...code } }],
+      [{ id: "a", result: { ...result, ...code, failure: uncoded("boom") } }],
     );
   }
   t.strictSame(planSteps({ template: never }, { a: { status, result } }), []);

@@ -13,7 +13,8 @@ import {
   type TaskId,
   taskId,
 } from "../../src/lib/index.ts";
-import { decodeStoredFailure, stopPrefixes } from "../../src/model/reasons/legacy/state.ts";
+import { upgradeStatus } from "../../src/model/reasons/legacy/failures.ts";
+import { decodeStoredFailure } from "../../src/model/reasons/legacy/state.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   apply,
@@ -35,6 +36,7 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
+import type { TaskStop } from "../../src/model/state/task.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 import {
@@ -91,12 +93,10 @@ type FakeContainer = {
   status: TaskStatus;
 };
 
-/** A stop reason that the codec does not know would be shown as a failure, and hidden from viewers. */
-function checkStopReason(reason: string): void {
-  const isFailure = [stopPrefixes.failed, stopPrefixes.withdrawn].some((each) =>
-    reason.startsWith(each),
-  );
-  if (isFailure || decodeStoredFailure(reason) === undefined) return;
+/** Without its record, an unknown sentence would be shown as a failure, and hidden from viewers. */
+function checkStopReason({ reason, record }: TaskStop): void {
+  if (record === undefined || record.failure !== undefined) return;
+  if (decodeStoredFailure(reason) === undefined) return;
   throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
 }
 
@@ -205,7 +205,8 @@ export class FakeCluster {
     const container = this.#containers.get(id);
     if (container === undefined) return;
     const { containerId: _ended, ...status } = container.status;
-    container.status = { ...status, phase: "failed", message, sinceMs: this.now };
+    // A real report always has a code when the scheduler reads it.
+    container.status = upgradeStatus({ ...status, phase: "failed", message, sinceMs: this.now });
   }
 
   setStatus(id: TaskId, change: Partial<TaskStatus>): void {
@@ -254,7 +255,7 @@ export class FakeCluster {
     const { command } = this.propose();
     if (command === undefined) return false;
     this.commands.push(command);
-    for (const { reason } of command.stop) checkStopReason(reason);
+    for (const stop of command.stop) checkStopReason(stop);
     this.submit(command);
     return true;
   }

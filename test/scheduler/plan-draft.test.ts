@@ -21,7 +21,7 @@ t.test("a draft lists tasks by slot, then id, including its own changes", async 
   const draft = fixture.draft();
   const lists = () => [draft.tasksOf(web), draft.stoppedTasks(web), draft.tasksOnNode(n1)].map(ids);
   t.strictSame(lists(), ["b c d a", "b c a", "a b c d"]);
-  draft.stop(fixture.task("d"), "");
+  draft.stop(fixture.task("d"), { code: "duplicate" });
   draft.create(task(), template());
   t.strictSame(lists(), ["b c d new1 a", "b c d a", "a b c d new1"]);
   draft.forget(fixture.task("c"));
@@ -69,9 +69,21 @@ t.test("the command has the draft's changes and the versions of existing service
     forget: [],
     rollouts: [],
     stop: [
-      { id: "a", reason: "The service was stopped." },
-      { id: "b", reason: "The service was removed." },
-      { id: "z", reason: "The service was removed." },
+      {
+        id: "a",
+        reason: "The service was stopped.",
+        record: { cause: { code: "service_stopped" } },
+      },
+      {
+        id: "b",
+        reason: "The service was removed.",
+        record: { cause: { code: "service_removed" } },
+      },
+      {
+        id: "z",
+        reason: "The service was removed.",
+        record: { cause: { code: "service_removed" } },
+      },
     ],
   });
 });

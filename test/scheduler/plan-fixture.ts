@@ -1,6 +1,7 @@
 // Builds a cluster state declaratively and runs a single scheduling pass on it.
 
 import { type NodeId, nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { StopCause } from "../../src/model/reasons/stop-cause.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 import {
   type ClusterNode,
@@ -14,6 +15,7 @@ import {
   type Task,
   type TaskStatus,
 } from "../../src/model/state/index.ts";
+import { recordStop, type StopOptions } from "../../src/model/state/stored-reasons.ts";
 import { plan } from "../../src/scheduler/plan.ts";
 import { PlanDraft } from "../../src/scheduler/plan-draft.ts";
 import {
@@ -21,7 +23,6 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "../../src/scheduler/scheduler-view.ts";
-import { failedReason, updateReason } from "../../src/scheduler/stop-reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { uncoded } from "../model/reasons/uncoded.ts";
 import { reportEntry } from "../model/state/reports.ts";
@@ -73,10 +74,16 @@ export const stopping = {
   status: { phase: "stopping" },
 } as const;
 export const gone = { ...stopping, status: null } as const;
-export const emptied = { ...gone, stopReason: updateReason({ revision: 2 }) } as const;
+export const emptied = stoppedFor({ code: "stopped_for_update", revision: 2 });
+
+/** A task that was stopped for this cause, and is gone from its node. */
+export function stoppedFor(cause: StopCause, options?: StopOptions) {
+  const { reason, record } = recordStop({ rules: maxClusterVersion }, cause, options);
+  return { ...gone, stopReason: reason, ...(record && { stopRecord: record }) };
+}
 
 export function failedAgo(ms: number): TaskSketch {
-  return { ...gone, stopReason: failedReason(uncoded("boom")), createdAtMs: now - ms };
+  return { ...stoppedFor({ code: "failed" }, { failure: uncoded("boom") }), createdAtMs: now - ms };
 }
 
 export function upFor(ms: number): TaskSketch {

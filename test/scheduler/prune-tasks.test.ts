@@ -1,6 +1,5 @@
 import t from "tap";
 import { pruneStoppedTasks } from "../../src/scheduler/prune-tasks.ts";
-import { preemptedReason } from "../../src/scheduler/stop-reasons.ts";
 import { web } from "./fake-cluster.ts";
 import {
   draining,
@@ -16,6 +15,7 @@ import {
   planOnce,
   sized,
   starting,
+  stoppedFor,
   stopping,
   suspect,
   type TaskSketch,
@@ -29,7 +29,12 @@ function prunedIds(...sketches: Parameters<typeof planOnce>): readonly string[] 
   return draft.outcome().command?.forget ?? [];
 }
 
-const preempted = { ...gone, stopReason: preemptedReason("db.1", { higher: 1, lower: 0 }) };
+const preempted = stoppedFor({
+  code: "preempted",
+  preemptor: "db.1",
+  preemptorPriority: 1,
+  priority: 0,
+});
 
 t.test("the last seven failures of a slot are kept for ten minutes", async (t) => {
   t.strictSame(

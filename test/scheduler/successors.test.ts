@@ -1,14 +1,13 @@
 import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
 import { requiresStopFirst } from "../../src/scheduler/rollout/update-order.ts";
-import { withVolumesLeft } from "../../src/scheduler/stop-reasons.ts";
 import {
   failedAgo,
-  gone,
   lost,
   PlanFixture,
   planSteps,
   stopFirst,
+  stoppedFor,
   unhealthy,
 } from "./plan-fixture.ts";
 
@@ -18,7 +17,7 @@ t.test("failed slots are refilled only up to the replica count", async (t) => {
 });
 
 t.test("a scaled-down slot's task with anonymous volumes is pruned", async (t) => {
-  const b = { ...gone, slot: 2, stopReason: withVolumesLeft("Scaled.") };
+  const b = { ...stoppedFor({ code: "duplicate" }, { leavesVolumes: true }), slot: 2 };
   t.strictSame(planSteps({}, { a: {}, b }), ["forget b"]);
 });
 

@@ -1,5 +1,4 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import {
@@ -9,6 +8,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
+import { runFailureOf } from "../../model/state/stored-reasons.ts";
 import type { JobView, RunView } from "../contract/workloads/services.ts";
 
 /** Builds the view of a job's schedule and runs. Null for a long-running service. */
@@ -43,7 +43,7 @@ function nextDue(state: ClusterState, service: Service, nowMs: number): string |
 
 function runView(run: JobRun, tasks: readonly Task[]): RunView {
   const { succeeded, failed } = run.counts ?? countResults(run, tasks);
-  const failure = decodeStoredFailure(run.message);
+  const failure = runFailureOf(run);
   return {
     number: run.number,
     trigger: run.trigger,

@@ -1,4 +1,3 @@
-import { decodeStoredFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import { type Audience, redactFailure, redactPending } from "../../model/reasons/redact.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { PendingView, ServiceView } from "../contract/index.ts";
@@ -17,9 +16,13 @@ export function redactMessage<View extends WithFailure>(view: View, audience: Au
   return { ...view, message: failure.message, failure };
 }
 
-export function redactStopReason(stopReason: string, audience: Audience): string {
-  const failure = decodeStoredFailure(stopReason);
-  return failure ? `${stopPrefixes.failed}${redactFailure(failure, audience).message}` : stopReason;
+type WithStop = { readonly stopReason: string; readonly stopFailure?: TaskFailure | undefined };
+
+/** Redacts a task's stop reason. It has `stopFailure` unless it quotes nothing. */
+export function redactStop<View extends WithStop>(view: View, audience: Audience): View {
+  if (view.stopFailure === undefined) return view;
+  const stopFailure = redactFailure(view.stopFailure, audience);
+  return { ...view, stopReason: `Failed: ${stopFailure.message}`, stopFailure };
 }
 
 export function redactPendingList<View extends Pick<ServiceView, "pending" | "pendingReasons">>(

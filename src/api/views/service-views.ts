@@ -3,8 +3,7 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
-import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
-import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
+import type { NodeWarning, PendingReason, TaskFailure } from "../../model/reasons/schemas.ts";
 import {
   containersOf,
   formatPortMapping,
@@ -44,6 +43,11 @@ import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import { isVacating } from "../../model/state/scheduling/shutdown.ts";
+import {
+  resultFailureOf,
+  stopFailureOf,
+  wasStoppedAsFailed,
+} from "../../model/state/stored-reasons.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { withSecretsHidden } from "./hide-secrets.ts";
@@ -208,9 +212,7 @@ export function taskView(facts: ClusterFacts, task: Task): TaskView {
   const status = statusOf(observations, task);
   const isReachable = hasCurrentReport(facts.observations, task.nodeId, facts.nowMs ?? 0);
   const shown = displayStatus(task, isReachable, status);
-  const failure =
-    reportedFailure(isReachable ? status : undefined) ??
-    decodeStoredFailure(task.stopReason || task.result?.message);
+  const failure = reportedFailure(isReachable ? status : undefined) ?? storedFailureOf(task);
   const pod = podIdentity(state, task);
   return {
     id: task.id,
@@ -288,21 +290,27 @@ function taskMessage(
   return isEngineSilent ? `the container engine of ${node} is not responding` : "";
 }
 
+/** The failure that {@link taskMessage} quotes if the task's node reports none. */
+function storedFailureOf(task: Task): TaskFailure | undefined {
+  if (task.stopReason) return stopFailureOf(task);
+  return task.result && resultFailureOf(task.result);
+}
+
 /**
  * A committed result holds even if the node is unreachable, but only the node can confirm that a
  * stopped task is gone.
  */
 function displayStatus(
-  { result, desired, stopReason }: Task,
+  task: Task,
   isReachable: boolean,
   status: TaskStatus | undefined,
 ): TaskView["status"] {
+  const { result, desired } = task;
   const isKnown = result !== undefined && (desired === "running" || isReachable);
   if (isKnown) return result.outcome === "succeeded" ? "completed" : "failed";
   if (!isReachable) return "unknown";
   // A failed task is kept for a while to show why it failed.
-  if (wasStoppedAsFailed({ desired, stopReason }) && status?.containerId === undefined)
-    return "failed";
+  if (wasStoppedAsFailed(task) && status?.containerId === undefined) return "failed";
   // A stopped task whose container is gone is not pending.
   return status?.phase ?? (desired === "running" ? "pending" : "stopping");
 }

@@ -2,11 +2,11 @@
 
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, nextDueMs, parseCron, type TaskTemplate } from "../../model/spec/index.ts";
 import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { areRevisionsEquivalent, type JobRun, type Service } from "../../model/state/index.ts";
+import { runFailureOf } from "../../model/state/stored-reasons.ts";
 import { commandAction, logsAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./alert.ts";
 import type { AlertContext, EvaluatedService } from "./context.ts";
@@ -75,7 +75,7 @@ function describeFailedRun(
   run: JobRun,
   template: TaskTemplate | undefined,
 ) {
-  const reported = run.cause === "deadline" ? undefined : decodeStoredFailure(run.message);
+  const reported = runFailureOf(run);
   const failure =
     reported &&
     describeFailureForAlert(reported, { audience, template, node: "its node", isRepeated: false });

@@ -4,7 +4,7 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { WhyView } from "../../api/contract/workloads/placement.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { namespaceViewer } from "../../api/server/rbac/checks.ts";
-import { redactMessage, redactPendingView, redactStopReason } from "../../api/views/redact.ts";
+import { redactMessage, redactPendingView, redactStop } from "../../api/views/redact.ts";
 import { type Abortable, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -40,9 +40,6 @@ export const placementHandlers: Handlers<"placement", PlacementDeps> = {
 };
 
 function redactWhy(view: RouteResponse<"why">, audience: Audience): RouteResponse<"why"> {
-  const tasks = view.tasks.map((task) => ({
-    ...redactMessage(task, audience),
-    stopReason: redactStopReason(task.stopReason, audience),
-  }));
+  const tasks = view.tasks.map((task) => redactStop(redactMessage(task, audience), audience));
   return { ...redactEvents(view, audience), tasks, pending: view.pending.map(redactPendingView) };
 }

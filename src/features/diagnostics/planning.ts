@@ -9,7 +9,6 @@ import { type ClusterFacts, taskViews } from "../../api/views/service-views.ts";
 import { describeHaltedRollout } from "../../api/views/status-view.ts";
 import { type NodeId, type ServiceKey, splitServiceKey, taskId } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
-import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import {
   apply,
   type ClusterState,
@@ -20,6 +19,7 @@ import {
   type Observations,
 } from "../../model/state/index.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { stopFailureOf, wasStoppedAsFailed } from "../../model/state/stored-reasons.ts";
 import {
   compareOutcome,
   explainService,
@@ -49,9 +49,11 @@ export function whyView(
   const { namespace, name } = splitServiceKey(key);
   const tasks = taskViews(facts, { namespace, service: name }).map((task) => {
     const known = state.tasks.get(taskId(task.id));
+    const stopFailure = known && stopFailureOf(known);
     return {
       ...task,
       stopReason: known?.stopReason ?? "",
+      ...(stopFailure && { stopFailure }),
       ...(known && wasStoppedAsFailed(known) && { wasStoppedAsFailed: true as const }),
     };
   });

@@ -1,6 +1,5 @@
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { formatSpecDiff } from "../../model/spec/index.ts";
 import {
@@ -11,8 +10,10 @@ import {
   type RevisionRecord,
   type Service,
   sameValue,
+  type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import { runFailureOf, stopFailureOf } from "../../model/state/stored-reasons.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
 
@@ -193,17 +194,17 @@ function findLatestFailure(
   key: ServiceKey,
   revision: number,
 ): { readonly why: string; readonly failure?: TaskFailure } {
-  const reasons = new Map<string, string>();
+  const reasons = new Map<string, Task>();
   for (const task of inCreationOrder(state, tasksOf(state, key))) {
     if (task.revision !== revision) continue;
     const { stopReason = "" } = task;
-    if (stopReason !== "") reasons.set(stopReason, taskObject(state, task).name);
+    if (stopReason !== "") reasons.set(stopReason, task);
   }
   const [latest] = [...reasons].toReversed();
   if (latest === undefined) return { why: "its new tasks failed." };
   const [stopReason, task] = latest;
-  const failure = decodeStoredFailure(stopReason);
-  return { why: `${task}: ${stopReason}`, ...(failure && { failure }) };
+  const failure = stopFailureOf(task);
+  return { why: `${taskObject(state, task).name}: ${stopReason}`, ...(failure && { failure }) };
 }
 
 /** Returns events for the runs that started or ended. */
@@ -222,7 +223,7 @@ function runEvents(
     const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}${overlapHints[run.state] ?? ""}`;
     const hasBegun = was === undefined && run.state !== "skipped";
     const reason = endReasons[run.state];
-    const failure = decodeStoredFailure(run.message);
+    const failure = runFailureOf(run);
     return [
       ...(hasBegun ? [{ reason: "RunStarted", ...subject, message: began } as const] : []),
       ...(reason === undefined

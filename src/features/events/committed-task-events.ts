@@ -1,6 +1,5 @@
 import type { ServiceKey } from "../../lib/index.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterState,
@@ -11,6 +10,7 @@ import {
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import { stopFailureOf } from "../../model/state/stored-reasons.ts";
 import {
   type ClusterEvent,
   createEvent,
@@ -50,7 +50,7 @@ export function taskEvents({ before, after }: StateTransition): readonly EventDr
 }
 
 function stoppingDraft(state: ClusterState, task: Task, message: string): EventDraft {
-  const failure = decodeStoredFailure(task.stopReason);
+  const failure = stopFailureOf(task);
   return { reason: "Stopping", ...taskFields(state, task), message, ...(failure && { failure }) };
 }
 

@@ -19,6 +19,11 @@ export function reportedFailure(
   return { reason, message, details, ...(output && { output }) };
 }
 
+/** A failure of which nothing but a message is known. */
+export function uncodedFailure(message: string): TaskFailure {
+  return { reason: "unknown", message, details: {} };
+}
+
 /** Limits every text of a failure, pending reason or warning to `maxLength` characters. */
 export function truncateTexts<Item extends { readonly details?: object | undefined }>(
   item: Item,

@@ -1,7 +1,7 @@
 import type { ErrorFields } from "../reasons/codes.ts";
 import type { ClusterState } from "./cluster-state.ts";
 import type { Command, Outcome, RejectionCode } from "./fsm/command.ts";
-import type { Task } from "./task.ts";
+import type { Task, TaskStop } from "./task.ts";
 
 /** The result of applying one command: the next state and the outcome. */
 export type ApplyResult = { readonly state: ClusterState; readonly outcome: Outcome };
@@ -22,7 +22,13 @@ export function rejected(
 }
 
 /** Sets a task's desired state to stopped. An already stopped task keeps its index and reason. */
-export function markStopped(task: Task, index: number, stopReason: string): Task {
+export function markStopped(task: Task, index: number, { reason, record }: TaskStop): Task {
   if (task.desired === "stopped") return task;
-  return { ...task, desired: "stopped", stoppedAtIndex: index, stopReason };
+  return {
+    ...task,
+    desired: "stopped",
+    stoppedAtIndex: index,
+    stopReason: reason,
+    ...(record && { stopRecord: record }),
+  };
 }

@@ -1,5 +1,7 @@
 // The runs of a job and the results of their tasks, as stored in the replicated state.
 
+import type { StoredFailure } from "../reasons/stored-failure.ts";
+
 /**
  * The result of a job's task. It is replicated, because a task that succeeded must never run again.
  */
@@ -8,6 +10,8 @@ export type TaskResult = {
   readonly exitCode?: number;
   /** The failure message. Empty on success. */
   readonly message: string;
+  /** Absent below cluster version 9. Read it with `resultFailureOf`. */
+  readonly failure?: StoredFailure;
   /** Wall-clock time on the task's node. */
   readonly atMs: number;
 };
@@ -40,6 +44,11 @@ export type JobRun = {
   /** In a batch job, the outcomes so far. They still count when their tasks are deleted. */
   readonly attempts?: { readonly succeededSlots: readonly number[]; readonly failed: number };
   readonly cause?: RunFailureCause;
+  /**
+   * The task failure that the message of a failed run quotes, or null if it quotes none. Absent
+   * below cluster version 9. Read it with `runFailureOf`.
+   */
+  readonly failure?: StoredFailure | null;
   /** The record remains only so that its number and due time are not used again. */
   readonly isDeleted?: true;
   /** A user deleted it, which ends its alert. Set from cluster version 8 on. */
@@ -60,6 +69,7 @@ export type RunChange =
       readonly message: string;
       readonly counts?: RunCounts;
       readonly cause?: RunFailureCause;
+      readonly failure?: StoredFailure | null;
     }
   | { readonly kind: "delete"; readonly number: number };
 
@@ -89,8 +99,14 @@ export function applyRunChange(
   if (change.kind === "delete")
     return runs.map((run) => (run.number === change.number ? { ...run, isDeleted: true } : run));
   if (change.kind === "end") {
-    const { number, state, atMs, message, counts, cause } = change;
-    const end = { state, endedAtMs: atMs, ...(counts && { counts }), ...(cause && { cause }) };
+    const { number, state, atMs, message, counts, cause, failure } = change;
+    const end = {
+      state,
+      endedAtMs: atMs,
+      ...(counts && { counts }),
+      ...(cause && { cause }),
+      ...(failure !== undefined && { failure }),
+    };
     return runs.map((run) =>
       run.number === number && run.state === "active"
         ? { ...run, ...end, message: message || run.message }

@@ -3,6 +3,8 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type { FailureFields } from "../reasons/failure.ts";
 import type { FailureCode, TaskFailure } from "../reasons/schemas.ts";
+import type { StopCause } from "../reasons/stop-cause.ts";
+import type { StoredFailure } from "../reasons/stored-failure.ts";
 import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 import type { Overlay } from "./objects/pod-edits.ts";
@@ -17,6 +19,18 @@ export type HeldResources = {
   /** The names of the storage that it writes to. Only stored, and only since cluster version 7. */
   readonly storage?: readonly string[];
 };
+
+/** Why a task was stopped, for code to act on. */
+type StopRecord = {
+  readonly cause: StopCause;
+  /** The failure that the stop reason quotes. */
+  readonly failure?: StoredFailure;
+  /** The task left volumes for its successor that only its own node has. */
+  readonly leavesVolumes?: true;
+};
+
+/** The `stopReason` and `stopRecord` to give a task. Build it with `recordStop`. */
+export type TaskStop = { readonly reason: string; readonly record?: StopRecord };
 
 /**
  * One replica of one revision of a service on one node. It is created once and never moved. This is
@@ -35,6 +49,8 @@ export type Task = {
   /** Human-readable reasons why the scheduler created and stopped the task. */
   readonly reason: string;
   readonly stopReason?: string;
+  /** Absent if it was stopped below cluster version 9. Read it through `stored-reasons.ts`. */
+  readonly stopRecord?: StopRecord;
   /** Replaces the template's grace period for this stop. */
   readonly stopGraceMs?: number;
   /** The lease that its claims on shared storage require. It never changes. */

@@ -1,20 +1,29 @@
 // The limits of batch jobs: when a run fails, and how long finished runs are kept.
 
 import type { ServiceKey } from "../../lib/index.ts";
-import { reportedFailure } from "../../model/reasons/failure.ts";
-import { encodeStoredFailure } from "../../model/reasons/legacy/state.ts";
+import { reportedFailure, uncodedFailure } from "../../model/reasons/failure.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
 import type { JobRun, RunFailureCause } from "../../model/state/job-run.ts";
+import { recordResultFailure, resultFailureOf } from "../../model/state/stored-reasons.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 
 const maxDetailLength = 1_000;
+
+/** Why a run ends. */
+export type RunEnd = {
+  readonly message: string;
+  readonly cause?: RunFailureCause;
+  /** The task failure that the message quotes. */
+  readonly failure?: TaskFailure;
+};
 
 export function findExceededLimit(
   draft: PlanDraft,
   key: ServiceKey,
   { backoffLimit = Infinity, deadlineMs, isSuspended }: BatchSpec,
   run: JobRun,
-): { readonly cause: RunFailureCause; readonly message: string } | undefined {
+): RunEnd | undefined {
   const { view } = draft;
   const tasks = draft.runningTasks(key).filter((task) => task.run === run.number);
   // Sidecars restart under any policy, which counts only if the other containers may too.
@@ -28,13 +37,18 @@ export function findExceededLimit(
     0,
   );
   if ((run.attempts?.failed ?? 0) > backoffLimit || restarts >= Math.max(1, backoffLimit)) {
-    const details = [
-      ...tasks.map(({ result }) => result?.outcome === "failed" && result.message),
-      ...statuses.map((status) => encodeStoredFailure(reportedFailure(status))),
+    const failures = [
+      ...tasks.flatMap(({ result }) => (result?.outcome === "failed" ? [result] : [])),
+      ...statuses.map((status) => recordResultFailure(view.stateFor(key), reportedFailure(status))),
     ];
-    const detail = details.findLast(Boolean) || "its pods failed or were deleted";
-    const message = `The run reached its backoff limit of ${backoffLimit}: ${detail.slice(0, maxDetailLength)}`;
-    return { cause: "backoff_limit", message };
+    const last = failures.findLast(({ message }) => message !== "");
+    const detail = last?.message ?? "its pods failed or were deleted";
+    const lastFailure = last && resultFailureOf(last);
+    return {
+      cause: "backoff_limit",
+      message: `The run reached its backoff limit of ${backoffLimit}: ${detail.slice(0, maxDetailLength)}`,
+      failure: lastFailure ?? uncodedFailure(detail),
+    };
   }
   if (deadlineMs === undefined || isSuspended) return undefined;
   draft.wakeAt(run.startedAtMs + deadlineMs);

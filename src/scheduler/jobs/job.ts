@@ -1,7 +1,7 @@
 // Plans jobs: starts attempts, retries failures with backoff, and ends runs.
 
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
-import { encodeRunFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
+import { uncodedFailure } from "../../model/reasons/failure.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
 import { isRepeatableJob } from "../../model/spec/pods/pod-update.ts";
@@ -14,8 +14,8 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import type { RunFailureCause } from "../../model/state/job-run.ts";
 import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
+import { recordRunFailure, resultFailureOf } from "../../model/state/stored-reasons.ts";
 import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
@@ -23,7 +23,7 @@ import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
 import { mustLeaveNode } from "../slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
-import { deleteExpiredRuns, findExceededLimit } from "./batch.ts";
+import { deleteExpiredRuns, findExceededLimit, type RunEnd } from "./batch.ts";
 import { startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
@@ -58,6 +58,7 @@ const podRetryDelays = { initialMs: 10_000, maxMs: 360_000 };
 export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mode: JobMode): void {
   const { batch, schedule, removedAtEnd } = service.spec;
   recordResults(draft, key);
+  if (draft.isFullOfFailures) return;
   // A batch run's counts include these results only once they are committed.
   if (batch && draft.changedServices.has(key)) return;
   const runs = startDueRuns(draft, key, service);
@@ -94,7 +95,8 @@ function removeEnded(
 /** Commits the results that nodes report, and stops tasks on draining nodes. */
 function recordResults(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.runningTasks(key)) {
-    if (task.run === undefined) draft.stop(task, "The service became a job.");
+    if (draft.isFullOfFailures) return;
+    if (task.run === undefined) draft.stop(task, { code: "became_job" });
     else if (task.result === undefined) recordResult(draft, task);
   }
 }
@@ -112,9 +114,9 @@ function recordResult(draft: PlanDraft, task: Task): void {
   } else if (node === undefined) {
     draft.forget(task);
   } else if (!isRepeatable && view.isLost(task)) {
-    draft.stop(task, stopPrefixes.abandoned);
+    draft.stop(task, { code: "abandoned" });
   } else if (isRepeatable && mustLeaveNode(view, task) && !view.isLost(task)) {
-    draft.stop(task, "Its node is draining.");
+    draft.stop(task, { code: "node_draining" });
   } else {
     const lostAtMs = view.lostAtMs(task);
     if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);
@@ -137,9 +139,10 @@ function advanceBatchRun(draft: PlanDraft, input: RunInput, batch: BatchSpec): v
     ? active.every((task) => draft.view.isLost(task))
     : listSlots(draft, input).every(({ slot }) => succeeded.has(slot));
   const exceeded = findExceededLimit(draft, key, batch, run);
-  if (isDone) endRun(draft, input, "succeeded", "");
-  else if (exceeded) endRun(draft, input, "failed", exceeded.message, exceeded.cause);
-  else if (batch.isSuspended) for (const task of active) draft.stop(task, "The job is suspended.");
+  if (isDone) endRun(draft, input, "succeeded");
+  else if (exceeded) endRun(draft, input, "failed", exceeded);
+  else if (batch.isSuspended)
+    for (const task of active) draft.stop(task, { code: "job_suspended" });
   else if (!isQueueEmpty) {
     // The only run of an unscheduled job follows the edits to it.
     const revision = service.spec.schedule ? run.revision : service.revision;
@@ -156,7 +159,7 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
   const { key, service, mode, run } = input;
   const template = service.templates.get(run.revision);
   if (template === undefined) {
-    endRun(draft, input, "failed", `Revision ${run.revision} is not known any more.`);
+    endRun(draft, input, "failed", { message: `Revision ${run.revision} is not known any more.` });
     return;
   }
   // Ignore stopped tasks: a recreated service reuses the run numbers of its predecessor.
@@ -183,7 +186,7 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
     } else open.push({ jobSlot, failures, lost });
   }
   if (open.length === 0 && busy === 0 && slots.length > 0) {
-    endRun(draft, input, "succeeded", "");
+    endRun(draft, input, "succeeded");
     return;
   }
   const limit = mode.kind === "global-job" ? slots.length : mode.parallelism;
@@ -215,9 +218,9 @@ function stopDuplicates(
   const lost = active.find((task) => draft.view.isLost(task));
   for (const task of active) {
     if (done !== undefined) {
-      draft.stop(task, `The task on ${draft.view.nodeNameOf(done)} has done its work.`);
+      draft.stop(task, { code: "slot_completed", node: draft.view.nodeNameOf(done) });
     } else if (task !== working && task !== lost) {
-      draft.stop(task, "Another task does the same work.");
+      draft.stop(task, { code: "duplicate" });
     }
   }
   return { working, lost };
@@ -322,8 +325,7 @@ function endRun(
   draft: PlanDraft,
   { key, run }: RunInput,
   state: "succeeded" | "failed",
-  message: string,
-  cause?: RunFailureCause,
+  { message, cause, failure }: RunEnd = { message: "" },
 ): void {
   const { number } = run;
   const counts = countResults(run, draft.runningTasks(key));
@@ -335,16 +337,24 @@ function endRun(
     message,
     counts,
     ...(cause && { cause }),
+    ...(state === "failed" && recordRunFailure(draft.view.stateFor(key), failure)),
   });
   for (const task of draft.activeTasks(key)) {
-    if (task.run === run.number) draft.stop(task, `Run ${run.number} of the job has ${state}.`);
+    if (task.run === run.number) draft.stop(task, { code: `run_${state}`, run: number });
   }
 }
 
-function describeRunFailure({ slot, only }: JobSlot, failures: readonly Task[]): string {
+/** Released nodes and clients parse the message, so its wording is frozen. */
+function describeRunFailure({ slot, only }: JobSlot, failures: readonly Task[]): RunEnd {
   const last = failures.at(-1)?.result;
-  const message = last?.message || `exit code ${last?.exitCode ?? "unknown"}`;
-  return encodeRunFailure(only === undefined ? slot : undefined, failures.length, message);
+  const detail = last?.message || `exit code ${last?.exitCode ?? "unknown"}`;
+  const task = only === undefined ? `task ${slot}` : "the task of one node";
+  const times = failures.length === 1 ? "once" : `${failures.length} times`;
+  const lastFailure = last && resultFailureOf(last);
+  return {
+    message: `${task} failed ${times}: ${detail}`,
+    failure: lastFailure ?? uncodedFailure(detail),
+  };
 }
 
 /** Stops active tasks of finished runs, and discards the tasks and logs of old runs. */
@@ -361,9 +371,9 @@ function dropOldRuns(
   for (const task of draft.runningTasks(key)) {
     if (draft.isFull) return;
     if (task.run === undefined || active.has(task.run)) continue;
-    if (deleted.has(task.run)) draft.stop(task, "The run was deleted.");
-    else if (isActive(task)) draft.stop(task, `Run ${task.run} of the job is over.`);
-    else if (!kept.has(task.run)) draft.stop(task, `The last ${keptRuns} runs are kept.`);
+    if (deleted.has(task.run)) draft.stop(task, { code: "run_deleted" });
+    else if (isActive(task)) draft.stop(task, { code: "run_over", run: task.run });
+    else if (!kept.has(task.run)) draft.stop(task, { code: "run_expired", keptRuns });
   }
 }
 

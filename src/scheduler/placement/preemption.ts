@@ -12,7 +12,6 @@ import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
 import { explainPreempting, type PlacementRefusal } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { type NodeInfo, priorityOf } from "../scheduler-view.ts";
-import { preemptedReason } from "../stop-reasons.ts";
 import { holdsResources } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { chooseVictims, type PreemptionCandidate } from "./victims.ts";
@@ -52,7 +51,12 @@ export function preempt(
   const { state } = draft.view;
   const preemptor = fullTaskName(state, { ...replica, nodeId: id });
   for (const { task, priority: lower } of best.victims) {
-    draft.stop(task, preemptedReason(preemptor, { higher: priority, lower }));
+    draft.stop(task, {
+      code: "preempted",
+      preemptor,
+      preemptorPriority: priority,
+      priority: lower,
+    });
   }
   // Reserve the capacity with a placeholder task.
   draft.usages.add(

@@ -37,7 +37,7 @@ export function planBlueGreen(
   }
   for (const task of draft.runningTasks(key)) {
     if (isNew(task) || getsTraffic(service, task.revision)) continue;
-    draft.stop(task, `Replaced by revision ${service.revision} before it got traffic.`);
+    draft.stop(task, { code: "replaced", revision: service.revision, hadNoTraffic: true });
   }
   if (!getsTraffic(service, service.revision)) maintainOldTasks(draft, service, reconcile);
   if (service.rollout !== "paused" && isComplete(draft, key, service)) {
@@ -75,8 +75,9 @@ function retireOldTasks(draft: PlanDraft, key: ServiceKey, service: Service, kee
     const isOver = !hadTraffic(service, task.revision) || view.hasPassed(untilMs);
     const isDraining = view.node(task.nodeId)?.node.eligibility === "drain";
     if (view.isLost(task)) draft.stopLost(task);
-    else if (isDraining) draft.stop(task, "Its node is draining.");
-    else if (isOver && isReliable) draft.stop(task, `Replaced by revision ${service.revision}.`);
+    else if (isDraining) draft.stop(task, { code: "node_draining" });
+    else if (isOver && isReliable)
+      draft.stop(task, { code: "replaced", revision: service.revision });
   }
 }
 

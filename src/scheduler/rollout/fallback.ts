@@ -1,7 +1,6 @@
 // Decides when a new task gets an older revision. Otherwise scaling, drains and failures would
 // advance a rollout whose new tasks never work.
 
-import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import { hasStableNames } from "../../model/spec/pods/pod-update.ts";
 import {
   areRevisionsEquivalent,
@@ -12,6 +11,7 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 import { findMissingInput } from "../../model/state/secrets/value-sets.ts";
+import { wasStoppedAsFailed } from "../../model/state/stored-reasons.ts";
 import { hasFailedToServe } from "../failures.ts";
 import { isReportedMissing } from "../image-prefetch.ts";
 import type { PlanDraft } from "../plan-draft.ts";

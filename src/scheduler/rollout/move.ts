@@ -1,7 +1,6 @@
 // Completes or cancels a move that `skein rebalance` has begun.
 // See docs/design/scheduling.md#the-node-hook-and-rebalancing.
 
-import { moveStopReasons } from "../../model/reasons/legacy/state.ts";
 import { startDeadlineMs } from "../../model/spec/start-deadline.ts";
 import type { Service, Task } from "../../model/state/index.ts";
 import type { Move } from "../../model/state/scheduling/moves.ts";
@@ -32,12 +31,14 @@ export function advanceMove(draft: PlanDraft, service: Service, move: Move): Tas
   const { original, successor } = move;
   const { spec } = service;
   const deadlineMs = successor.createdAtMs + imagePullMs + startDeadlineMs(spec, spec.template);
-  if (isOvercommitted(draft, service, successor)) draft.stop(successor, moveStopReasons.full);
-  else if (isFailing(view, service, successor)) draft.stop(successor, moveStopReasons.failing);
+  const cancel = (problem: "full" | "failing" | "late") =>
+    draft.stop(successor, { code: "move_cancelled", problem });
+  if (isOvercommitted(draft, service, successor)) cancel("full");
+  else if (isFailing(view, service, successor)) cancel("failing");
   else if (isEstablished(draft, successor, spec.update.monitorMs)) {
-    draft.stop(original, `Rebalanced; a new task on ${view.nodeNameOf(successor)} replaces it.`);
+    draft.stop(original, { code: "rebalanced", successorNode: view.nodeNameOf(successor) });
     return successor;
-  } else if (view.hasPassed(deadlineMs)) draft.stop(successor, moveStopReasons.late);
+  } else if (view.hasPassed(deadlineMs)) cancel("late");
   else draft.wakeAt(deadlineMs);
   return original;
 }

@@ -131,7 +131,7 @@ function surgeSlots(
   const extra = remaining.flatMap(({ staying }) => staying);
   // A scale-down lowers the limit.
   for (const pod of extra.slice(maxSurge)) {
-    if (hasFailedToServe(draft, service, pod)) draft.stop(pod, "Another task does the same work.");
+    if (hasFailedToServe(draft, service, pod)) draft.stop(pod, { code: "duplicate" });
   }
   // The next plan counts the pods that this one has restored.
   const isRestoring = draft

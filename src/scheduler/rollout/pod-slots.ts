@@ -1,11 +1,9 @@
 // The steps that all rollouts of sandboxed services are made of.
 
-import { stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import type { Service, Task } from "../../model/state/index.ts";
 import { fillSlot, replaceSlotTask, restoreOldTask } from "../fill-slots.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { type SlotState, tasksAt } from "../slots.ts";
-import { updateReason } from "../stop-reasons.ts";
 import { isEstablished } from "./update-monitor.ts";
 
 export function outdatedPod({ leaving }: SlotState): Task | undefined {
@@ -33,8 +31,6 @@ export function keepFilled(
 /** Without a surge, the reason makes the successor wait until the pod has exited. */
 export function stopForUpdate(draft: PlanDraft, service: Service, task: Task): void {
   const mayOverlap = service.spec.update.order === "start-first";
-  draft.stop(
-    task,
-    mayOverlap ? `${stopPrefixes.replaced}${service.revision}.` : updateReason(service),
-  );
+  const code = mayOverlap ? "replaced" : "stopped_for_update";
+  draft.stop(task, { code, revision: service.revision });
 }

@@ -14,7 +14,7 @@ import {
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import type { SlotState } from "../slots.ts";
-import { wasNotStarted, withdrawnReason } from "../stop-reasons.ts";
+import { wasNotStarted } from "../stop-reasons.ts";
 import { toStartableTarget, writesData } from "./fallback.ts";
 import { findLastOccupant, hasCompletedRevision, wasStoppedForNewest } from "./working-revision.ts";
 
@@ -46,9 +46,10 @@ export function withdrawRefusedPods(draft: PlanDraft, service: Service): void {
   if (pods.some((pod) => view.isReady(pod) || mayHaveWritten(draft, pod))) return;
   if (toStartableTarget(draft, service, completedRevision) === undefined) return;
 
-  const reason = withdrawnReason(reportedFailure(view.status(refused)));
+  const failure = reportedFailure(view.status(refused));
   const mayMix = spec.update.pods?.kind !== "recreate";
-  for (const pod of pods) if (pod.isFirstAttempt || !mayMix) draft.stop(pod, reason);
+  for (const pod of pods)
+    if (pod.isFirstAttempt || !mayMix) draft.stop(pod, { code: "withdrawn" }, failure);
 }
 
 function isRefused(draft: PlanDraft, pod: Task): boolean {

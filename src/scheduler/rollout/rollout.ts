@@ -1,6 +1,7 @@
 // Plans rolling updates: replaces tasks batch by batch, and pauses or rolls back on failures.
 
 import type { ServiceKey } from "../../lib/index.ts";
+import type { StopCause } from "../../model/reasons/stop-cause.ts";
 import {
   activeRolloutSpec,
   findUnmetConstraint,
@@ -25,7 +26,7 @@ import type { PlanDraft } from "../plan-draft.ts";
 import { wasWokenByUpdate } from "../scale-to-zero.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { isDisplaced, type SlotState } from "../slots.ts";
-import { wasStoppedFirst } from "../stop-reasons.ts";
+import { lostCode, wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
 import {
@@ -181,7 +182,7 @@ export function stopRedundantTasks(
       (a.id < b.id ? -1 : 1),
   );
   for (const task of duplicates) {
-    if (!isKeptForDebugging(draft, task)) draft.stop(task, "Another task does the same work.");
+    if (!isKeptForDebugging(draft, task)) draft.stop(task, { code: "duplicate" });
   }
   if (kept === undefined) return stopLeavingDuplicates(draft, service, slotState);
   const isDone = canTakeOver(draft, service, slotState, { task: kept, monitor });
@@ -189,7 +190,7 @@ export function stopRedundantTasks(
   const leaving = slotState.leaving.filter((each) => {
     const { task, cause } = each;
     if (mayReturn(service, task, cause) && isUpToDate(service, task.revision)) return true;
-    if (isDone) draft.stop(task, formatStopReason(draft, service, each, kept));
+    if (isDone) draft.stop(task, toStopCause(draft, service, each, kept));
     return !isDone;
   });
   const remaining = { ...slotState, staying: [kept], leaving };
@@ -216,7 +217,7 @@ function advanceOutdatedMove(draft: PlanDraft, service: Service, slot: SlotState
     )?.task;
     if (replacement === undefined) continue;
     if (draft.view.isReady(replacement))
-      draft.stop(original.task, formatStopReason(draft, service, original, replacement));
+      draft.stop(original.task, toStopCause(draft, service, original, replacement));
     return { ...slot, leaving: slot.leaving.filter((other) => other !== original) };
   }
   return slot;
@@ -273,7 +274,7 @@ function stopOutdatedDuplicates(
     const mayStop = cause !== "lost" && (isServed || view.isAlive(task.nodeId));
     return mayStop && !isKeptForDebugging(draft, task);
   });
-  for (const { task } of redundant) draft.stop(task, "Another task does the same work.");
+  for (const { task } of redundant) draft.stop(task, { code: "duplicate" });
   return { ...slotState, leaving: slotState.leaving.filter((each) => !redundant.includes(each)) };
 }
 
@@ -346,24 +347,24 @@ function isServing(draft: PlanDraft, { leaving }: SlotState): boolean {
   return leaving.some(({ task }) => draft.view.isReady(task));
 }
 
-function formatStopReason(
+function toStopCause(
   draft: PlanDraft,
   service: Service,
   { task, cause }: SlotState["leaving"][number],
   kept: Task,
-): string {
-  const successor = `a new task on ${draft.view.nodeNameOf(kept)}`;
+): StopCause {
+  const successorNode = draft.view.nodeNameOf(kept);
   switch (cause) {
     case "lost":
-      return `Its ${draft.view.lostComponent(task)} was lost; ${successor} replaces it.`;
+      return { code: lostCode(draft.view, task), successorNode };
     case "drain":
-      return `Its node is draining; ${successor} replaces it.`;
+      return { code: "node_draining", successorNode };
     case "constraint":
-      return `Its node does not meet the constraints any more; ${successor} replaces it.`;
+      return { code: "constraint_unmet", successorNode };
     case "dependency":
-      return `A service that it depends on was updated; ${successor} replaces it.`;
+      return { code: "dependency_updated", successorNode };
     case "revision":
-      return `Updated to revision ${service.revision}; ${successor} replaces it.`;
+      return { code: "updated", revision: service.revision, successorNode };
   }
 }
 

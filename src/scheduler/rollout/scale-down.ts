@@ -1,9 +1,8 @@
 // Keeps a scale-down from restarting a stalled rollout. Only its unready task holds that rollout
 // back, so removing the task would let it stop a serving one next.
 
-import { pluralize } from "../../lib/index.ts";
-import { stopCodeOf, stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import { desiredReplicas, type Service, serviceKeyOf, type Task } from "../../model/state/index.ts";
+import { stopCodeOf } from "../../model/state/stored-reasons.ts";
 import { hasFailedToServe } from "../failures.ts";
 import { blocksSuccessor } from "../placement/previous-writers.ts";
 import type { PlanDraft } from "../plan-draft.ts";
@@ -26,10 +25,8 @@ export function awaitsFirstAttempt(draft: PlanDraft, service: Service): boolean 
 
 export function stopExcessTask(draft: PlanDraft, service: Service, task: Task): void {
   const isAttempt = !draft.view.isReady(task) && listAttempts(draft, service).includes(task);
-  const reason = isAttempt
-    ? stopPrefixes.never_ready
-    : `${stopPrefixes.scaled_down}${pluralize(desiredReplicas(service), "replica")}.`;
-  draft.stop(task, reason);
+  if (isAttempt) draft.stop(task, { code: "never_ready" });
+  else draft.stop(task, { code: "scaled_down", replicas: desiredReplicas(service) });
 }
 
 /** The stopped task that shows that the newest revision was tried, and has never served. */

@@ -1,9 +1,9 @@
 // The check that every kind of update makes before it stops a task whose successor does not serve.
 
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { areRevisionsEquivalent, type Service, type Task } from "../../model/state/index.ts";
 import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
 import { findMissingInput } from "../../model/state/secrets/value-sets.ts";
+import { stopFailureOf } from "../../model/state/stored-reasons.ts";
 import {
   explainMissingInput,
   explainUnplaceable,
@@ -59,8 +59,7 @@ export function findStartBlocker(
   const missing = findMissingInput(view.state, service.spec);
   if (missing !== undefined) return explainMissingInput(slot, missing);
   const attempt = findAbandonedAttempt(draft, service);
-  if (attempt !== undefined)
-    return explainUnprovenRevision(slot, decodeStoredFailure(attempt.stopReason)?.message);
+  if (attempt !== undefined) return explainUnprovenRevision(slot, stopFailureOf(attempt)?.message);
   if (slot.staying.length > 0) return undefined;
 
   const stopsAll = service.spec.update.pods?.kind === "recreate";

@@ -1,10 +1,10 @@
-import { hasLeftVolumes } from "../../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
   type Service,
   type Task,
   writesSyncedFiles,
 } from "../../model/state/index.ts";
+import { hasLeftVolumes } from "../../model/state/stored-reasons.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import type { SlotState } from "../slots.ts";
 

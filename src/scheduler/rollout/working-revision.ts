@@ -1,6 +1,5 @@
 // Finds the revision that a service can rely on while its newest is unproven.
 
-import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
   areRevisionsEquivalent,
@@ -9,6 +8,7 @@ import {
   serviceKeyOf,
   type Task,
 } from "../../model/state/index.ts";
+import { wasStoppedAsFailed } from "../../model/state/stored-reasons.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import type { SlotState } from "../slots.ts";

@@ -14,7 +14,8 @@ import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index
 import type { FailureFields } from "../../../src/model/reasons/failure.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { redactFailure } from "../../../src/model/reasons/redact.ts";
-import { decodeReport, type Grant } from "../../../src/model/state/index.ts";
+import { stopCodesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
+import { decodeReport, type Grant, maxClusterVersion } from "../../../src/model/state/index.ts";
 import type { NodeContext } from "../../../src/node/context.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { leaderStatus } from "../../features/alerts/alert-harness.ts";
@@ -28,8 +29,13 @@ const declared = await declaredHandlers();
  * A cluster in which `text` is every task's failure, a stop reason, a run's message, a warning, a port
  * problem and a pending reason. Without `fields` its nodes report as those of 0.2 do.
  */
-function failingCluster(text: string, fields: FailureFields): ClusterFacts {
+function failingCluster(
+  text: string,
+  fields: FailureFields,
+  rules = maxClusterVersion,
+): ClusterFacts {
   const world = new FakeCluster(["n1", "n2", "n3"]);
+  world.state = { ...world.state, rules };
   world.put();
   world.put({
     name: "job",
@@ -112,9 +118,10 @@ async function callAs(
   name: RouteName,
   text: string,
   fields: FailureFields = {},
+  rules = maxClusterVersion,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack();
-  const cluster = failingCluster(text, fields);
+  const cluster = failingCluster(text, fields, rules);
   const facts = () => cluster;
   const found = { events: storedEvents(text), unreachable: [], isCut: false };
   const history = createEventsBackend({
@@ -206,6 +213,13 @@ for (const [description, text, fields] of [
         `${name} has it`,
       );
       t.notMatch(await callAs({ role: "viewer" }, name, text, fields), secret, `${name} hides it`);
+    }
+  });
+
+  t.test(`${description} is hidden from a viewer if the state has only its sentence`, async (t) => {
+    const rules = stopCodesMinVersion - 1;
+    for (const name of ["getService", "listTasks", "listAttention", "why"] as const) {
+      t.notMatch(await callAs({ role: "viewer" }, name, text, fields, rules), secret, name);
     }
   });
 }

@@ -2,12 +2,12 @@ import t from "tap";
 import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
 import { resolveArgv } from "../../../src/agent/runtime/io/process/process-command.ts";
 import { describeExit, emptyTaskRecord } from "../../../src/agent/task-record.ts";
-import { redactStopReason } from "../../../src/api/views/redact.ts";
+import { redactStop } from "../../../src/api/views/redact.ts";
 import { isInterruption } from "../../../src/api/views/rollout/replica-failures.ts";
 import { describeFailureForAlert } from "../../../src/features/alerts/describe-failure.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import type { Audience } from "../../../src/model/reasons/redact.ts";
-import { notStartedReason } from "../../../src/scheduler/stop-reasons.ts";
+import { recordStop, stopFailureOf } from "../../../src/model/state/stored-reasons.ts";
 import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
@@ -156,10 +156,22 @@ t.test("text that is redacted in a task's message is also redacted in its alert"
 
 t.test("a command is redacted for viewers even in a truncated message", async (t) => {
   const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
-  t.equal(
-    redactStopReason(notStartedReason("n3", uncoded(message)), "viewer"),
-    "Failed: The command <hidden by skein> is not an executable file.",
-  );
+  const failure = { ...uncoded(message), reason: "command_not_found" } as const;
+  for (const rules of [8, 9]) {
+    const { reason, record } = recordStop(
+      { rules },
+      { code: "not_started", node: "n3" },
+      { failure },
+    );
+    const stopped = {
+      desired: "stopped",
+      stopReason: reason,
+      ...(record && { stopRecord: record }),
+    } as const;
+    const view = redactStop({ stopReason: reason, stopFailure: stopFailureOf(stopped) }, "viewer");
+    t.equal(view.stopReason, "Failed: The command <hidden by skein> is not an executable file.");
+    t.notMatch(JSON.stringify(view), "hunter2");
+  }
 });
 
 t.test("the error for a missing program omits its arguments", async (t) => {

@@ -2,7 +2,6 @@ import { ok } from "node:assert";
 import t from "tap";
 import { planMoves, toMoveCommand } from "../../../src/features/capacity/rebalance/plan-moves.ts";
 import { nodeId, randomBelow, seededRandom, taskId } from "../../../src/lib/index.ts";
-import { moveStopReasons } from "../../../src/model/reasons/legacy/state.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { desiredReplicas } from "../../../src/model/state/index.ts";
 import { listMoves } from "../../../src/model/state/scheduling/moves.ts";
@@ -89,8 +88,8 @@ t.test("a move yields to a task that the leader has placed on its node meanwhile
   cluster.plan();
   begin(cluster, moves);
   t.strictSame(
-    cluster.propose().command?.stop.map(({ reason }) => reason),
-    [moveStopReasons.full],
+    cluster.propose().command?.stop.map(({ record }) => record?.cause),
+    [{ code: "move_cancelled", problem: "full" }],
   );
 });
 

@@ -26,7 +26,6 @@ import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import {
   decodeStoredFailure,
-  encodeRunFailure,
   encodeStoredFailure,
 } from "../../../src/model/reasons/legacy/state.ts";
 import { parseLegacyWarning } from "../../../src/model/reasons/legacy/warnings.ts";
@@ -137,7 +136,7 @@ t.test("the legacy parser derives the codes that the agent sets", async (t) => {
   }
 });
 
-t.test("a reworded failure keeps its code in the replicated state", async (t) => {
+t.test("a reworded failure keeps its code in a stored sentence", async (t) => {
   const details = {
     exitCode: 1,
     ports: [80],
@@ -149,7 +148,7 @@ t.test("a reworded failure keeps its code in the replicated state", async (t) =>
     const stored = encodeStoredFailure({ reason, message: "Reworded.", details });
     const isFreeText = reason === "start_failed" || reason === "probe_failed";
     t.equal(
-      decodeStoredFailure(encodeRunFailure(1, 2, stored))?.reason,
+      decodeStoredFailure(`task 1 failed 2 times: ${stored}`)?.reason,
       isFreeText ? "unknown" : reason,
     );
   }

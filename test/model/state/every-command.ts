@@ -10,6 +10,11 @@ import {
 } from "../../../src/model/state/index.ts";
 import { findObject, recordsOf } from "../../../src/model/state/objects/stored-object.ts";
 import { groupForVolume } from "../../../src/model/state/replication/groups.ts";
+import {
+  recordResultFailure,
+  recordRunFailure,
+  recordStop,
+} from "../../../src/model/state/stored-reasons.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
 import { objectFields } from "./objects/builders.ts";
 
@@ -34,6 +39,12 @@ const moved = task({
   replaces: outdated.id,
   isMove: true,
 });
+const attempt = task({ id: taskId("attempt"), service: job, nodeId: second, run: 1 });
+const exited = {
+  reason: "exited",
+  message: "The container exited (exit code 3).",
+  details: { exitCode: 3 },
+} as const;
 const resources = { cpuMillis: 1_000, memoryBytes: 0 };
 
 /** One service of each kind that the commands need. */
@@ -322,10 +333,43 @@ const script: Script = {
     { specs: [serviceSpec({ namespace, template: template({ image: "web:0" }) })], nowMs },
     { specs: specsIn(namespace), nowMs },
   ],
-  update_tasks: () => [
-    { basedOn: {}, create: [writer, outdated], stop: [], forget: [], rollouts: [] },
-    { basedOn: {}, create: [moved], stop: [], forget: [], rollouts: [] },
-  ],
+  update_tasks: (state) => {
+    const nothing = { basedOn: {}, create: [], stop: [], forget: [], rollouts: [] };
+    const run = {
+      number: 1,
+      trigger: "manual",
+      revision: 1,
+      startedAtMs: nowMs,
+      state: "active",
+      message: "",
+    } as const;
+    const result = {
+      outcome: "failed",
+      ...recordResultFailure(state, exited),
+      atMs: nowMs,
+    } as const;
+    const end = {
+      kind: "end",
+      number: 1,
+      state: "failed",
+      atMs: nowMs,
+      message: `task 1 failed once: ${exited.message}`,
+      ...recordRunFailure(state, exited),
+    } as const;
+    const stop = recordStop(state, { code: "failed" }, { failure: exited, leavesVolumes: true });
+    return [
+      { ...nothing, create: [writer, outdated] },
+      { ...nothing, create: [moved] },
+      { ...nothing, runs: [{ service: job, change: { kind: "start", run } }] },
+      { ...nothing, create: [attempt] },
+      {
+        ...nothing,
+        stop: [{ id: attempt.id, ...stop }],
+        results: [{ id: attempt.id, result }],
+        runs: [{ service: job, change: end }],
+      },
+    ];
+  },
   steer_service: () => [{ service: web, action: "restart", nowMs }],
   steer_rollout: () => [
     { service: web, action: "pause", nowMs },
@@ -345,7 +389,7 @@ const script: Script = {
     ];
   },
   trigger_job: () => [{ service: job, nowMs }],
-  delete_run: () => [{ service: job, run: 1, nowMs }],
+  delete_run: () => [{ service: job, run: 2, nowMs }],
   edit_pod: ({ tasks }) => [
     {
       service: db,

@@ -2,7 +2,7 @@ import t from "tap";
 import type { DependencySpec, ScheduleSpec } from "../../../src/model/spec/index.ts";
 import type { JobRun } from "../../../src/model/state/index.ts";
 import { findUnmetDependency } from "../../../src/scheduler/dependencies.ts";
-import { notStartedReason } from "../../../src/scheduler/stop-reasons.ts";
+import { uncoded } from "../../model/reasons/uncoded.ts";
 import { web } from "../fake-cluster.ts";
 import {
   draining,
@@ -17,6 +17,7 @@ import {
   planSteps,
   type ServiceSketch,
   starting,
+  stoppedFor,
   suspect,
   type TaskSketch,
   unhealthy,
@@ -96,7 +97,7 @@ t.test("a slot that backs off or fits nowhere does not block the next", async (t
 });
 
 t.test("an attempt avoids a node that could not start a task of its own run", async (t) => {
-  const a = { ...gone, stopReason: notStartedReason("n1", undefined) };
+  const a = stoppedFor({ code: "not_started", node: "n1" });
   t.equal(planSteps(job(), { a: { ...a, run: 1 } })[0], "start web.1 r1 on n2");
   t.equal(
     planSteps(job(), { a: { ...a, run: 2 }, b: { ...gone, run: 1 } })[0],
@@ -105,7 +106,7 @@ t.test("an attempt avoids a node that could not start a task of its own run", as
 });
 
 t.test("a failed run records the slot and cause, and stops only its own tasks", async (t) => {
-  const ended = (message: string, failed: number) => [
+  const ended = (message: string, failed: number, failure: object | null) => [
     {
       kind: "end",
       number: 1,
@@ -113,19 +114,20 @@ t.test("a failed run records the slot and cause, and stops only its own tasks", 
       atMs: now,
       message,
       counts: { succeeded: 0, failed },
+      failure,
     },
   ];
   t.strictSame(
     planRunChanges(job({ retries: 1 }), { a: failure(9), b: failure(0, { message: "boom" }) }),
-    ended("task 1 failed 2 times: boom", 2),
+    ended("task 1 failed 2 times: boom", 2, uncoded("boom")),
   );
   t.strictSame(
     planRunChanges(globalJob, { a: failure(0, { exitCode: 3 }) }),
-    ended("the task of one node failed once: exit code 3", 1),
+    ended("the task of one node failed once: exit code 3", 1, uncoded("exit code 3")),
   );
   t.strictSame(
     planRunChanges(job({ runs: [run(1, "active", { revision: 9 }), run(2, "failed")] })),
-    ended("Revision 9 is not known any more.", 0),
+    ended("Revision 9 is not known any more.", 0, null),
   );
   t.strictSame(
     planSteps(job({ completions: 2, retries: 0, runs: [run(1), run(2)] }), {

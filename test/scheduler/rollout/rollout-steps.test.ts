@@ -1,6 +1,6 @@
 import t from "tap";
+import { formatStopCause } from "../../../src/model/reasons/stop-cause.ts";
 import type { Service } from "../../../src/model/state/index.ts";
-import { dependencyReason } from "../../../src/scheduler/stop-reasons.ts";
 import { web } from "../fake-cluster.ts";
 import {
   draining,
@@ -304,7 +304,7 @@ t.test("tasks older than an update of their restart dependency are replaced", as
       })
       .plan().reasons;
   const a = { createdAtIndex: 8 };
-  t.strictSame(after({ a }), [dependencyReason]);
+  t.strictSame(after({ a }), [formatStopCause({ code: "stopped_for_dependency" })]);
   t.strictSame(after({ a, b: { createdAtIndex: 9 } }), [
     "A service that it depends on was updated; a new task on n1 replaces it.",
   ]);

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { pendingReasonSchema } from "../../../model/reasons/schemas.ts";
+import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceParams } from "../common/names.ts";
 import { eventViewSchema } from "../observability/events.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -37,6 +37,8 @@ export const whyViewSchema = z.object({
   tasks: z.array(
     taskViewSchema.extend({
       stopReason: z.string(),
+      /** The failure that `stopReason` quotes. */
+      stopFailure: failureSchema.optional(),
       wasStoppedAsFailed: z.literal(true).optional(),
     }),
   ),

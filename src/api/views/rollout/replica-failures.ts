@@ -2,7 +2,6 @@
 
 import { isFarAhead, type NodeId } from "../../../lib/index.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
-import { decodeStoredFailure, wasStoppedAsFailed } from "../../../model/reasons/legacy/state.ts";
 import type { FailureCode, PendingReason, TaskFailure } from "../../../model/reasons/schemas.ts";
 import { runsPerNode } from "../../../model/spec/index.ts";
 import {
@@ -21,6 +20,7 @@ import {
   taskRecoveryMs,
   templateOf,
 } from "../../../model/state/index.ts";
+import { stopFailureOf, wasStoppedAsFailed } from "../../../model/state/stored-reasons.ts";
 import { leaseOfTask } from "../../../model/state/task-lease.ts";
 
 /** A task in a crash loop has recovered only after it has run for this long. */
@@ -215,7 +215,7 @@ function diagnosePredecessors(
   const [last, first] = [failed[0], failed.at(-1)];
   if (last === undefined || first === undefined) return undefined;
   const { task, status } = last;
-  const failure = decodeStoredFailure(task.stopReason);
+  const failure = stopFailureOf(task);
   const sinceMs =
     taskOnset(cluster, first.task)?.sinceMs ?? first.status?.sinceMs ?? first.task.createdAtMs;
   return { task, status, reason: classify(failure), failure, sinceMs, isRepeated: true };

@@ -3,7 +3,6 @@
 import { isFarAhead } from "../../../lib/index.ts";
 import { pendingCauses } from "../../../model/reasons/codes.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
-import { stopCodeOf } from "../../../model/reasons/legacy/state.ts";
 import type { PendingReason } from "../../../model/reasons/schemas.ts";
 import { podExitRemedy } from "../../../model/spec/pods/run-once.ts";
 import {
@@ -19,6 +18,7 @@ import {
   type TaskStatus,
   taskName,
 } from "../../../model/state/index.ts";
+import { stopCodeOf } from "../../../model/state/stored-reasons.ts";
 import type { ServiceView, TaskView } from "../../contract/index.ts";
 import { formatConditions } from "./conditions.ts";
 import {

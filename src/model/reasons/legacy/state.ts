@@ -3,17 +3,17 @@ import { parseLegacyFailure } from "./failures.ts";
 import { formatFailure } from "./format.ts";
 
 /**
- * The replicated state has only a sentence for why a task stopped or a run ended, and a new field
- * would change the state digest. These sentences are therefore a stored format, and this is its codec.
+ * Below cluster version 9, the replicated state has only a sentence for why a task stopped, or a
+ * task or run failed. This parses those records, and the same sentences from older daemons.
  */
 
-/** How a stop reason begins. The first match counts. */
-export const stopPrefixes = {
+/** How the stop reasons that a decision depends on begin. The first match counts. */
+const stopPrefixes = {
   not_started: "Failed: it could not be started on ",
   failed: "Failed: ",
   preempted: "Preempted by ",
-  update: "Stopped first, to be updated to revision ",
-  dependency_update: "Stopped, to start anew after a service that it depends on was updated.",
+  stopped_for_update: "Stopped first, to be updated to revision ",
+  stopped_for_dependency: "Stopped, to start anew after a service that it depends on was updated.",
   volume_locked: "Stopped while its volume is being ",
   deleted: "Deleted on request.",
   evicted: "Evicted on request.",
@@ -26,36 +26,19 @@ export const stopPrefixes = {
   withdrawn: "Withdrawn, because its revision could not start: ",
 } as const;
 
-export const storageStopReason = "Its data is not on its node.";
-
-/** Why the new task of a move is stopped. */
-export const moveStopReasons = {
-  failing: "The move was cancelled: the new task is unhealthy or keeps exiting.",
-  late: "The move was cancelled: the new task did not become ready in time.",
-  full: "The move was cancelled: the new task no longer fits on its node.",
-} as const;
-
 export const volumesLeftSuffix = " Its volumes wait on its node.";
 
-type StopCode = keyof typeof stopPrefixes;
-type Stopped = { readonly desired: string; readonly stopReason?: string | undefined };
+type LegacyStopCode = keyof typeof stopPrefixes;
 
-const stopCodes = Object.keys(stopPrefixes) as StopCode[];
+const legacyStopCodes = Object.keys(stopPrefixes) as LegacyStopCode[];
 
-/** Undefined for a task that was not stopped, or for a reason that no decision depends on. */
-export function stopCodeOf({ desired, stopReason }: Stopped): StopCode | undefined {
-  if (desired !== "stopped" || stopReason === undefined) return undefined;
-  return stopCodes.find((code) => stopReason.startsWith(stopPrefixes[code]));
+/** Undefined for a reason that no decision depends on. */
+export function parseLegacyStopCode(stopReason = ""): LegacyStopCode | undefined {
+  return legacyStopCodes.find((code) => stopReason.startsWith(stopPrefixes[code]));
 }
 
-/** Whether the scheduler stopped the task because its node could not run it. */
-export function wasStoppedAsFailed({ desired, stopReason = "" }: Stopped): boolean {
-  return desired === "stopped" && stopReason.startsWith(stopPrefixes.failed);
-}
-
-/** Whether the task left volumes for its successor that only its own node has. */
-export function hasLeftVolumes({ desired, stopReason = "" }: Stopped): boolean {
-  return desired === "stopped" && stopReason.endsWith(volumesLeftSuffix);
+export function parseLegacyVolumesLeft(stopReason = ""): boolean {
+  return stopReason.endsWith(volumesLeftSuffix);
 }
 
 /** The text to store for a failure: its message, unless that would decode to another reason. */
@@ -66,12 +49,6 @@ export function encodeStoredFailure(failure: TaskFailure | undefined): string {
   const isFreeText = reason === "start_failed" || reason === "probe_failed" || reason === "unknown";
   if (isFreeText || parseLegacyFailure(message).reason === reason) return message;
   return formatFailure({ ...failure, details: { summary: message, ...details } });
-}
-
-/** The message of a run that failed. `slot` is absent in a global job. */
-export function encodeRunFailure(slot: number | undefined, attempts: number, last: string): string {
-  const task = slot === undefined ? "the task of one node" : `task ${slot}`;
-  return `${task} failed ${attempts === 1 ? "once" : `${attempts} times`}: ${last}`;
 }
 
 /** The stop reasons and run messages that quote nothing from a task. */

@@ -26,6 +26,7 @@ import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
+import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksByService, tasksOf } from "../task-indexes.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
@@ -201,8 +202,13 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
   const orphans = [...tasksByService(state)].flatMap(([key, own]) =>
     services.has(key) ? [] : own,
   );
+  // Every release stores this wording here, which differs from the scheduler's.
+  const stop = {
+    ...recordStop(state, { code: "service_removed" }),
+    reason: "the service was removed",
+  };
   for (const task of orphans) {
-    const stoppedTask = markStopped(task, state.index, "the service was removed");
+    const stoppedTask = markStopped(task, state.index, stop);
     const storage = state.storage === undefined ? [] : writtenStorage(state, task);
     const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
     const pod = podIdentity(state, task);

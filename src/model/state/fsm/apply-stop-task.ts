@@ -1,5 +1,4 @@
 import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";
-import { stopPrefixes, volumesLeftSuffix } from "../../reasons/legacy/state.ts";
 import {
   type ApplyResult,
   accepted,
@@ -11,6 +10,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkEviction } from "../scheduling/budgets.ts";
 import { checkLastReplica } from "../scheduling/last-replica.ts";
+import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { withAttemptCounted } from "./apply-jobs.ts";
 import { collectGarbage, markDeleted } from "./delete-objects.ts";
@@ -56,13 +56,13 @@ function requestStop(
   const { owner, namespace, template } = service.spec;
   if (owner && template.sandbox?.naming.kind === "fixed")
     return collectGarbage(markDeleted(state, { ...owner, namespace }, nowMs));
-  const cause = ready ? stopPrefixes.evicted : stopPrefixes.deleted;
-  const reason = state.storage?.has(task.service) ? cause + volumesLeftSuffix : cause;
+  const leavesVolumes = state.storage?.has(task.service) === true;
+  const stop = recordStop(state, { code: ready ? "evicted" : "deleted" }, { leavesVolumes });
   const counted = task.result ? service : withAttemptCounted(service, task, "failed");
   return {
     ...state,
     // The new version rejects a plan in flight, which counts on this task.
     services: withEntry(state.services, task.service, { ...counted, version: state.index }),
-    tasks: withEntry(state.tasks, task.id, markStopped(task, state.index, reason)),
+    tasks: withEntry(state.tasks, task.id, markStopped(task, state.index, stop)),
   };
 }

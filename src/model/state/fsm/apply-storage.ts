@@ -2,7 +2,6 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
-import { storageStopReason } from "../../reasons/legacy/state.ts";
 import { networkShareId } from "../../spec/index.ts";
 import {
   type ApplyResult,
@@ -13,6 +12,7 @@ import {
 } from "../apply-result.ts";
 import { findSharedRule } from "../backups/shared-volumes.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
 import {
@@ -320,7 +320,10 @@ function stopUsers(state: ClusterState, name: string, nodes: readonly NodeId[]) 
   for (const task of nodes.flatMap((node) => tasksOnNode(state, node))) {
     if (task.result !== undefined) continue;
     if (storageOfTask(state, task).some((mount) => mount.name === name)) {
-      tasks.set(task.id, markStopped(task, state.index, storageStopReason));
+      tasks.set(
+        task.id,
+        markStopped(task, state.index, recordStop(state, { code: "data_elsewhere" })),
+      );
     }
   }
   return { ...state, tasks: tasks.finish() };

@@ -1,6 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
-import { stopPrefixes } from "../../reasons/legacy/state.ts";
 import { runsPerNode } from "../../spec/index.ts";
 import { hasStableNames } from "../../spec/pods/pod-update.ts";
 import {
@@ -15,7 +14,8 @@ import { findBarePodRecord } from "../objects/bare-pod.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { findUndecidedMove } from "../scheduling/moves.ts";
 import { isVacating } from "../scheduling/shutdown.ts";
-import type { Task } from "../task.ts";
+import { stopCodeOf, storesReasonCodes } from "../stored-reasons.ts";
+import type { Task, TaskStop } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { chooseClaimLease } from "../task-lease.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
@@ -29,7 +29,8 @@ import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./clus
 import { pruneTemplates } from "./prune-templates.ts";
 
 /** Applies a scheduler plan atomically, or rejects it as stale. */
-export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): ApplyResult {
+export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">): ApplyResult {
+  const command = storesReasonCodes(state) ? plan : withoutReasonCodes(plan);
   for (const [key, version] of Object.entries(command.basedOn)) {
     const current = state.services.get(key as ServiceKey)?.version ?? 0;
     if (current !== version) {
@@ -37,14 +38,12 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     }
   }
   const tasks = editMap(state.tasks);
-  for (const { id, reason } of command.stop) {
-    const task = tasks.get(id);
-    if (task !== undefined) tasks.set(id, markStopped(task, state.index, reason));
+  for (const stop of command.stop) {
+    const task = tasks.get(stop.id);
+    if (task !== undefined) tasks.set(task.id, markStopped(task, state.index, stop));
   }
   const interrupted = command.stop
-    .filter(({ reason }) =>
-      [stopPrefixes.preempted, stopPrefixes.abandoned].some((each) => reason.startsWith(each)),
-    )
+    .filter(isInterruption)
     .flatMap(({ id }) => state.tasks.get(id) ?? []);
   const services = editMap(countInterruptions(state.services, interrupted));
   for (const { id, result } of command.results ?? []) {
@@ -96,6 +95,31 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   const ended = (command.remove ?? []).filter((key) => services.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });
+}
+
+/** The plan as the nodes of 0.4 decode it, which must reach the same state. */
+function withoutReasonCodes(plan: CommandOf<"update_tasks">): CommandOf<"update_tasks"> {
+  const stop = plan.stop.map(({ id, reason }) => ({ id, reason }));
+  const results = (plan.results ?? []).map(({ id, result }) => {
+    const { failure: _, ...uncoded } = result;
+    return { id, result: uncoded };
+  });
+  const runs = (plan.runs ?? []).map(({ service, change }) => {
+    if (change.kind !== "end") return { service, change };
+    const { failure: _, ...uncoded } = change;
+    return { service, change: uncoded };
+  });
+  return { ...plan, stop, results, runs };
+}
+
+/** Whether a stop ends an attempt that may already have done some of its work. */
+function isInterruption({ reason, record }: TaskStop): boolean {
+  const code = stopCodeOf({
+    desired: "stopped",
+    stopReason: reason,
+    ...(record && { stopRecord: record }),
+  });
+  return code === "preempted" || code === "abandoned";
 }
 
 function completeNewTask(state: ClusterState, task: Task): Task {

@@ -2,6 +2,8 @@
 
 import { Packr } from "msgpackr";
 import { z } from "zod";
+import { stopCauseSchema } from "../../reasons/stop-cause.ts";
+import { storedFailureSchema } from "../../reasons/stored-failure.ts";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { recordAlertsSchema } from "../alert-record.ts";
@@ -71,10 +73,23 @@ const taskSchema = z.object({
   run: z.number().int().positive().optional(),
 });
 
+const stopSchema = z.object({
+  id: taskIdSchema,
+  reason: z.string(),
+  record: z
+    .object({
+      cause: stopCauseSchema,
+      failure: storedFailureSchema.optional(),
+      leavesVolumes: z.literal(true).optional(),
+    })
+    .optional(),
+});
+
 const resultSchema = z.object({
   outcome: z.enum(["succeeded", "failed"]),
   exitCode: z.number().int().optional(),
   message: z.string().max(2_000),
+  failure: storedFailureSchema.optional(),
   atMs: z.number(),
 });
 
@@ -102,6 +117,7 @@ const runChangeSchema = z.discriminatedUnion("kind", [
       .object({ succeeded: z.number().int().min(0), failed: z.number().int().min(0) })
       .optional(),
     cause: z.enum(["backoff_limit", "deadline"]).optional(),
+    failure: storedFailureSchema.nullable().optional(),
   }),
   z.object({ kind: z.literal("delete"), number: z.int().positive() }),
 ]);
@@ -223,7 +239,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     kind: z.literal("update_tasks"),
     basedOn: z.record(z.string(), z.number()),
     create: z.array(taskSchema),
-    stop: z.array(z.object({ id: taskIdSchema, reason: z.string() })),
+    stop: z.array(stopSchema),
     forget: z.array(taskIdSchema),
     rollouts: z.array(
       z.object({

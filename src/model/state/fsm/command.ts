@@ -23,7 +23,7 @@ import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
-import type { Task } from "../task.ts";
+import type { Task, TaskStop } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";
 
@@ -181,7 +181,7 @@ export type Command =
       /** The `version` of each service that the plan is based on. */
       readonly basedOn: Readonly<Record<string, number>>;
       readonly create: readonly Task[];
-      readonly stop: readonly { readonly id: TaskId; readonly reason: string }[];
+      readonly stop: readonly (TaskStop & { readonly id: TaskId })[];
       /** Finished or orphaned tasks to delete from the state. */
       readonly forget: readonly TaskId[];
       readonly rollouts: readonly RolloutChange[];

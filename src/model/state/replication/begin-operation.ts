@@ -1,10 +1,10 @@
 // Checks and begins an operation of a volume group.
 
 import { editMap } from "../../../lib/persistent-map.ts";
-import { stopPrefixes } from "../../reasons/legacy/state.ts";
 import { type ApplyResult, accepted, markStopped, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { withLocks } from "../fsm/apply-volumes.ts";
+import { recordStop } from "../stored-reasons.ts";
 import { locationSlot } from "../volumes/storage.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import { tasksWithVolumes } from "../volumes/volume-uses.ts";
@@ -94,10 +94,10 @@ function beginFailover(state: ClusterState, group: VolumeGroup, operation: Group
     ...endOperation(group, "Its primary failed."),
     operation: { ...operation, phase: hasNoWriter ? "choosing" : "fencing" },
   };
-  const reason = `${stopPrefixes.volume_locked}${describePurpose(state, next)}.`;
+  const stop = recordStop(state, { code: "volume_locked", purpose: describePurpose(state, next) });
   const tasks = editMap(state.tasks);
   for (const task of tasksWithVolumes(state, { volumes, nodes: [primary] })) {
-    if (task.result === undefined) tasks.set(task.id, markStopped(task, state.index, reason));
+    if (task.result === undefined) tasks.set(task.id, markStopped(task, state.index, stop));
   }
   const otherLocks = (state.volumeLocks ?? []).filter(
     (lock) => !lock.volumes.some((name) => volumes.includes(name)),

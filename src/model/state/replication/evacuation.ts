@@ -1,8 +1,8 @@
 // Decides whether a drain, by Skein or by kubectl, takes a volume group off its primary.
 
-import { stopCodeOf } from "../../reasons/legacy/state.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { desiredReplicas } from "../scaling.ts";
+import { stopCodeOf } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import type { StorageMount } from "../volumes/storage-mounts.ts";

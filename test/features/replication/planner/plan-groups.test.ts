@@ -1,7 +1,6 @@
 import t from "tap";
 import { startGroupPlanner } from "../../../../src/features/replication/planner/group-planner.ts";
 import { Cell, silentLogger, taskId } from "../../../../src/lib/index.ts";
-import { storageStopReason } from "../../../../src/model/reasons/legacy/state.ts";
 import { rejected } from "../../../../src/model/state/apply-result.ts";
 import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
 import { isAncestor } from "../../../../src/model/state/replication/groups.ts";
@@ -285,7 +284,7 @@ t.test("a task stops when its pool is lost, also with manual failover", async (t
   const cluster = new PlannedCluster(database({ failover: "manual" })).protect();
   const isStopped = () =>
     JSON.stringify(plan({ ...cluster, now: 0, newTaskId: () => taskId("next") })).includes(
-      storageStopReason,
+      "Its data is not on its node.",
     );
   t.notOk(isStopped());
   cluster.commit({ kind: "mark_storage", name: "data", nodeId: n1, isMissing: true });

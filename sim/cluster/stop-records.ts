@@ -1,0 +1,46 @@
+// Checks the reason codes of stopped tasks, before and after the cluster version is raised.
+
+import type { ClusterState, Task } from "../../src/model/state/index.ts";
+import {
+  hasLeftVolumes,
+  stopCodeOf,
+  stopFailureOf,
+  storesReasonCodes,
+} from "../../src/model/state/stored-reasons.ts";
+
+export class StopRecordChecker {
+  /** The first index that is known to have a cluster version with codes. */
+  #codedFromIndex = Number.POSITIVE_INFINITY;
+
+  onState(state: ClusterState): void {
+    if (storesReasonCodes(state))
+      this.#codedFromIndex = Math.min(this.#codedFromIndex, state.index);
+  }
+
+  /** Returns what is wrong with a task that has just changed. */
+  findProblem(state: ClusterState, task: Task): string | undefined {
+    const { stopRecord, result, createdAtIndex = 0 } = task;
+    if (!storesReasonCodes(state)) {
+      const hasCodes = stopRecord !== undefined || result?.failure !== undefined;
+      return hasCodes ? "has codes that the nodes of the older release lack" : undefined;
+    }
+    // An older task may have ended by a plan from before the raise.
+    if (createdAtIndex > this.#codedFromIndex) {
+      if (task.desired === "stopped" && stopRecord === undefined) return "stopped without a code";
+      if (result?.message && result.failure === undefined) return "failed without a code";
+    }
+    return compareWithSentence(task);
+  }
+}
+
+/** A stop must mean the same whether it was recorded before or after the raise. */
+function compareWithSentence(task: Task): string | undefined {
+  const { stopRecord: _, ...uncoded } = task;
+  const parsedCode = stopCodeOf(uncoded);
+  const hasSameCode = parsedCode === undefined || parsedCode === stopCodeOf(task);
+  const hasSameVolumes = hasLeftVolumes(uncoded) === hasLeftVolumes(task);
+  const quotesFailure = stopFailureOf(uncoded) !== undefined;
+  const hasFailure = stopFailureOf(task) !== undefined;
+  if (hasSameCode && hasSameVolumes && quotesFailure === hasFailure) return undefined;
+  return `has the record ${JSON.stringify(task.stopRecord)} for the reason: ${task.stopReason}`;
+}
