@@ -10,7 +10,7 @@ import { runProgram } from "../../src/lib/io/run-program.ts";
 import { testImage } from "../agent/runtime/docker-fixture.ts";
 import { followRepository } from "../e2e/gitops/followed-repository.ts";
 import { whyNoNode } from "../e2e/one-node.ts";
-import { clusterDirectory, until } from "../e2e/process-cluster.ts";
+import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { startGitServer } from "../features/gitops/git-server.ts";
 import {
   chartFile,
@@ -21,10 +21,11 @@ import {
   onlyOnInstall,
   randomSecret,
 } from "../features/gitops/releases/charts.ts";
-import { checkOutRelease } from "./release.ts";
+import { until } from "../until.ts";
+import { checkOutRelease, releases } from "./release.ts";
 
 const directory = clusterDirectory(t);
-const released = checkOutRelease(directory, "98ce1d67") ?? "";
+const released = checkOutRelease(directory, releases["0.3"].commit) ?? "";
 const missing = released
   ? ["helm", "kubectl", "bwrap"].find((name) => !findDeliveryTool(name))
   : "the git history";
@@ -67,7 +68,7 @@ t.test("a chart source of 0.3 becomes a release", { skip, timeout: 600_000 }, as
     await node.skein("down", "-y", "-n", "shop");
     await node.remove();
   });
-  await node.start(undefined);
+  await startCluster([node]);
   const source = await followRepository(node, server, "shop", chart);
   const kubeconfig = join(directory, "kubeconfig");
   writeFileSync(kubeconfig, await source.skein("kubeconfig"), { mode: 0o600 });
@@ -96,6 +97,7 @@ t.test("a chart source of 0.3 becomes a release", { skip, timeout: 600_000 }, as
     rmSync(program);
     symlinkSync(skein, program);
     await node.start(undefined);
+    await untilReady([node]);
     await until("the release exists", async () => {
       await source.skein("source", "sync", "shop");
       return (await run("helm", "list --short")).includes("shop");
@@ -116,6 +118,7 @@ t.test("a chart source of 0.3 becomes a release", { skip, timeout: 600_000 }, as
     t.strictSame(await history(), ["deployed", "pending-upgrade"]);
     await node.stop("SIGKILL");
     await node.start(undefined);
+    await untilReady([node]);
     // A second run of the hook would never end.
     await until("the migration is reached", () => inMigration("sh", "-c", ": >/done"));
     await until("the upgrade ends", async () => (await history()).at(-1) === "deployed");

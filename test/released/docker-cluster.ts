@@ -57,21 +57,13 @@ export class DockerCluster {
 
   /** Starts a new cluster on all hosts. */
   async form(...flags: readonly string[]): Promise<void> {
-    this.hosts.startDaemon(1, ...flags);
-    await this.until("m1 responds", async () => (await this.watch.nodes(1)).length > 0);
-    const token = await this.sh(1, "skein token create");
-    for (const number of this.numbers.slice(1))
-      this.hosts.startDaemon(number, ...flags, "--join", this.hosts.address(1), "--token", token);
-    await this.untilReady();
+    await this.watch.startCluster({ flags });
+    await this.#noteNodeIds();
   }
 
   async untilReady(): Promise<void> {
-    const { numbers, watch } = this;
-    await this.until("all nodes are ready", async () => {
-      const views = await Promise.all(numbers.map((number) => watch.seesAllReady(number)));
-      return views.every(Boolean) && (numbers.length < 3 || (await watch.voters(1)) >= 3);
-    });
-    for (const { id } of await watch.nodes(1)) this.#nodeIds.add(id);
+    await this.watch.untilReady();
+    await this.#noteNodeIds();
   }
 
   /** Waits until the leader has enabled this checkout's cluster version. */
@@ -95,10 +87,11 @@ export class DockerCluster {
 
   /** After a timeout, the error has the cluster's own account of its state. */
   async until(what: string, test: () => Promise<boolean>): Promise<void> {
-    try {
-      await this.watch.until(what, 60_000, test);
-    } catch (error) {
-      throw new Error(`${error}\n${await this.sh(1, "skein status || true; skein ps || true")}`);
-    }
+    const describe = () => this.sh(1, "skein status || true; skein ps || true");
+    await this.watch.until(what, 60_000, test, { describe });
+  }
+
+  async #noteNodeIds(): Promise<void> {
+    for (const { id } of await this.watch.nodes(1)) this.#nodeIds.add(id);
   }
 }

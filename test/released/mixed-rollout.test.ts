@@ -6,16 +6,19 @@ import { DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
 import type { NodeView } from "../../src/api/contract/index.ts";
 import { assert, messageOf } from "../../src/lib/index.ts";
-import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
-import { checkOutRelease } from "./release.ts";
+import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
+import { notFull } from "../tier.ts";
+import { until } from "../until.ts";
+import { checkOutRelease, type Release, releases } from "./release.ts";
 
-/** Rolling updates under load, while a cluster is upgraded from release 0.2 node by node. */
+/** Rolling updates under load, while a cluster is upgraded from a release node by node. */
 
 const port = 18_157;
+const timeout = 600_000;
 
-t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout: 600_000 }, async (t) => {
+async function testRollouts(t: Test, release: Release): Promise<void> {
   const directory = clusterDirectory(t);
-  const released = checkOutRelease(directory, "5981e792");
+  const released = checkOutRelease(directory, release.commit);
   if (released === undefined) {
     t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
     return;
@@ -38,7 +41,7 @@ t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout: 600_000 }
       symlinkSync(program, programOf(node.name));
     }
     await node.start(undefined);
-    await until("all nodes vote", () => areAllVoters(nodes));
+    await untilReady(nodes);
   }
 
   /** Restarts leaders until one of these nodes leads. */
@@ -81,10 +84,10 @@ t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout: 600_000 }
     t.strictSame([...versions].sort(), ["version 1", "version 2"]);
   }
 
-  await formCluster(n1, [n2, n3]);
+  await startCluster(nodes);
   await up(n1, 1);
 
-  await t.test("no request fails under a 0.2 leader", async (t) => {
+  await t.test("no request fails under an old leader", async (t) => {
     await restart(n2, skein);
     await moveLeadershipTo(n1, n3);
     await expectNoFailure(t, up(n2, 2));
@@ -99,4 +102,14 @@ t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout: 600_000 }
   await t.test("no request fails while the last node is upgraded", async (t) => {
     await expectNoFailure(t, Promise.all([up(n2, 2, "5s"), restart(n1, skein)]));
   });
-});
+}
+
+t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout }, (t) =>
+  testRollouts(t, releases["0.2"]),
+);
+
+t.test(
+  "rolling updates in a cluster of 0.4 and new nodes",
+  { skip: notFull ?? false, timeout },
+  (t) => testRollouts(t, releases["0.4"]),
+);

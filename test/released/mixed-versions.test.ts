@@ -1,17 +1,18 @@
 import { readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
+import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterUnavailable, ProbeCluster } from "../e2e/discovery/cluster.ts";
 import { probeService } from "../e2e/discovery/probe.ts";
-import { checkOutRelease } from "./release.ts";
+import { notFull } from "../tier.ts";
+import { checkOutRelease, type Release, releases } from "./release.ts";
 
 const skip = clusterUnavailable() ?? false;
 
-t.test("services on a 0.2 node and an upgraded node reach each other", { skip }, async (t) => {
+async function testDiscovery(t: Test, release: Release): Promise<void> {
   const directory = shortDirectory(t);
-  const released = checkOutRelease(directory, "5981e792");
+  const released = checkOutRelease(directory, release.commit);
   if (released === undefined) {
     t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
     return;
@@ -36,7 +37,7 @@ t.test("services on a 0.2 node and an upgraded node reach each other", { skip },
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const versionOn = async (node: number) =>
     JSON.parse((await hosts.skein(node, "status", "--json")).stdout).version;
-  t.strictSame([await versionOn(1), await versionOn(2)], ["0.2.0", version]);
+  t.strictSame([await versionOn(1), await versionOn(2)], [release.version, version]);
 
   for (const [from, to] of [
     ["old", "new"],
@@ -47,4 +48,14 @@ t.test("services on a 0.2 node and an upgraded node reach each other", { skip },
     t.has(await client.connect(`${to}:80`), { by: to }, `TCP from ${from} to ${to}`);
     t.has(await client.connect(`${to}:80`, "udp"), { by: to }, `UDP from ${from} to ${to}`);
   }
-});
+}
+
+t.test("services on a 0.2 node and an upgraded node reach each other", { skip }, (t) =>
+  testDiscovery(t, releases["0.2"]),
+);
+
+t.test(
+  "services on a 0.4 node and an upgraded node reach each other",
+  { skip: notFull ?? skip },
+  (t) => testDiscovery(t, releases["0.4"]),
+);

@@ -1,4 +1,4 @@
-// Updates every kind of workload while a cluster is upgraded from release 0.3. Of two nodes only
+// Updates every kind of workload while a cluster is upgraded from a release. Of two nodes only
 // the first votes, so the order of the upgrade decides which version leads.
 
 import { writeFileSync } from "node:fs";
@@ -10,10 +10,9 @@ import { shortDirectory } from "../e2e/directory.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
 import { notFull } from "../tier.ts";
 import { DockerCluster } from "./docker-cluster.ts";
-import { checkOutRelease } from "./release.ts";
+import { checkOutRelease, type Release, releases } from "./release.ts";
 
-const released = checkOutRelease(shortDirectory(t), "98ce1d67") ?? "";
-const skip = testHostsUnavailable() ?? (released === "" && "needs the git history");
+const skip = testHostsUnavailable() ?? false;
 const timeout = 800_000;
 
 const workloads = ["compose", "deployment", "statefulset"];
@@ -58,8 +57,15 @@ spec: ${pods("statefulset")}
   writeFileSync(join(directory, "objects.yaml"), objects);
 }
 
+type Order = { readonly first: number; readonly last: number };
+
 /** Upgrades the host `first`, and then the host `last`, which runs the workloads. */
-async function testUpgrade(t: Test, { first, last }: { first: number; last: number }) {
+async function testUpgrade(t: Test, release: Release, { first, last }: Order): Promise<void> {
+  const released = checkOutRelease(shortDirectory(t), release.commit);
+  if (released === undefined) {
+    t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
+    return;
+  }
   const cluster = await DockerCluster.boot(t, [released, released]);
   const { hosts, watch } = cluster;
   const run = (cli: string, words: string) =>
@@ -85,13 +91,15 @@ async function testUpgrade(t: Test, { first, last }: { first: number; last: numb
   await deploy(released, 1);
   await inEach(released, "echo kept >/data/row");
 
-  await t.test("updates complete on the 0.3 node, which lacks the new image", async (t) => {
+  await t.test("updates complete on the old node, which lacks the new image", async (t) => {
     await upgrade(first);
     await cluster.sh(last, "docker rmi skein-test/web:2");
     await deploy(skein, 2);
     t.strictSame(await readEach(skein), ["2 kept", "2 kept", "2 kept"]);
     t.equal(await watch.leader(first), 1);
-    const oldNodes = (await watch.nodes(first)).filter(({ version }) => version === "0.3.0");
+    const oldNodes = (await watch.nodes(first)).filter(
+      ({ version }) => version === release.version,
+    );
     t.strictSame(
       oldNodes.map(({ name }) => name),
       [`m${last}`],
@@ -106,19 +114,22 @@ async function testUpgrade(t: Test, { first, last }: { first: number; last: numb
     t.strictSame(watch.allContainers(), before);
   });
 
-  await t.test("a pod that 0.3 started gets back a token that the host deletes", async (t) => {
-    const readToken = () =>
-      run(skein, "exec deployment cat /var/run/secrets/kubernetes.io/serviceaccount/token");
-    const token = await readToken();
-    const node = (await watch.nodes(first)).find(({ name }) => name === `m${last}`);
-    await cluster.sh(last, `rm ${sharedPodFilesPath(node?.id ?? "")}/*/*/..data/token`);
-    await t.resolves(
-      cluster.until("the token is back", async () => (await readToken().catch(String)) === token),
-    );
-  });
+  // Only 0.3 keeps the files of pods in /dev/shm, which a logout on the host empties.
+  if (release === releases["0.3"]) {
+    await t.test("a pod that 0.3 started gets back a token that the host deletes", async (t) => {
+      const readToken = () =>
+        run(skein, "exec deployment cat /var/run/secrets/kubernetes.io/serviceaccount/token");
+      const token = await readToken();
+      const node = (await watch.nodes(first)).find(({ name }) => name === `m${last}`);
+      await cluster.sh(last, `rm ${sharedPodFilesPath(node?.id ?? "")}/*/*/..data/token`);
+      await t.resolves(
+        cluster.until("the token is back", async () => (await readToken().catch(String)) === token),
+      );
+    });
+  }
 
   await t.test(
-    "the 0.3 CLI updates the upgraded cluster",
+    "the old CLI updates the upgraded cluster",
     { skip: notFull ?? false },
     async (t) => {
       await deploy(released, 1);
@@ -127,7 +138,7 @@ async function testUpgrade(t: Test, { first, last }: { first: number; last: numb
     },
   );
 
-  await t.test("the 0.3 CLI reads the upgraded cluster", async (t) => {
+  await t.test("the old CLI reads the upgraded cluster", async (t) => {
     await run(released, "exec compose sh -c 'echo logged >/proc/1/fd/1'");
     const outputs = {
       status: /m1/,
@@ -146,10 +157,17 @@ async function testUpgrade(t: Test, { first, last }: { first: number; last: numb
   });
 }
 
-t.test("an upgraded leader with a 0.3 node", { skip, timeout }, (t) =>
-  testUpgrade(t, { first: 1, last: 2 }),
-);
+for (const release of [releases["0.3"], releases["0.4"]]) {
+  const { version } = release;
+  const inFullTier = { skip: notFull ?? skip, timeout };
+  // The ci tier has time for one upgrade, and takes the one from the latest release.
+  const options = release === releases["0.4"] ? { skip, timeout } : inFullTier;
 
-t.test("a 0.3 leader with an upgraded node", { skip: notFull ?? skip, timeout }, (t) =>
-  testUpgrade(t, { first: 2, last: 1 }),
-);
+  t.test(`an upgraded leader with a ${version} node`, options, (t) =>
+    testUpgrade(t, release, { first: 1, last: 2 }),
+  );
+
+  t.test(`a ${version} leader with an upgraded node`, inFullTier, (t) =>
+    testUpgrade(t, release, { first: 2, last: 1 }),
+  );
+}

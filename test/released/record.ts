@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync, constants } from "node:zlib";
+import { deliveryToolsPath } from "../../scripts/delivery-tools.ts";
 import { shortDirectory, type TestScope } from "../e2e/directory.ts";
 import { DockerCluster } from "./docker-cluster.ts";
 import { archiveOf, checkOutRelease } from "./release.ts";
@@ -14,6 +15,9 @@ const scope: TestScope = { teardown: (end) => cleanup.defer(end), comment: conso
 const [commit = ""] = process.argv.slice(2);
 const released = checkOutRelease(shortDirectory(scope), commit);
 if (released === undefined) throw new Error(`Git has no commit "${commit}". Name a release.`);
+
+// The daemons and the script need Helm and kubectl.
+process.env["PATH"] = deliveryToolsPath;
 
 const cluster = await DockerCluster.boot(scope, [released, released]);
 cpSync(join(import.meta.dirname, "recording"), cluster.directory, { recursive: true });

@@ -4,7 +4,16 @@ import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { root } from "../../scripts/run.ts";
 
-export const release = "7f83205";
+export type Release = { readonly version: string; readonly commit: string };
+
+export const releases = {
+  "0.1": { version: "0.1.0", commit: "7f83205" },
+  "0.2": { version: "0.2.0", commit: "5981e792" },
+  "0.3": { version: "0.3.0", commit: "98ce1d67" },
+  "0.4": { version: "0.4.0", commit: "cede891cd" },
+} as const satisfies Record<string, Release>;
+
+export const release: string = releases["0.1"].commit;
 
 /**
  * Extracts a release's sources, linked to the current `node_modules`. Returns the path of its CLI.

@@ -10,7 +10,8 @@ import type {
   TaskView,
 } from "../../src/api/contract/index.ts";
 import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
-import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
+import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
+import { until } from "../until.ts";
 import { checkOutRelease, extractArchive, release } from "./release.ts";
 
 /**
@@ -70,7 +71,7 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   await Promise.all(nodes.map((node) => node.start(undefined)));
   const [first] = nodes;
   if (first === undefined) throw new Error("no node");
-  await until("all members vote", () => areAllVoters(nodes));
+  await untilReady(nodes);
   const shop = ["-n", "shop"] as const;
   await until("the queued change to four replicas is applied", async () => {
     const tasks = await first.json<readonly TaskView[]>("ps", "web", ...shop);
@@ -153,7 +154,7 @@ t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
   const directory = unpack(t, "5981e792");
   const [node] = nodesIn(clusterDirectory(t));
   if (node === undefined) throw new Error("no node");
-  await formCluster(node, []);
+  await startCluster([node]);
   const backup = join(directory, "backup.json");
   t.match(await node.skein("restore", "-d", backup, passphraseFlag(directory)), { status: 0 });
   t.equal((await node.json<readonly ServiceView[]>("ls")).length, 7);
@@ -171,8 +172,8 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
   const images = makeDirectories(directory);
   const [one, ...others] = nodesIn(directory, [released]);
   if (one === undefined) throw new Error("no node");
-  await formCluster(one, others);
   const nodes = [one, ...others];
+  await startCluster(nodes);
 
   /** Deploys an update through one node, and checks its traffic and logs on all nodes. */
   async function update(via: DemoNode, version: number): Promise<void> {
@@ -214,7 +215,7 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
     await old?.stop("SIGTERM");
     nodes[index] = next;
     await next.start(undefined);
-    await until(`${next.name} is upgraded, and all vote`, () => areAllVoters(nodes));
+    await untilReady(nodes);
     if (index === 0) await checkGatedFeatures(next);
     // Deploy through the upgraded node, then through one that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);

@@ -16,9 +16,9 @@ import {
   shortDirectory,
   startBackend,
 } from "../proxy/fixtures/harness.ts";
-import { checkOutRelease } from "./release.ts";
+import { checkOutRelease, releases } from "./release.ts";
 
-const commit = "98ce1d67";
+const { commit } = releases["0.3"];
 const directory = shortDirectory(t);
 const program = checkOutRelease(directory, commit);
 const skip = program === undefined && `this checkout does not have commit ${commit}`;

@@ -9,7 +9,7 @@ echo "RESTIC_PASSWORD=the password of a test" >restic.env
 echo "the passphrase of a test" >passphrase
 mkdir volume-backups cluster-backups before
 
-# A pool whose backup, snapshot and live data all differ.
+# A pool whose first backup, snapshot and live data all differ.
 skein up -f ledger.yaml
 skein exec ledger/db /files write /rows/row "in the backup"
 skein volume backup ledger_rows
@@ -24,22 +24,45 @@ git -C repository init --template= --initial-branch=main
 git -C repository config user.name test
 git -C repository config user.email test@example.com
 git -C repository add --all
-git -C repository commit --message "Add the site and the wiki"
+git -C repository commit --message "Add the shop, the site and the wiki"
 for key in host_key ssh_key; do ssh-keygen -q -t ed25519 -N "" -C "" -f $key; done
 echo "[10.98.0.1]:2222 $(cat host_key.pub)" >known_hosts
 mkdir /run/sshd
 /usr/sbin/sshd -f /run/shared/sshd_config
-for name in site wiki; do
+skein route class set internal --allow 10.98.0.254
+for name in shop site wiki; do
   skein source add $name ssh://root@10.98.0.1:2222/run/shared/repository --path $name \
     --ssh-key ssh_key --known-hosts known_hosts --self-heal
 done
 
+# The chart's release gets a second revision.
+echo "edition: second" >repository/shop/values.yaml
+git -C repository commit --all --message "Change the shop's values"
+for name in shop site wiki; do skein source sync $name; done
+
+# A restricted route, and the log of a container that is gone.
+skein up -f office.yaml
+skein exec office/desk /files write /proc/1/fd/1 "from the removed container"
+skein restart office/desk
+
+skein node address set 10.98.0.100
+skein owner reserve port 9100
 skein source key >before/age-recipient
 skein policy set careful --mode warn --deny-privileged
 skein notify add pager http://10.98.0.254:9/
 
 skein secret set cluster-backup restic.env
-skein backup --to /run/shared/cluster-backups --secret cluster-backup --cron @yearly
+
+# Everything above was sealed with the first cluster key.
+skein node rotate-key --yes
+
+# The namespace attic remains only in the cluster's backup.
+skein up -f attic.yaml
+skein exec attic/box /files write /things/row "in the cluster's backup"
+skein backup --to /run/shared/cluster-backups --secret cluster-backup --cron @yearly \
+  --keep forever --data
+skein down --volumes --yes --namespace attic
+skein backup --now
 skein backup backup.json --passphrase-file passphrase
 
 skein volume ls | grep 'ledger_rows *protected.*standby'
@@ -49,3 +72,13 @@ skein ps --json >before/tasks.json
 skein source ls --json >before/sources.json
 skein policy ls --json >before/policies.json
 skein notify ls --json >before/receivers.json
+skein node rotate-key --status --json >before/key-rotation.json
+skein node address show --json >before/address.json
+skein backup --status --json >before/backup.json
+skein logs office/desk --previous --json >before/logs.json
+
+# Helm and kubectl keep caches in the home directory.
+export HOME=/run/home KUBECONFIG=/run/kubeconfig
+(umask 077 && skein kubeconfig >$KUBECONFIG)
+helm history shop --namespace shop --output json >before/helm-history.json
+kubectl get secrets --namespace shop --output json >before/shop-secrets.json
