@@ -37,6 +37,7 @@ import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
 import { blobHandlers } from "../node/blob-handlers.ts";
 import { watchDigests } from "../node/consensus/digest-watch.ts";
+import { watchSkippedEntries } from "../node/consensus/skipped-entry-watch.ts";
 import type { NodeContext } from "../node/context.ts";
 import { combineFeatures, type PrestartHook } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
@@ -112,6 +113,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     startShutdown(context, agent),
     watchDataDirectory(context),
     podRefusals,
+    context.resources.use(watchSkippedEntries(context)),
   ]);
   const report = await startReporting(context, {
     agent,

@@ -27,12 +27,3 @@ export function isKubernetesPath(url = ""): boolean {
 }
 
 export const userAgent = "skein/0.5";
-
-export type LegacyRelease = "0.1" | "0.2" | "0.3";
-
-/** Recognizes the clients of earlier releases by their `User-Agent` header. */
-export function findLegacyRelease(header: string | undefined): LegacyRelease | undefined {
-  if (header === undefined) return "0.1";
-  if (header === "skein") return "0.2";
-  return header === "skein/0.3" ? "0.3" : undefined;
-}

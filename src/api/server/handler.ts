@@ -2,8 +2,8 @@
 // them.
 
 import type { Audience } from "../../model/reasons/redact.ts";
+import type { FrozenRelease } from "../../model/spec/releases/frozen-releases.ts";
 import type { AuditRecord, Grant } from "../../model/state/index.ts";
-import type { LegacyRelease } from "../contract/http.ts";
 import type { AuditRecordView } from "../contract/observability/audit.ts";
 import type {
   Contracts,
@@ -28,7 +28,7 @@ export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
   /** Set if the response is redacted, for handlers that compose text from failures or warnings. */
   readonly audience?: Audience;
   /** Set if the client is the CLI of an earlier release. */
-  readonly release?: LegacyRelease;
+  readonly release?: FrozenRelease;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 };
@@ -74,7 +74,7 @@ type Handler<Name extends RouteName, Deps> = {
   /** Adapts the response for clients of earlier releases, which reject unknown spec fields and roles. */
   readonly forLegacyClient?: (
     response: RouteResponse<Name>,
-    release: LegacyRelease,
+    release: FrozenRelease,
   ) => RouteResponse<Name>;
 } & (Contracts[Name] extends { readonly method: "GET" }
   ? { readonly audit?: Audit<Name> }
@@ -100,7 +100,7 @@ export type AnyHandler = {
   };
   readonly audit?: string | ((request: CallerContext, response: unknown) => AuditRecord | false);
   readonly handle: (request: CallerContext, deps?: unknown) => HandlerResult;
-  readonly forLegacyClient?: (response: unknown, release: LegacyRelease) => unknown;
+  readonly forLegacyClient?: (response: unknown, release: FrozenRelease) => unknown;
 };
 
 export function handlerEntries(handlers: object): readonly (readonly [RouteName, AnyHandler])[] {

@@ -16,6 +16,7 @@ export const alertReasons = {
   proxy_down: "A node's proxy hangs or cannot start: none of its ports responds.",
   proxy_old: "A node's proxy is too old to hand over to the upgraded version.",
   node_copied: "A copy of a node's data directory is running, or ran in the last ten minutes.",
+  entry_skipped: "A node skipped an entry of the Raft log in the last hour: it cannot decode it.",
   pod_api_refused: "The Kubernetes API keeps refusing the requests of a pod.",
   node_warning: "A node reports another warning about itself.",
   drain_blocked: "Tasks cannot leave a draining node.",

@@ -180,6 +180,7 @@ function portClosedAlert(
 const dedicatedReasons = [
   "clock_wrong",
   "node_copied",
+  "entry_skipped",
   "proxy_old",
   "proxy_down",
   "link_broken",

@@ -39,6 +39,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   proxy_down: nodeHasRechecked,
   proxy_old: nodeHasRechecked,
   node_copied: nodeHasRechecked,
+  entry_skipped: nodeHasRechecked,
   pod_api_refused: nodeHasRechecked,
   node_warning: nodeHasRechecked,
   drain_blocked: ofNode(

@@ -5,6 +5,7 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { whenCell } from "../../lib/index.ts";
+import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
 import { findInvalidSettings } from "../../model/spec/storage/validate-protection.ts";
 import { resourceUses } from "../../model/state/admission/resource-uses.ts";
@@ -27,7 +28,7 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   getClusterBackup: {
     permission: { role: "admin" },
     handle: async (_, deps) => toView(deps, deps.state.get()),
-    forLegacyClient: withoutThinning,
+    forLegacyClient: toLegacyView,
   },
   checkBackupSupport: {
     permission: { role: "admin" },
@@ -53,10 +54,10 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   updateClusterBackup: {
     permission: { role: "admin" },
     audit: "raft-log",
-    forLegacyClient: withoutThinning,
+    forLegacyClient: toLegacyView,
     handle: async (request, deps) => {
       const { state, submit } = deps;
-      const body = request.release ? keepThinning(state.get(), request.body) : request.body;
+      const body = keepUnknownSettings(state.get(), request.body, request.release);
       const update = (change: Change) =>
         commit(submit, { kind: "update_cluster_backup", change }, request);
       if ("spec" in body && body.spec) checkSpec(body.spec);
@@ -86,18 +87,23 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   },
 };
 
-/** The CLI of release 0.3 rejects that field. */
-function withoutThinning(view: View): View {
+/** An earlier CLI rejects the settings that it does not know. */
+function toLegacyView(view: View, release: FrozenRelease): View {
   if (view.spec === undefined) return view;
-  const { thinning: _thinning, ...spec } = view.spec;
-  return { ...view, spec };
+  const { known = view.spec } = outlineFor(release, "backup", "offSite", "spec").compare(view.spec);
+  return { ...view, spec: known };
 }
 
-/** That CLI sends back all settings that it has read, which would expire the thinned backups. */
-function keepThinning({ clusterBackup }: ClusterState, change: Change): Change {
-  const thinning = clusterBackup?.spec?.thinning;
-  if (change.kind !== "configure" || !change.spec || !thinning) return change;
-  return { ...change, spec: { ...change.spec, thinning } };
+/** That CLI sends back only the settings that it has read, which would expire thinned backups. */
+function keepUnknownSettings(
+  { clusterBackup }: ClusterState,
+  change: Change,
+  release: FrozenRelease | undefined,
+): Change {
+  const current = clusterBackup?.spec;
+  if (!release || change.kind !== "configure" || !change.spec || !current) return change;
+  const outline = outlineFor(release, "backup", "offSite", "spec");
+  return { ...change, spec: outline.copyUnknown(current, change.spec) };
 }
 
 function checkSpec(backup: BackupSpec): void {

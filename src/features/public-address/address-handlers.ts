@@ -6,7 +6,7 @@ import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { isLoopback, parseBindAddress } from "../../model/spec/network/port-address.ts";
-import { checkVersionGates } from "../../model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../model/state/fsm/version-gate.ts";
 import { type ClusterNode, type Envelope, memberStatus } from "../../model/state/index.ts";
 import {
   findAddressRecord,

@@ -1,6 +1,5 @@
 // API handlers that export the cluster's services and settings, and restore its storage records.
 
-import type { LegacyRelease } from "../../api/contract/http.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
@@ -10,13 +9,14 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
+import { pathEndsWith } from "../../lib/outline.ts";
+import { isDispensable } from "../../model/spec/releases/dispensable.ts";
+import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
-import { sameValue } from "../../model/state/same-value.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { specForRelease } from "./legacy-views.ts";
 import { exportStorage, restoreStorageRecords } from "./storage-backup.ts";
 
 type Deps = FactsSource &
@@ -62,11 +62,12 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       // A backup is submitted again, so dropping fields would lose settings.
       const subject = findUnreadable(backup, release);
       // Without its owner, a repository only needs an admin's approval again.
-      const owners = backup.owners?.filter(({ kind }) => kind !== "repository");
+      const kinds = outlineFor(release, "backup", "owners", "kind");
+      const owners = backup.owners?.filter(({ kind }) => kinds.allows(kind));
       if (subject === undefined) return { ...backup, ...(owners && { owners }) };
       throw new ApiError(
         "conflict",
-        `${subject} that Skein ${release} cannot read. Upgrade this client; other programs must send a User-Agent header.`,
+        `${subject} that Skein ${release.name} cannot read. Upgrade this client; other programs must send a User-Agent header.`,
       );
     },
   },
@@ -78,20 +79,25 @@ export const backupHandlers: Handlers<"backup", Deps> = {
 };
 
 function findUnreadable(
-  backup: RouteResponse<"backup">,
-  release: LegacyRelease,
+  { services, storage, groups, hasObjects }: RouteResponse<"backup">,
+  release: FrozenRelease,
 ): string | undefined {
-  const { services, groups, hasObjects } = backup;
-  const service = services.find((spec) => !sameValue(spec, specForRelease(spec, release)));
+  const service = services.find((spec) => !release.spec.allows(spec));
   if (service) return `Service ${serviceKeyOf(service)} has settings`;
-  if (release === "0.3") {
-    const group = groups?.find(
-      ({ policy, operation }) => policy.sizeBytes || operation?.request.kind === "unpool",
-    );
-    return group && `Volume ${group.volumes[0]} has settings`;
-  }
-  if (hasObjects) return "The cluster has Kubernetes objects";
-  return groups && "The cluster has volumes with snapshots";
+  if (hasObjects && !release.backup.at("objects")) return "The cluster has Kubernetes objects";
+  const groupOutline = release.backup.at("groups");
+  if (groups && !groupOutline) return "The cluster has volumes with snapshots";
+  // The outcome of a group's last operation is no setting.
+  const group = groups?.find((group) => !groupOutline?.allows({ ...group, outcome: undefined }));
+  if (group) return `Volume ${group.volumes[0]} has settings`;
+  const record = storage?.find((record) => hasUnreadableSettings(record, release));
+  return record && `Volume ${record.name} has settings`;
+}
+
+/** A release that keeps no records, or no `protection` in them, has only the services' settings. */
+function hasUnreadableSettings(record: object, release: FrozenRelease): boolean {
+  const unknown = release.backup.at("storage")?.compare(record).unknown ?? [];
+  return unknown.some((part) => !isDispensable(part) && !pathEndsWith(part, "protection"));
 }
 
 function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteResponse<"backup"> {

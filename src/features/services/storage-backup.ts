@@ -1,12 +1,17 @@
 // Exports the cluster's storage records for a backup, and restores them.
 
+import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { RouteRequest } from "../../api/server/handler.ts";
 import { deadline, whenCell } from "../../lib/index.ts";
+import type { UnknownPart } from "../../lib/outline.ts";
+import { isDispensable } from "../../model/spec/releases/dispensable.ts";
+import type { CommandOf } from "../../model/state/apply-result.ts";
+import { nameFeature } from "../../model/state/fsm/feature-names.ts";
+import { compareWithClusterVersion } from "../../model/state/fsm/version-gate.ts";
 import {
   type ClusterState,
-  type Command,
   describeLoss,
   locationNodeName,
   storageOf,
@@ -15,6 +20,10 @@ import { groupsOf } from "../../model/state/replication/groups.ts";
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
 import type { NodeContext } from "../../node/context.ts";
 
+type RestoreCommand = CommandOf<"restore_storage">;
+
+/** The clients of releases up to this cluster version ignore the `warnings` of a restore. */
+const lastSilentVersion = 8;
 /** How long nodes get to find their data before it is reported as unconfirmed. */
 const confirmTimeoutMs = 10_000;
 
@@ -42,8 +51,21 @@ export async function restoreStorageRecords(
 ): Promise<RouteResponse<"restoreStorage">> {
   const { records } = request.body;
   // Parsed JSON has no undefined values, which the inferred type would allow.
-  const command = { kind: "restore_storage", ...request.body } as Command;
-  const index = await commit(submit, command, request);
+  const full = { kind: "restore_storage", ...request.body } as RestoreCommand;
+  // Without their records, services could start on empty volumes. So during an upgrade the records
+  // are restored without the fields that some member cannot read.
+  const { known = full, unknown } = compareWithClusterVersion(full, state.get());
+  const warnings = describeOmissions(full, unknown, state.get());
+  if (
+    warnings.length > 0 &&
+    request.release &&
+    request.release.clusterVersion <= lastSilentVersion
+  ) {
+    // That client would show no warning, and after a `conflict` it would restore the services.
+    const message = `The cluster is being upgraded, so some settings of volumes cannot be restored. Finish the upgrade, or restore with a newer CLI.`;
+    throw new ApiError("invalid", message);
+  }
+  const index = await commit(submit, known, request);
   const findUnconfirmed = ({ storage }: ClusterState) =>
     records.flatMap(({ name }) =>
       (storage?.get(name)?.locations ?? [])
@@ -63,5 +85,26 @@ export async function restoreStorageRecords(
     name,
     message: describeLoss(settled, name, location),
   }));
-  return { unconfirmed };
+  return { unconfirmed, ...(warnings.length > 0 && { warnings }) };
+}
+
+/** Names the settings that volumes lose. A volume that the cluster has a record of keeps that. */
+function describeOmissions(
+  command: RestoreCommand,
+  unknown: readonly UnknownPart[],
+  state: ClusterState,
+): string[] {
+  const warnings = new Set<string>();
+  for (const part of unknown) {
+    if (isDispensable(part)) continue;
+    const [list, index] = part.path;
+    if (typeof index !== "number") continue;
+    const name =
+      list === "groups" ? command.groups?.[index]?.volumes[0] : command.records[index]?.name;
+    if (name === undefined || storageOf(state).get(name)?.locations.length) continue;
+    warnings.add(
+      `${nameFeature(command, part)} requires a newer version of Skein on every node, so ${name} is restored without it. After the upgrade, deploy a service that declares the volume's settings.`,
+    );
+  }
+  return [...warnings];
 }

@@ -57,6 +57,7 @@ export const warningCodes = {
   mtu_black_hole: "The network between the node and a peer silently drops large packets.",
   node_copied: "A copy of the node's data directory was started.",
   state_diverged: "The replicated state differs between two nodes.",
+  entry_skipped: "The node cannot decode an entry of the Raft log, and has skipped it.",
   cluster_key_missing: "A voter does not have the cluster key.",
   node_certificate_expiring: "The node's certificates were not renewed in time.",
   proxy_down: "The proxy hangs or does not start.",

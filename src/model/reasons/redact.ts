@@ -103,6 +103,7 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "mtu_black_hole",
   "node_copied",
   "state_diverged",
+  "entry_skipped",
   "cluster_key_missing",
   "node_certificate_expiring",
   "proxy_down",

@@ -60,7 +60,6 @@ export {
 export {
   acksMinVersion,
   acmeExtensionsMinVersion,
-  checkVersionGates,
   clusterVersionOf,
   contentImagesMinVersion,
   discoveryMinVersion,
@@ -88,6 +87,7 @@ export type {
   SubmitOptions,
 } from "./fsm/log-interfaces.ts";
 export type { StateDigest } from "./fsm/state-digest.ts";
+export { checkVersionGates } from "./fsm/version-gate.ts";
 export {
   findPortHolders,
   staticHostPorts,

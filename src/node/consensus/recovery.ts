@@ -6,8 +6,10 @@ import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import {
   type Command,
+  checkVersionGates,
   encodeCommand,
   neededVolumesOn,
+  noObservations,
   storageLeftOn,
 } from "../../model/state/index.ts";
 import type { EntryId, RaftRunner } from "../../raft/index.ts";
@@ -64,7 +66,7 @@ export class QuorumRecovery {
     lost: readonly string[],
     { signal }: Abortable,
   ): Promise<{ readonly index: number }> {
-    const { raft, self } = this.#options;
+    const { raft, self, state } = this.#options;
     const { nodes, refusal } = await this.view({ signal });
     if (refusal !== null) throw new CodedError("conflict", refusal);
     const unreachable = nodes
@@ -79,6 +81,9 @@ export class QuorumRecovery {
       .map(({ id }) => id as NodeId)
       .filter((id) => id !== self && !unreachable.includes(id));
     const command: Command = { kind: "recover", lost: unreachable };
+    // This is the only command that does not pass through `submit`, which needs a leader.
+    const tooOld = checkVersionGates(command, { state: state.get(), observations: noObservations });
+    if (tooOld !== undefined) throw new CodedError("conflict", tooOld);
     const timeout = timeoutSignal(recoverTimeoutMs, signal);
     const request = { learners, data: encodeCommand(command, this.#options.clock.now()) };
     return { index: await raft.recover(request, { signal: timeout }) };

@@ -244,7 +244,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
   const directory = t.testdir();
   await takeBackup(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
-  const newer = { ...JSON.parse(whole), skeinBackup: 6, checksum: undefined };
+  const newer = { ...JSON.parse(whole), skeinBackup: 7, checksum: undefined };
   const hash = createHash("sha256").update(JSON.stringify(newer)).digest("hex");
   const files = {
     "truncated.json": whole.slice(0, -100),
@@ -262,7 +262,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "other.json": /it is not a backup/,
     "list.json": /it is not a backup/,
     "text.json": /or not a backup file/,
-    "newer.json": /newer version of Skein \(format 6; this version reads up to 5\)/,
+    "newer.json": /newer version of Skein \(format 7; this version reads up to 6\)/,
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,
   };

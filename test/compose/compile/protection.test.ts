@@ -6,6 +6,7 @@ import {
   formatSpecDiff,
   withoutStorageHints,
 } from "../../../src/model/spec/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { findRepositoryProblem } from "../../../src/model/spec/storage/protection.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -67,8 +68,8 @@ t.test("a diff names the protection keys as the file does", async (t) => {
 
 t.test("protection is hidden from old clients, and never dropped for old daemons", async (t) => {
   const spec = compile("x-copies: 2, x-backup: {to: /b, secret: key}");
-  t.strictSame(specForRelease(spec, "0.2").volumes, { shop_data: {} });
-  t.ok(findNewerSetting([withoutStorageHints(spec)]));
+  t.strictSame(specForRelease(spec, frozenRelease("0.2"))?.volumes, { shop_data: {} });
+  t.ok(findNewerSetting([withoutStorageHints(spec)], frozenRelease("0.1")));
 });
 
 t.test("invalid protection keys are rejected, without quoting a password", async (t) => {

@@ -7,6 +7,7 @@ import {
   redactDriverOptions,
   withoutStorageHints,
 } from "../../../src/model/spec/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { findProblems, parseValid, webFile } from "../parse.ts";
 
@@ -53,8 +54,10 @@ t.test(
   async (t) => {
     const exported = compile("{external: true, x-export: '@daily'}");
     t.strictSame(exported.template, compile("{name: data, driver: local}").template);
-    t.ok(findNewerSetting([withoutStorageHints(exported)]));
-    t.notOk(findNewerSetting([withoutStorageHints(compile("{external: true}"))]));
+    t.ok(findNewerSetting([withoutStorageHints(exported)], frozenRelease("0.1")));
+    t.notOk(
+      findNewerSetting([withoutStorageHints(compile("{external: true}"))], frozenRelease("0.1")),
+    );
   },
 );
 

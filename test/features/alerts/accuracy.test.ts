@@ -1,8 +1,13 @@
 import t from "tap";
 import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
-import { Cell } from "../../../src/lib/index.ts";
+import { Cell, silentLogger } from "../../../src/lib/index.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { ClusterStore, encodeCommand } from "../../../src/model/state/index.ts";
+import {
+  skippedEntryWarningMs,
+  watchSkippedEntries,
+} from "../../../src/node/consensus/skipped-entry-watch.ts";
 import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warning.ts";
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -180,6 +185,37 @@ t.test("node_copied clears ten minutes after the copy last started", async (t) =
   await clock.advance(600_001);
   harness.reportOverrides.set("n2", { warnings: duplicates.warnings() });
   t.strictSame(harness.texts(), []);
+});
+
+t.test("an entry that a node cannot decode is logged, and is an alert for an hour", async (t) => {
+  const { looking: harness } = cluster();
+  const clock = new VirtualClock();
+  const store = new ClusterStore();
+  const errors: unknown[] = [];
+  const logger = { ...silentLogger, error: (fields: unknown) => errors.push(fields) };
+  store.apply({ index: 1, data: Uint8Array.of(0xc1, 0xc1) });
+  using watch = watchSkippedEntries({ store, clock, logger });
+  t.match(errors, [{ index: 1, problem: "it is not MessagePack" }], "logs what was replayed");
+
+  store.apply({ index: 2, data: encodeCommand({ kind: "of_a_later_release" } as never) });
+  t.match(errors[1], { index: 2, count: 2, problem: /^kind: / });
+  harness.reportOverrides.set("n2", { warnings: watch.warnings() });
+  t.equal(harness.alerts()[0]?.reason, "entry_skipped");
+  t.strictSame(harness.texts(), [
+    [
+      "Entry 2 of the Raft log cannot be decoded on n2, so its change is missing there.",
+      "If all nodes report this entry, none has applied it: repeat the change. Otherwise remove n2, and join it again with the version that the others run.",
+      "skein doctor",
+    ],
+  ]);
+  await clock.advance(skippedEntryWarningMs);
+  harness.reportOverrides.set("n2", { warnings: watch.warnings() });
+  t.strictSame(harness.texts(), [], "ends after an hour");
+
+  store.apply({ index: 3, data: Uint8Array.of(0xc1, 0xc1) });
+  t.equal(watch.warnings().length, 1, "another entry raises it again");
+  store.restore(store.snapshot(), 4);
+  t.strictSame(watch.warnings(), [], "ends when a snapshot replaces the state");
 });
 
 t.test("issuer_differs clears when all daemons have the same issuer", async (t) => {

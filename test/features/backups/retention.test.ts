@@ -10,7 +10,7 @@ import {
   parseKeep,
 } from "../../../src/model/spec/storage/backup-keep.ts";
 import { dropAlertMs, nextDrop } from "../../../src/model/state/backups/size-drop.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { configured, spec, status, update } from "../cluster-backup/fixtures.ts";
 
 const hourMs = 3_600_000;

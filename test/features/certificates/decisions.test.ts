@@ -22,8 +22,8 @@ import {
   redirectsToHttps,
 } from "../../../src/model/state/certificates/views.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import type {
   ClusterState,
   Command,

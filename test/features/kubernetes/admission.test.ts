@@ -1,5 +1,5 @@
 import t from "tap";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
 import { serviceSpec, template as taskTemplate } from "../../builders.ts";
@@ -195,7 +195,13 @@ t.test(
     const quota = core("ResourceQuota", { hard: { "requests.ephemeral-storage": "9Gi" } });
     t.match((await api.tryApply(quota)).warnings, "the ephemeral-storage of web is not counted");
     const [object] = recordsOf(api.cluster.state, "quota").values();
-    const command = { kind: "put_object", record: object?.record } as Command;
+    const command = {
+      kind: "put_object",
+      object,
+      record: object?.record,
+      basedOn: 0,
+      nowMs: 0,
+    } as Command;
     t.match(checkVersionGates(command, before), /A quota on .* requires a newer version/);
   },
 );

@@ -6,6 +6,7 @@ import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { isManifestService } from "../../../src/features/services/io/deploy/orphans.ts";
 import { toLegacyViews } from "../../../src/features/services/legacy-views.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { checkVersionGates } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";
@@ -22,7 +23,7 @@ t.test("Compose neither replaces a workload nor takes it for an orphan", async (
     views.map(({ spec }) => isManifestService(spec)),
     [false, true],
   );
-  const old = toLegacyViews(views, "0.2").map(({ spec }) =>
+  const old = toLegacyViews(views, frozenRelease("0.2")).map(({ spec }) =>
     JSON.stringify([spec.name, spec.balance]),
   );
   t.strictSame(old, ['["own",{}]'], "a client of 0.2 gets only what it can read");

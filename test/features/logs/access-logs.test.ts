@@ -8,7 +8,8 @@ import {
 import { specForRelease } from "../../../src/features/services/legacy-views.ts";
 import { Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { AccessBuffer } from "../../../src/proxy/io/access-log/access-buffer.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
@@ -135,5 +136,7 @@ t.test("access_log is refused while a node runs release 0.2", async (t) => {
 
 t.test("a client of release 0.2 gets the service without access_log", async (t) => {
   const spec = web("x-ingress: [{host: a.test, port: 80, access_log: true, compress: true}]");
-  t.strictSame(specForRelease(spec, "0.2").ingress[0]?.options, { compresses: true });
+  t.strictSame(specForRelease(spec, frozenRelease("0.2"))?.ingress[0]?.options, {
+    compresses: true,
+  });
 });

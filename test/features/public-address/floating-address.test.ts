@@ -10,7 +10,7 @@ import { chooseInterfaces } from "../../../src/features/public-address/io/inspec
 import { isUnknownToHolder, planVrrp } from "../../../src/features/public-address/plan-vrrp.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import type { PublicAddressSpec } from "../../../src/model/state/automation/public-address.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import type { Command } from "../../../src/model/state/index.ts";
 import {
   findActiveAddress,

@@ -6,6 +6,7 @@ import type {
 import { applyServices } from "../../../src/features/services/apply-services.ts";
 import { ConversionWatch } from "../../../src/features/services/io/rollout/conversion-watch.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -93,7 +94,12 @@ class Cluster {
       hasQueuedChanges: () => false,
     };
     const body = { services: parseValid(text).services, dryRun };
-    const request = { body, query: {}, release, ...caller };
+    const request = {
+      body,
+      query: {},
+      release: release ? frozenRelease(release) : undefined,
+      ...caller,
+    };
     return applyServices(request as never, deps as never);
   }
 }

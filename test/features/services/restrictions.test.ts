@@ -1,7 +1,9 @@
 import t from "tap";
 import { keepUnknownProtection } from "../../../src/features/services/legacy-protection.ts";
 import { specForRelease } from "../../../src/features/services/legacy-views.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { assert } from "../../../src/lib/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 
@@ -77,8 +79,12 @@ t.test("earlier releases neither see nor remove a restriction", async (t) => {
   );
   api.cluster.submit(command);
   for (const spec of command.specs) {
-    const seen = specForRelease(spec, "0.3");
+    const seen = specForRelease(spec, frozenRelease("0.3"));
+    assert(seen !== undefined, "0.3 can read the service");
     t.strictSame(seen.ingress[0]?.options, {});
-    t.strictSame(keepUnknownProtection(api.cluster.state, seen, "0.3").ingress, spec.ingress);
+    t.strictSame(
+      keepUnknownProtection(api.cluster.state, seen, frozenRelease("0.3")).ingress,
+      spec.ingress,
+    );
   }
 });

@@ -19,9 +19,10 @@ import { serviceHandlers } from "../../../src/features/services/service-handlers
 import { silentLogger } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
-import { quietSession, serviceView, statusWith } from "../../cli/views.ts";
+import { serviceView } from "../../cli/views.ts";
 import { parseValid, web, webFile } from "../../compose/parse.ts";
 import { reportEntry } from "../../model/state/reports.ts";
+import { sessionOfDaemon } from "./older-daemon.ts";
 
 function servicesOf(lines: string) {
   const networks = "networks: {proxy: {external: true}, back: {internal: true}}";
@@ -43,7 +44,7 @@ t.test(
   "a partly upgraded cluster drops service discovery settings, and rejects other new ones",
   async (t) => {
     const reports = new Map([
-      reportEntry("n1", { rules: 3 }),
+      reportEntry("n1", { rules: 6 }),
       reportEntry("n2", { skeinVersion: "0.1.0" }),
     ]);
     const atVersion = (clusterVersion: number) => ({
@@ -57,7 +58,7 @@ t.test(
     t.strictSame(adaptToClusterVersion(specs, atVersion(1)).notices, []);
     for (const each of withNewerSettings) {
       t.throws(() => adaptToClusterVersion(each, atVersion(2)), { code: "conflict", message });
-      t.strictSame(adaptToClusterVersion(each, atVersion(3)), { specs: each, notices: [] });
+      t.strictSame(adaptToClusterVersion(each, atVersion(6)), { specs: each, notices: [] });
     }
   },
 );
@@ -66,11 +67,7 @@ t.test(
   "for a 0.1 daemon, the client drops service discovery settings and rejects other new ones",
   async (t) => {
     const notes: string[] = [];
-    const sessionWith = (version: string) => {
-      const body = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
-      const send = async () => ({ status: 200, lines: Readable.from([body]) });
-      return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
-    };
+    const sessionWith = (version: string) => sessionOfDaemon(version, notes);
     t.strictSame(await adaptToDaemon(sessionWith("0.10.0"), withDiscovery), withDiscovery);
     t.strictSame(await adaptToDaemon(sessionWith("0.1.0"), withDiscovery), servicesOf(""));
     t.match(
@@ -84,6 +81,15 @@ t.test(
     }
   },
 );
+
+t.test("the client names a setting that the daemon's release lacks", async (t) => {
+  const allowList = servicesOf("x-ingress: [{host: a.test, port: 80, allow: [10.0.0.0/8]}]");
+  await t.rejects(adaptToDaemon(sessionOfDaemon("0.3.2"), allowList), {
+    message:
+      /^An address allow-list .* is not supported: .* runs Skein 0\.3\.2\. Upgrade all nodes/,
+  });
+  t.strictSame(await adaptToDaemon(sessionOfDaemon("0.4.0"), allowList), allowList);
+});
 
 t.test("a 0.1 client receives no field that it would reject", async (t) => {
   const spec = web("network_mode: host\ncontainer_name: a\nx-healthcheck: {http: ':80/', host: b}");

@@ -2,7 +2,7 @@ import t from "tap";
 import type { AutomationContent } from "../../../src/model/state/automation/automation.ts";
 import { findAutomation } from "../../../src/model/state/automation/records.ts";
 import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { type Command, noObservations } from "../../../src/model/state/index.ts";
 import { describeOutcome, stateAfter } from "./states.ts";
 

@@ -66,7 +66,7 @@ t.test("a daemon stops before applying an unsupported cluster version", (t) => {
 t.test("a gated feature is refused with the names of the nodes to upgrade", (t) => {
   const state = clusterOf("n1", "n2", "n3");
   const reports = new Map([
-    reportEntry("n1", { rules: 2, skeinVersion: "0.2.0" }),
+    reportEntry("n1", { rules: 6, skeinVersion: "0.2.0" }),
     reportEntry("n2", { skeinVersion: "0.1.0" }),
   ]);
   const observations: Observations = { ...noObservations, reports };
@@ -88,7 +88,7 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
     "The host name of an HTTP health check requires a newer version of Skein on every node. Upgrade first: n2 (0.1.0), n3 (version unknown).",
   );
   t.equal(
-    checkVersionGates(put("shop.example.com"), { state: { ...state, rules: 2 }, observations }),
+    checkVersionGates(put("shop.example.com"), { state: { ...state, rules: 6 }, observations }),
     undefined,
     "once the version is raised, reports no longer matter",
   );
@@ -98,18 +98,21 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
 t.test(
   "a public-key token waits for the version raise, even if all nodes are upgraded",
   async (t) => {
-    const reports = new Map([reportEntry("n1", { rules: 2 })]);
+    const reports = new Map([reportEntry("n1", { rules: 6 })]);
     const inputs = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
     const token = {
       id: "k",
       role: "node",
-      secretHash: "",
+      secretHash: "0".repeat(64),
       createdAtMs: 0,
       expiresAtMs: 1,
     } as const;
     t.equal(checkVersionGates({ kind: "put_token", token }, inputs), undefined);
     t.match(
-      checkVersionGates({ kind: "put_token", token: { ...token, publicKey: "k" } }, inputs),
+      checkVersionGates(
+        { kind: "put_token", token: { ...token, publicKey: "k".repeat(43) } },
+        inputs,
+      ),
       /^A public-key token .* All nodes have just been upgraded: try again\.$/,
     );
   },
@@ -141,7 +144,7 @@ t.test("a snapshot omits unset keys, since older members hash these bytes", asyn
 });
 
 t.test(
-  "a token that an older daemon would over-privilege requires cluster version 4",
+  "a token that an older daemon would over-privilege requires the cluster version of 0.2",
   async (t) => {
     const reports = new Map([
       reportEntry("n1", { rules: maxClusterVersion }),
@@ -152,7 +155,7 @@ t.test(
     const token = {
       id: "k",
       role: "admin",
-      secretHash: "",
+      secretHash: "0".repeat(64),
       createdAtMs: 0,
       expiresAtMs: 1,
     } as const;
@@ -169,7 +172,7 @@ t.test(
         /Upgrade first: n2 \(0\.2\.0\)\.$/,
       );
       t.equal(
-        checkVersionGates(command, { state: { ...state, rules: 4 }, observations }),
+        checkVersionGates(command, { state: { ...state, rules: 6 }, observations }),
         undefined,
       );
     }

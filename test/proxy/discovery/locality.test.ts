@@ -1,6 +1,6 @@
 import t from "tap";
 import { seededRandom, serviceKey } from "../../../src/lib/index.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { selectTargetTasks } from "../../../src/proxy/discovery/index.ts";
 import { planNat } from "../../../src/proxy/discovery/plan-nat.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";

@@ -57,6 +57,8 @@ export const routes = {
     }),
     response: z.object({
       unconfirmed: z.array(z.object({ name: z.string(), message: z.string() })),
+      /** The settings that were left out, because some node is too old for them. */
+      warnings: z.array(z.string()).optional(),
     }),
   },
 } as const satisfies RouteContracts;

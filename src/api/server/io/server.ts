@@ -11,7 +11,7 @@ import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
-import { blobsPath, findLegacyRelease, maxRequestBytes } from "../../contract/http.ts";
+import { blobsPath, maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
   ApiError,
@@ -31,6 +31,7 @@ import type { ClusterFacts } from "../../views/service-views.ts";
 import { type ApiAccess, tokenError } from "../access.ts";
 import { type RecordAudit, withAuditLog } from "../audit.ts";
 import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
+import { findLegacyRelease } from "../legacy-release.ts";
 import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import type { DiscoverOwners } from "../rbac/guard.ts";
 import { Authenticator } from "./authenticator.ts";

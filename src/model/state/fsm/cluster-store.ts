@@ -9,6 +9,7 @@ import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
 import {
   decodeEntry,
+  describeUndecodable,
   type EntryMetadata,
   encodeCommand,
   validateProposal,
@@ -24,6 +25,13 @@ export type AppliedEntry = EntryMetadata & {
   readonly before: ClusterState;
   readonly after: ClusterState;
   readonly command: Command;
+};
+
+/** The latest entry that was skipped because it cannot be decoded, and how many there were. */
+export type SkippedEntry = {
+  readonly index: number;
+  readonly problem: string;
+  readonly count: number;
 };
 
 /** Receives state changes synchronously and in log order. Must not throw. */
@@ -50,12 +58,18 @@ export class ClusterStore implements StateMachine {
   readonly #state = new Cell<ClusterState>(emptyClusterState);
   readonly #outcomes = new Map<number, Outcome>();
   readonly #digests = new DigestChain();
+  readonly #skipped = new Cell<SkippedEntry | undefined>(undefined);
   #observers: readonly StoreObserver[] = [];
   #proposedAtMs: number | undefined;
 
   /** A renewal is a quiet change. */
   get state(): ReadableCell<ClusterState> {
     return this.#state;
+  }
+
+  /** Undefined again once a snapshot has replaced the state. */
+  get skipped(): ReadableCell<SkippedEntry | undefined> {
+    return this.#skipped;
   }
 
   /**
@@ -102,7 +116,10 @@ export class ClusterStore implements StateMachine {
     this.#proposedAtMs = entry?.atMs;
     if (entry && isRenewal({ before, after: state, ...entry })) this.#state.setQuietly(state);
     else this.#state.set(state);
-    if (entry !== undefined && outcome.kind === "accepted") {
+    if (entry === undefined) {
+      const count = (this.#skipped.get()?.count ?? 0) + 1;
+      this.#skipped.set({ index, problem: describeUndecodable(data), count });
+    } else if (outcome.kind === "accepted") {
       for (const each of this.#observers) each.applied({ before, after: state, ...entry });
     }
   }
@@ -128,6 +145,7 @@ export class ClusterStore implements StateMachine {
     const { state, digest } = decodeState(snapshot);
     this.#digests.restore(digest);
     this.#proposedAtMs = undefined;
+    this.#skipped.set(undefined);
     const before = this.#state.get();
     this.#state.set({ ...state, index });
     for (const each of this.#observers) each.restored(before, this.#state.get());

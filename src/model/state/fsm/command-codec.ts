@@ -128,8 +128,8 @@ const expectedSchema = z.record(z.string().max(256), z.array(z.number()).max(1_0
 const clusterVersionSchema = z.int().positive();
 const rangeSchema = z.string().refine((text) => validateAddressRange(text) === undefined);
 
-/** Unknown fields are dropped, not rejected, because nodes are upgraded one at a time. */
-const commandSchema = z.discriminatedUnion("kind", [
+/** Unknown fields are dropped. The version gate keeps them out of the log while a member would. */
+export const commandSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("bootstrap"),
     clusterId: z.string(),
@@ -307,12 +307,20 @@ const commandSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
+/** Returns an error if a command must not enter the log. Every node would skip a malformed one. */
+export function validateProposal(command: Command): string | undefined {
+  const invalidName = validateNames(command);
+  if (invalidName !== undefined) return invalidName;
+  const { problem } = parseCommand(command);
+  return problem && `The command \`${command.kind}\` is invalid at ${problem}`;
+}
+
 /**
  * Returns an error if a command would introduce a name that is invalid in a key, which would make
  * later commands about it unreadable. The schemas cannot check this: they also decode existing
  * logs, and all versions must agree on those.
  */
-export function validateProposal(command: Command): string | undefined {
+function validateNames(command: Command): string | undefined {
   switch (command.kind) {
     case "put_services":
       return command.specs
@@ -320,7 +328,7 @@ export function validateProposal(command: Command): string | undefined {
         .find((problem) => problem !== undefined);
     case "put_object":
       return (
-        command.spec && validateProposal({ kind: "put_services", specs: [command.spec], nowMs: 0 })
+        command.spec && validateNames({ kind: "put_services", specs: [command.spec], nowMs: 0 })
       );
     case "set_quota":
       return validateNamespaceName(command.namespace);
@@ -380,11 +388,30 @@ export function decodeEntry(
   } catch {
     return undefined;
   }
-  const parsed = commandSchema.safeParse(value);
-  if (!parsed.success) return undefined;
-  const command = withoutUndefined(parsed.data) as Command;
+  const { command } = parseCommand(value);
+  if (command === undefined) return undefined;
   const metadata = metadataSchema.safeParse(value);
   return metadata.success ? { command, ...metadata.data } : { command };
+}
+
+/** Says why `decodeEntry` cannot decode an entry. */
+export function describeUndecodable(bytes: Uint8Array): string {
+  try {
+    return parseCommand(packr.unpack(bytes)).problem ?? "unknown cause";
+  } catch {
+    return "it is not MessagePack";
+  }
+}
+
+/** Returns a command as this version decodes it, or says where it is malformed. */
+export function parseCommand(value: unknown): {
+  readonly command?: Command;
+  readonly problem?: string;
+} {
+  const parsed = commandSchema.safeParse(value);
+  if (parsed.success) return { command: withoutUndefined(parsed.data) as Command };
+  const problems = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);
+  return { problem: problems[0] ?? parsed.error.message };
 }
 
 /** zod keeps optional keys that are `undefined`, but the model requires them to be absent. */

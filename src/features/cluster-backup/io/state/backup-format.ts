@@ -5,19 +5,20 @@ import { z } from "zod";
 import { quotaSchema } from "../../../../api/contract/common/quota.ts";
 import type { Backup } from "../../../../api/contract/index.ts";
 import { CodedError } from "../../../../lib/index.ts";
+import { formatPart, type UnknownPart } from "../../../../lib/outline.ts";
 import { formatBytes } from "../../../../lib/units.ts";
-import { containersOf, findNewerSetting } from "../../../../model/spec/index.ts";
-import { hasNewerRestriction } from "../../../../model/spec/network/restrictions.ts";
+import { findMisinterpretedSetting } from "../../../../model/spec/legacy-spec.ts";
+import {
+  type FrozenRelease,
+  frozenReleases,
+} from "../../../../model/spec/releases/frozen-releases.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/service-spec.ts";
-import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../../../model/state/backups/cluster-backup.ts";
-import { hasNamedMeter, isVersion8Source } from "../../../../model/state/fsm/cluster-version.ts";
 import { limitsSchema } from "../../../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
-import { isRestrictedRecord } from "../../../../model/state/routes/record-restrictions.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
 import { type SavedObjects, savedObjectsSchema } from "./backup-objects.ts";
@@ -27,8 +28,9 @@ import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 /**
  * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
  * protected volumes and automation records; 5 reserved and assigned ports, and restricted namespaces.
+ * Format 6 is for whatever release 0.4 cannot read.
  */
-const newestFormat = 5;
+export const newestFormat = 6;
 /** Far larger than the backup of any real cluster. */
 export const maxFileBytes = 256 * 1024 * 1024;
 
@@ -45,7 +47,7 @@ const offSiteSchema = z.object({
   volumes: z.record(z.string(), backupSpec),
   data: dataBackupSchema.optional(),
 });
-const contentSchema = savedValuesSchema.extend({
+export const contentSchema = savedValuesSchema.extend({
   ...savedBlobsSchema.shape,
   ...savedObjectsSchema.shape,
   services: z.array(z.unknown()),
@@ -80,59 +82,42 @@ type CompleteBackup = Backup &
   Pick<BackupContent, "offSite" | "automations">;
 
 /** The oldest format that fits, so that older versions can restore the file. */
-function chooseFormat(backup: CompleteBackup): number {
-  const { services, values, objects, groups, offSite, automations, owners } = backup;
-  if (backup.restrictedNamespaces || owners?.some(({ isExplicit }) => isExplicit)) return 5;
-  if (services.some(({ ingress }) => ingress.some(hasNewerRestriction))) return 5;
-  const volumes = services.flatMap((spec) => Object.values(spec.volumes ?? {}));
-  if (offSite?.data || volumes.some(({ coverage }) => coverage)) return 5;
-  if (backup.storage?.some(({ protection }) => protection)) return 5;
-  if (owners?.some(({ kind }) => kind === "repository")) return 5;
-  if (objects?.some(({ record }) => record?.type === "pod")) return 5;
-  if (objects?.some(({ record }) => isRestrictedRecord(record))) return 5;
-  if (objects?.some(({ record }) => record?.type === "frontend" && record.affinityTimeoutMs))
-    return 5;
-  if (automations?.some(isVersion8Source)) return 5;
-  if (objects?.some(({ record }) => hasNamedMeter(record))) return 5;
-  if (objects?.some(({ spec }) => spec && hasVersion8Container(spec))) return 5;
-  if (automations?.some(({ kind }) => kind === "publicAddress" || kind === "routeClass")) return 5;
-  if (
-    (objects ?? groups ?? offSite ?? automations) !== undefined ||
-    services.some(hasProtectedVolume)
-  )
-    return 4;
-  return values === undefined && findNewerSetting(services) === undefined ? 2 : 3;
+function chooseFormat(content: SavedContent): number {
+  // No version reads what this one's schema drops. Content that it rejects is compared as it is.
+  const parsed = contentSchema.safeParse(content).data ?? content;
+  let format = newestFormat;
+  // A release accepts all lower formats too, so every later one must be able to restore the file.
+  for (const release of frozenReleases.toReversed()) {
+    if (!canRestore(release, { ...parsed, services: content.services })) break;
+    format = release.backupFormat;
+  }
+  return format;
 }
 
-function hasVersion8Container(spec: ServiceSpec): boolean {
-  return containersOf(spec.template).some(
-    ({ template: { countedResources, lifecycle } }) =>
-      countedResources ?? lifecycle?.terminationLog ?? lifecycle?.followsRedirects,
-  );
+function canRestore(release: FrozenRelease, content: Pick<SavedContent, "services">): boolean {
+  if (release.name === "0.1" && findMisinterpretedSetting(content.services)) return false;
+  // Nearly every backup has these. A release that keeps no such records does not miss them.
+  const isRecordList = (part: UnknownPart) => ["storage", "owners"].includes(formatPart(part));
+  return release.backup.compare(content).unknown.every(isRecordList);
 }
 
-/** Serializes a backup and appends its checksum. */
-export function serializeBackup(backup: CompleteBackup): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas, offSite, automations } = backup;
-  const { values, lock, pieces, https, owners, storage, groups, objects, objectBlobs } = backup;
-  const header = {
-    skeinBackup: chooseFormat(backup),
-    clusterId,
-    index,
-    takenAt,
-  };
-  const content = {
-    ...header,
+type SavedContent = ReturnType<typeof selectContent>;
+
+function selectContent(backup: CompleteBackup) {
+  const { services, maxVoters, limits, quotas, values, lock, pieces, https, owners } = backup;
+  const { restrictedNamespaces, storage, groups, objects, objectBlobs, offSite, automations } =
+    backup;
+  return {
     services,
     maxVoters,
-    limits: backup.limits,
+    limits,
     quotas,
     values,
     lock,
     pieces,
     https,
     owners,
-    restrictedNamespaces: backup.restrictedNamespaces,
+    restrictedNamespaces,
     storage,
     groups,
     objects,
@@ -140,6 +125,13 @@ export function serializeBackup(backup: CompleteBackup): string {
     offSite,
     automations,
   };
+}
+
+/** Serializes a backup and appends its checksum. */
+export function serializeBackup(backup: CompleteBackup): string {
+  const { clusterId, index, takenAt } = backup;
+  const saved = selectContent(backup);
+  const content = { skeinBackup: chooseFormat(saved), clusterId, index, takenAt, ...saved };
   const text = `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
   if (Buffer.byteLength(text) <= maxFileBytes) return text;
   throw new CodedError(

@@ -28,7 +28,8 @@ export async function restoreStorageRecords(
     for (let at = 0; at < storage.length; at += batchSize) {
       const records = storage.slice(at, at + batchSize);
       const body = withGroups(records, { storage, groups });
-      const { unconfirmed } = await client.call("restoreStorage", { body, signal });
+      const { unconfirmed, warnings = [] } = await client.call("restoreStorage", { body, signal });
+      for (const warning of warnings) note(`warning: ${warning}\n`);
       if (!loadsData) for (const each of unconfirmed) note(describeWait(each));
     }
   } catch (error) {

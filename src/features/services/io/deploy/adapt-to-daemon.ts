@@ -6,47 +6,48 @@ import {
   withoutDiscovery,
   withoutStorageHints,
 } from "../../../../model/spec/index.ts";
-import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
+import {
+  findFrozenRelease,
+  frozenRelease,
+} from "../../../../model/spec/releases/frozen-releases.ts";
 
 /**
- * Adapts service specs to a 0.1 daemon, which would reject a network with an obscure schema error,
- * and accept a UDP port without serving it.
+ * Adapts service specs to the daemon of an earlier release, which would reject a newer setting with
+ * an obscure schema error. One of 0.1 would also accept a UDP port without serving it.
  */
 export async function adaptToDaemon(
   context: DeployContext,
   compiled: readonly ServiceSpec[],
 ): Promise<ServiceSpec[]> {
   const submitted = await dropUnsupportedOptOuts(context, compiled);
-  if (!submitted.some(needsDiscovery) && findNewerSetting(submitted) === undefined)
-    return [...submitted];
+  const first = frozenRelease("0.1");
+  const usesDiscovery = submitted.some(needsDiscovery);
+  if (!usesDiscovery && findNewerSetting(submitted, first) === undefined) return [...submitted];
   const { version, node } = await context.client.call("status", { signal: context.signal });
+  const release = findFrozenRelease(version);
+  if (release === undefined) return [...submitted];
   const daemon = `${node.name} runs Skein ${version}`;
-  if (/^0\.[12]\./.test(version) && submitted.some(hasProtectedVolume)) {
-    throw new DeployError(
-      "conflict",
-      `${daemon}, which does not support \`x-copies\`, \`x-snapshots\` or \`x-backup\`. Upgrade all nodes first.`,
-    );
-  }
-  if (!version.startsWith("0.1.")) return [...submitted];
-  const specs = withoutDiscovery(submitted.map(withoutStorageHints));
+  const specs =
+    release === first ? withoutDiscovery(submitted.map(withoutStorageHints)) : submitted;
   if (specs === undefined) {
     throw new DeployError(
       "conflict",
       `${daemon}, which supports neither network isolation, \`network_mode\` nor UDP ports on every node. Upgrade all nodes first.`,
     );
   }
-  const setting = findNewerSetting(specs);
+  const setting = findNewerSetting(specs, release);
   if (setting !== undefined) {
     throw new DeployError(
       "conflict",
       `${setting} is not supported: ${daemon}. Upgrade all nodes first.`,
     );
   }
-  if (!submitted.some(needsDiscovery)) return specs;
-  context.note(
-    `warning: ${daemon}, so networks and service discovery are ignored. Upgrade all nodes and deploy again.\n`,
-  );
-  return specs;
+  if (release === first && usesDiscovery) {
+    context.note(
+      `warning: ${daemon}, so networks and service discovery are ignored. Upgrade all nodes and deploy again.\n`,
+    );
+  }
+  return [...specs];
 }
 
 /** Releases before 0.4 ignored `x-backup: false`, so such a file must deploy while one still runs. */
@@ -58,7 +59,10 @@ async function dropUnsupportedOptOuts(
     Object.values(volumes).some(({ coverage }) => coverage?.isOff);
   if (!specs.some(hasOptOut)) return specs;
   const nodes = await client.call("listNodes", { signal });
-  const old = nodes.find(({ version }) => /^0\.[123]\./.test(version));
+  const old = nodes.find(({ version }) => {
+    const release = findFrozenRelease(version);
+    return release !== undefined && release.spec.at("volumes", "coverage") === undefined;
+  });
   if (old === undefined) return specs;
   note(
     `warning: ${old.name} runs Skein ${old.version}, so \`x-backup: false\` is ignored. Upgrade all nodes and deploy again.\n`,
