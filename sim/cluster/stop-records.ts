@@ -1,26 +1,24 @@
 // Checks the reason codes of stopped tasks, before and after the cluster version is raised.
 
-import type { ClusterState, Task } from "../../src/model/state/index.ts";
 import {
-  hasLeftVolumes,
-  stopCodeOf,
-  stopFailureOf,
-  storesReasonCodes,
-} from "../../src/model/state/stored-reasons.ts";
+  clusterVersionOf,
+  stopCodesMinVersion,
+} from "../../src/model/state/fsm/cluster-version.ts";
+import type { ClusterState, Task } from "../../src/model/state/index.ts";
+import { hasLeftVolumes, stopCodeOf, stopFailureOf } from "../../src/model/state/stored-reasons.ts";
 
 export class StopRecordChecker {
   /** The first index that is known to have a cluster version with codes. */
   #codedFromIndex = Number.POSITIVE_INFINITY;
 
   onState(state: ClusterState): void {
-    if (storesReasonCodes(state))
-      this.#codedFromIndex = Math.min(this.#codedFromIndex, state.index);
+    if (mayHaveCodes(state)) this.#codedFromIndex = Math.min(this.#codedFromIndex, state.index);
   }
 
   /** Returns what is wrong with a task that has just changed. */
   findProblem(state: ClusterState, task: Task): string | undefined {
     const { stopRecord, result, createdAtIndex = 0 } = task;
-    if (!storesReasonCodes(state)) {
+    if (!mayHaveCodes(state)) {
       const hasCodes = stopRecord !== undefined || result?.failure !== undefined;
       return hasCodes ? "has codes that the nodes of the older release lack" : undefined;
     }
@@ -31,6 +29,11 @@ export class StopRecordChecker {
     }
     return compareWithSentence(task);
   }
+}
+
+/** Independent of the code under test, which could be wrong about the version. */
+function mayHaveCodes(state: ClusterState): boolean {
+  return clusterVersionOf(state) >= stopCodesMinVersion;
 }
 
 /** A stop must mean the same whether it was recorded before or after the raise. */
