@@ -124,7 +124,7 @@ const imageCommand =
   'echo "$(hostname) $VERSION" > /www/index.html; trap "exit 0" TERM; httpd -f -p 80 -h /www & wait';
 
 export class TestHosts implements AsyncDisposable {
-  readonly #prefix: string;
+  readonly #prefix = ownerName;
   readonly #directory: string;
   readonly #skein: string;
   readonly #resolvConf: string | undefined;
@@ -137,7 +137,7 @@ export class TestHosts implements AsyncDisposable {
     this.#resolvConf = resolvConf;
     this.#skein = skein;
     this.#options = options;
-    this.#prefix = ownerName;
+    // A job's temporary directory already has its name, and the paths of sockets must stay short.
     this.#directory = mkdtempSync(join(tmpdir(), isRunnerJob ? "hosts-" : `${ownerName}-`));
     // With `userns-remap`, containers reach their files as another user.
     chmodSync(this.#directory, 0o711);

@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,7 +7,7 @@ import type { ApiClient } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { isLong } from "../../tier.ts";
+import { freshSeed, isLong } from "../../tier.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
@@ -147,7 +146,7 @@ t.test(
     const up = await watch.skein(2, "up", "--detach", "--no-queue", "-f", file);
     t.equal(up.status, 0, up.stderr);
 
-    const seed = randomInt(2 ** 31);
+    const seed = freshSeed();
     t.comment(`seed ${seed} (repeats the faults, but not the host's timing)`);
     const random = seededRandom(seed);
     const stop = new AbortController();

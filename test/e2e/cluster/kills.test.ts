@@ -1,10 +1,9 @@
-import { randomInt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { isLong } from "../../tier.ts";
+import { freshSeed, isLong } from "../../tier.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { EngineWatch, type RunningContainer } from "../engine-watch.ts";
@@ -12,13 +11,13 @@ import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Kills random containers on three nodes, sometimes with their daemon. After each kill, the engines
- * must return to the desired counts. `--long` kills 200 in five minutes; `SKEIN_KILLS_SEED` repeats
+ * must return to the desired counts. `--long` kills 200 in five minutes; `SIM_FROM` repeats
  * a run's choices.
  */
 
 const skip = testHostsUnavailable() ?? false;
 const kills = isLong ? 200 : 20;
-const seed = Number(process.env["SKEIN_KILLS_SEED"] ?? randomInt(2 ** 31));
+const seed = freshSeed();
 const numbers = [1, 2, 3];
 const everyMs = 1_500;
 /** Every nth kill also kills the daemon. */

@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
+import { ownerName, ownerVariable, prefixOf } from "../../../scripts/leftovers/owner.ts";
+import { removeLeftovers } from "../../../scripts/leftovers/remove.ts";
 import { until } from "../../until.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
@@ -114,12 +115,13 @@ t.test(
   async (t) => {
     const module = JSON.stringify(new URL("../test-hosts.ts", import.meta.url));
     const start = `const { TestHosts } = await import(${module}); await TestHosts.start(1); console.log("started"); setInterval(() => {}, 1000);`;
+    const prefix = `${prefixOf(process.pid)}killed`;
     const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
+      env: { ...process.env, [ownerVariable]: prefix },
       stdio: ["ignore", "pipe", 2],
     });
     const ended = new Promise((resolve) => run.once("exit", resolve));
     await new Promise((resolve) => run.stdout?.once("data", resolve));
-    const prefix = `skein-e2e-${run.pid}`;
     const processes = () =>
       spawnSync("ip", ["netns", "pids", `${prefix}-1`], { encoding: "utf8" }).stdout.trim();
     t.not(processes(), "", "the host is running");
@@ -132,20 +134,20 @@ t.test(
 
     const traces = () => [
       ...readdirSync("/run/netns"),
-      ...readdirSync(tmpdir()),
       ...["memory", "systemd", "."].flatMap((name) => {
         const folder = join("/sys/fs/cgroup", name);
         return existsSync(folder) ? readdirSync(folder) : [];
       }),
     ];
-    const tracesOf = (pid: number | undefined) =>
-      traces().filter((name) => name.startsWith(`skein-e2e-${pid}`));
-    t.not(tracesOf(run.pid).length, 0);
-    {
-      await using _hosts = await TestHosts.start(0);
-      t.strictSame(tracesOf(run.pid), [], "the next run cleans up the rest");
-    }
-    t.strictSame(tracesOf(process.pid), [], "a successful run cleans up after itself");
+    const tracesOf = (owner: string) => traces().filter((name) => name.startsWith(owner));
+    t.not(tracesOf(prefix).length, 0);
+    await removeLeftovers(prefix);
+    t.strictSame(tracesOf(prefix), [], "the rest is found by its owner's name");
+
+    const hosts = await TestHosts.start(0);
+    t.not(tracesOf(ownerName).length, 0);
+    await hosts[Symbol.asyncDispose]();
+    t.strictSame(tracesOf(ownerName), [], "a successful run cleans up after itself");
   },
 );
 
