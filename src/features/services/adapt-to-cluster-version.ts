@@ -1,11 +1,7 @@
 import { ApiError } from "../../api/contract/problem.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
-import {
-  needsDiscovery,
-  type ServiceSpec,
-  withoutDiscovery,
-  withoutStorageHints,
-} from "../../model/spec/index.ts";
+import { needsDiscovery, type ServiceSpec, withoutDiscovery } from "../../model/spec/index.ts";
+import { withoutStorageHints } from "../../model/spec/legacy-spec.ts";
 import {
   checkVersionGates,
   clusterVersionOf,

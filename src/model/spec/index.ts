@@ -40,7 +40,6 @@ export {
   withoutPin,
 } from "./images/image-reference.ts";
 export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
-export { findNewerSetting, withoutStorageHints } from "./legacy-spec.ts";
 export { clampCpuLimit } from "./limits.ts";
 export {
   addressRangeSyntax,

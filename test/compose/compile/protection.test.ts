@@ -1,11 +1,8 @@
 import t from "tap";
 import { renderManifest, renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { specForRelease } from "../../../src/features/services/legacy-views.ts";
-import {
-  findNewerSetting,
-  formatSpecDiff,
-  withoutStorageHints,
-} from "../../../src/model/spec/index.ts";
+import { formatSpecDiff } from "../../../src/model/spec/index.ts";
+import { findNewerSetting, withoutStorageHints } from "../../../src/model/spec/legacy-spec.ts";
 import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { findRepositoryProblem } from "../../../src/model/spec/storage/protection.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";

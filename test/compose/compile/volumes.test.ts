@@ -1,12 +1,8 @@
 import t from "tap";
 import { withSecretsHidden } from "../../../src/api/views/hide-secrets.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import {
-  findNewerSetting,
-  formatSpecDiff,
-  redactDriverOptions,
-  withoutStorageHints,
-} from "../../../src/model/spec/index.ts";
+import { formatSpecDiff, redactDriverOptions } from "../../../src/model/spec/index.ts";
+import { findNewerSetting, withoutStorageHints } from "../../../src/model/spec/legacy-spec.ts";
 import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { findProblems, parseValid, webFile } from "../parse.ts";

@@ -1,11 +1,10 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import {
-  findNewerSetting,
   needsDiscovery,
   type ServiceSpec,
   withoutDiscovery,
-  withoutStorageHints,
 } from "../../../../model/spec/index.ts";
+import { findNewerSetting, withoutStorageHints } from "../../../../model/spec/legacy-spec.ts";
 import {
   findFrozenRelease,
   frozenRelease,
