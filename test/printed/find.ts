@@ -26,7 +26,7 @@ const start = `(?:[A-Z_]+=\\S+ |\\w+=\\$\\()*(?:${programs.join("|")}) (?=[^ ])`
 const isCommand = (text: string) => new RegExp(`^${start}`).test(text);
 
 /**
- * Their commands depend on each other. test/e2e/install/tutorial.long.test.ts and
+ * Their commands depend on each other. test/e2e/install/tutorial.long.online.test.ts and
  * test/e2e/kubernetes/guide.test.ts run them in order.
  */
 const scriptedPages = ["docs/tutorial.md", "docs/kubernetes/guide.md"];

@@ -5,7 +5,7 @@ import { isOnPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts"
 import { SshShell } from "../../../src/cli/bootstrap/ssh-shell.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-/** A script replaces ssh here. test/e2e/install/node-add.long.test.ts uses a real sshd. */
+/** A script replaces ssh here. test/e2e/install/node-add.long.online.test.ts uses a real sshd. */
 
 const target = { url: "ssh://a.invalid", user: "", host: "a.invalid", port: "", socketPath: "" };
 

@@ -32,7 +32,7 @@ import { updateUnit } from "../../../src/lib/io/service-unit.ts";
 import { grantSocketAccess } from "../../../src/node/operator-access.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
-/** Tests that need no systemd. test/e2e/install/service.long.test.ts covers the rest. */
+/** Tests that need no systemd. test/e2e/install/service.long.online.test.ts covers the rest. */
 
 const template = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
 const program = new Command();

@@ -7,7 +7,9 @@ import { root } from "../../../scripts/run.ts";
 import { connect, parseSshUrl } from "../../../src/cli/session/connection.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-/** A script replaces ssh here. test/e2e/install/debian-package.long.test.ts uses a real sshd. */
+/**
+ * A script replaces ssh here. test/e2e/install/debian-package.long.online.test.ts uses a real sshd.
+ */
 
 const runLocally = 'echo Welcome; while [ "$1" != -- ]; do shift; done; shift 2; exec sh -c "$*"';
 
