@@ -8,17 +8,18 @@ import { buildPackage } from "../package.ts";
 import { type ClusterTestbed, startCluster } from "./cluster-testbed.ts";
 import { UnableToRun } from "./errors.ts";
 import { type Bench, type BenchOptions, type Case, compareWithLimit } from "./report.ts";
+import { OperationLog } from "./soak/operations.ts";
+import { compareWithAllRequests, type RequestCounts, sendRequestsDuring } from "./soak/requests.ts";
 import { readUsage, type Usage } from "./soak/usage.ts";
-import { runCycle, shopHost } from "./soak/workload.ts";
+import { runCycle } from "./soak/workload.ts";
 
 const hostNumbers = [1, 2, 3];
-const requestIntervalMs = 50;
 /** How far an amount may end above its peak in the first half of the run. */
 const maxGrowth = 1.2;
 
 export const soakBench: Bench = {
   name: "soak",
-  summary: "heap, open files, nftables rules and disk use during an hour of deploys",
+  summary: "failed requests, heap, open files, nftables rules and disk use in an hour of deploys",
   loads: ["deploys"],
   defaults: { rounds: 6, seconds: 600 },
   run,
@@ -41,32 +42,28 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
 }
 
 async function soak(testbed: ClusterTestbed): Promise<readonly Case[]> {
-  const { hosts, rounds, seconds, log } = testbed;
-  await runCycle(testbed, 0);
-  const targets = hostNumbers.map((host) => ({
-    host: hosts.address(host),
-    port: 80,
-    hostHeader: shopHost,
-  }));
-  const clients = hosts.startLoad({ targets, intervalMs: requestIntervalMs });
-  await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(async () => void (await clients.stop()));
+  const { rounds, seconds, log } = testbed;
+  await runCycle(testbed, 0, new OperationLog());
   const startMs = performance.now();
   let cycles = 0;
   const history: Usage[] = [];
+  const counts: RequestCounts[] = [];
   for (let round = 1; round <= rounds; round += 1) {
-    while (performance.now() < startMs + round * seconds * 1_000) {
-      cycles += 1;
-      await runCycle(testbed, cycles);
-    }
+    const endMs = startMs + round * seconds * 1_000;
+    const deploy = async (operations: OperationLog) => {
+      do {
+        cycles += 1;
+        await runCycle(testbed, cycles, operations);
+      } while (performance.now() < endMs);
+    };
+    counts.push(await sendRequestsDuring(testbed, hostNumbers, deploy));
+    // No requests are sent meanwhile. A full garbage collection or a heap snapshot blocks the proxy
+    // and the daemon, on a busy host for so long that clients time out or the node is marked failed.
     const usage = await readLargestUsage(testbed);
     history.push(usage);
     log(`round ${round}, ${cycles} cycles: ${JSON.stringify(Object.fromEntries(usage))}`);
   }
-  const samples = await clients.stop();
-  const failed = samples.filter(({ status }) => status !== 200);
-  log(`${failed.length} of ${samples.length} requests failed`);
-  return compareWithFirstHalf(history);
+  return [compareWithAllRequests(counts), ...compareWithFirstHalf(history)];
 }
 
 function compareWithFirstHalf(history: readonly Usage[]): readonly Case[] {

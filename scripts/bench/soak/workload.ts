@@ -3,25 +3,33 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type ClusterTestbed, runOn } from "../cluster-testbed.ts";
+import type { OperationLog } from "./operations.ts";
 
 export const shopHost = "shop.test";
 const image = "skein-test/web:1";
 
 /** Updates a project and a Deployment, and creates and removes a namespace with a new name. */
-export async function runCycle(testbed: ClusterTestbed, cycle: number): Promise<void> {
+export async function runCycle(
+  testbed: ClusterTestbed,
+  cycle: number,
+  log: OperationLog,
+): Promise<void> {
   const host = 1 + (cycle % 3);
-  const skein = (...args: string[]) => runOn(testbed, host, testbed.skein, ...args);
+  const skein = (command: string, namespace: string, ...args: string[]) =>
+    log.record(`"${command} -n ${namespace}" of cycle ${cycle}`, () =>
+      runOn(testbed, host, testbed.skein, command, "-n", namespace, ...args),
+    );
   const up = async (namespace: string, manifest: object) => {
     const file = join(testbed.directory, "manifest.yaml");
     await writeFile(file, JSON.stringify(manifest));
-    await skein("up", "-n", namespace, "-f", file);
+    await skein("up", namespace, "-f", file);
   };
   const preview = `preview-${cycle}`;
   await up("shop", project(shopHost, 3, cycle));
   await up("default", deployment(cycle));
   await up(preview, project(`${preview}.test`, 1, cycle));
-  await skein("logs", "-n", "shop", "check");
-  await skein("down", "--yes", "--volumes", "-n", preview);
+  await skein("logs", "shop", "check");
+  await skein("down", preview, "--yes", "--volumes");
 }
 
 /** A web server with a config, and a job that calls it by name. */
