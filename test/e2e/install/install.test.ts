@@ -20,9 +20,9 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
   return stdout.trim();
 }
 
-/** Runs npm where it can reach its registry. */
-function npm(cwd: string, ...args: readonly string[]): string {
-  return run(cwd, "env", ...onHostNetwork(), "npm", ...args);
+/** Runs a command where it can reach the npm registry. */
+function runOnline(cwd: string, ...argv: readonly string[]): string {
+  return run(cwd, "env", ...onHostNetwork(), ...argv);
 }
 
 /** Deploys, requests and removes a service with an installed program. */
@@ -51,9 +51,9 @@ async function smokeTest(
 
 t.test("the globally installed package deploys and serves a service", async (t) => {
   const directory = shortDirectory(t);
-  const packed = npm(root, "pack", "--silent", "--pack-destination", directory);
+  const packed = runOnline(root, "npm", "pack", "--silent", "--pack-destination", directory);
   const tarball = join(directory, packed.split("\n").at(-1) ?? "");
-  npm(directory, "install", "--silent", "-g", "--prefix", directory, tarball);
+  runOnline(directory, "npm", "install", "--silent", "-g", "--prefix", directory, tarball);
   const packages = globSync("lib/node_modules/**/package.json", { cwd: directory });
   t.strictSame(packages.toSorted(), [
     `lib/node_modules/skein/node_modules/node-linux-${process.arch}/package.json`,
@@ -71,7 +71,7 @@ t.test("a package installed from a git URL deploys and serves a service", { skip
   const app = join(directory, "app");
   mkdirSync(app);
   writeFileSync(join(app, "package.json"), "{}");
-  npm(app, "install", "--silent", `git+file://${join(directory, "skein.git")}`);
+  runOnline(app, "npm", "install", "--silent", `git+file://${join(directory, "skein.git")}`);
   t.strictSame(globSync("node_modules/*", { cwd: app }).toSorted(), [
     ...[`node_modules/node-linux-${process.arch}`, "node_modules/skein"],
   ]);
