@@ -48,21 +48,3 @@ export async function untilReady(nodes: readonly DemoNode[]): Promise<void> {
     })),
   );
 }
-
-// The rest is being replaced: use `startCluster`, `untilReady` and test/until.ts.
-export { until } from "../until.ts";
-
-/** Whether every node sees all of them as ready voters. */
-export async function areAllVoters(nodes: readonly DemoNode[]): Promise<boolean> {
-  const lists = await Promise.all(nodes.map((node) => node.get<readonly NodeView[]>("/v1/nodes")));
-  return lists.every((list = []) => {
-    const voters = list.filter(
-      ({ status, role }) => status === "ready" && (role === "leader" || role === "voter"),
-    );
-    return voters.length === nodes.length;
-  });
-}
-
-export async function formCluster(first: DemoNode, others: readonly DemoNode[]): Promise<void> {
-  await startCluster([first, ...others]);
-}
