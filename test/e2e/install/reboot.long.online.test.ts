@@ -5,6 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { formatSeconds } from "../../../src/lib/units.ts";
+import { unattendedLimitMs } from "../../../src/proxy/io/listeners/impairment.ts";
 import { notLong } from "../../tier.ts";
 import { until } from "../../until.ts";
 import { type DebianHost, DebianHosts, queryApi, startCluster } from "../debian-host.ts";
@@ -200,10 +201,10 @@ t.test("three hosts reboot under load", { skip, timeout }, async (t) => {
       t.equal(await list("db"), "");
       t.equal(await list("web"), web);
       const count = cluster.clients.commits.length;
-      await until(
-        "the database commits on another node",
-        () => cluster.clients.commits.length > count,
-      );
+      // If this node holds the address, its outdated routes apply until the address leaves it.
+      await until("the database commits again", () => cluster.clients.commits.length > count, {
+        timeoutMs: 2 * unattendedLimitMs,
+      });
       await primary.must("systemctl start skein");
     });
   });
