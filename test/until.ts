@@ -109,9 +109,14 @@ export function formatLogTail(name: string, log: string): string {
   return `--- the end of the log of ${name} ---\n${log.slice(-logTailLength).trimEnd()}`;
 }
 
+/** Not `performance.now` or `Date.now`, which tests replace to make time pass for the product. */
+function readClockMs(): number {
+  return process.uptime() * 1_000;
+}
+
 /** A limit that grows with the load. It never shrinks, since the time lost to load stays lost. */
 class TimeLimit {
-  readonly #fromMs = performance.now();
+  readonly #fromMs = readClockMs();
   readonly #nominalMs: number;
   #limitMs = 0;
 
@@ -120,7 +125,7 @@ class TimeLimit {
   }
 
   elapsedMs(): number {
-    return Math.round(performance.now() - this.#fromMs);
+    return Math.round(readClockMs() - this.#fromMs);
   }
 
   isExceeded(): boolean {
