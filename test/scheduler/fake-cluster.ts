@@ -95,7 +95,9 @@ type FakeContainer = {
 
 /** Without its record, an unknown sentence would be shown as a failure, and hidden from viewers. */
 function checkStopReason({ reason, record }: TaskStop): void {
-  if (record === undefined || record.failure !== undefined) return;
+  if (record === undefined) return;
+  // These are failures, even if the task has reported no cause for the sentence to quote.
+  if (["failed", "not_started", "withdrawn"].includes(record.cause.code)) return;
   if (decodeStoredFailure(reason) === undefined) return;
   throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
 }
