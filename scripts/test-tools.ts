@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
-import { hasEngine } from "./demo/image.ts";
+import { isAbsolute } from "node:path";
+import { findProgram } from "../src/lib/io/find-program.ts";
 import { type Tier, tiers } from "./test-plan.ts";
 
 /** The Debian packages that each tier adds, and a program or file that shows one to be installed. */
@@ -68,15 +68,16 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
 
 /** Whether an absolute path exists, or a program is on the PATH. */
 export function isInstalled(file: string): boolean {
-  return (process.env["PATH"] ?? "").split(":").some((folder) => existsSync(resolve(folder, file)));
+  if (isAbsolute(file)) return existsSync(file);
+  return findProgram(file, process.env["PATH"] ?? "") !== undefined;
 }
 
-/** The missing packages of a tier and those below it. Any running engine satisfies `docker.io`. */
+/** The missing packages of a tier and those below it. */
 export function findMissingPackages(tier: Tier): readonly string[] {
   return tiers
     .slice(0, tiers.indexOf(tier) + 1)
     .flatMap((each) => Object.entries(packages[each]))
-    .filter(([name, file]) => !isInstalled(file) && !(name === "docker.io" && hasEngine()))
+    .filter(([, file]) => !isInstalled(file))
     .map(([name]) => name);
 }
 

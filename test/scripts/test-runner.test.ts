@@ -123,14 +123,10 @@ t.test("the fast tier reports files above ten seconds", async (t) => {
   t.strictSame(lines.slice(0, -1), ["files above 10 s:", "   11.0 s  b"]);
 });
 
-/** Runs the set-up with nothing on the PATH but a failing apt-get and a docker with this status. */
-function setUp(t: Test, dockerStatus: number, ...args: readonly string[]) {
-  const programs = {
-    "apt-get": '#!/bin/sh\necho "$@" >"$0.log"; exit 100',
-    docker: `#!/bin/sh\nexit ${dockerStatus}`,
-  };
-  const bin = t.testdir(programs);
-  for (const name of Object.keys(programs)) chmodSync(join(bin, name), 0o755);
+/** Runs the set-up with nothing on the PATH but a failing apt-get. */
+function setUp(t: Test, ...args: readonly string[]) {
+  const bin = t.testdir({ "apt-get": '#!/bin/sh\necho "$@" >"$0.log"; exit 100' });
+  chmodSync(join(bin, "apt-get"), 0o755);
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     [join(root, "scripts/setup-test.ts"), ...args],
@@ -144,11 +140,10 @@ function setUp(t: Test, dockerStatus: number, ...args: readonly string[]) {
 }
 
 t.test("setup:test only lists packages without --yes", async (t) => {
-  t.match(setUp(t, 1), { status: 0, stdout: /docker\.io .*nftables/, apt: "not run" });
+  t.match(setUp(t), { status: 0, stdout: /docker\.io .*nftables/, apt: "not run" });
 });
 
-t.test("setup:test accepts any running engine, and fails when apt fails", async (t) => {
-  const result = setUp(t, 0, "--yes");
+t.test("setup:test fails when apt fails", async (t) => {
+  const result = setUp(t, "--yes");
   t.match(result, { status: 1, stderr: /apt-get update failed/, apt: /update/ });
-  t.notMatch(result.stdout, "docker.io");
 });
