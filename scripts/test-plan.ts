@@ -96,8 +96,8 @@ export function planJobs(files: readonly string[], tier: Tier): readonly Planned
 export const tierEngines: Readonly<Record<Tier, readonly TestEngine[]>> = {
   fast: [],
   ci: ["docker-new"],
-  full: ["docker-new", "podman"],
-  long: ["docker-new", "podman"],
+  full: ["docker-new", "podman", "podman-old"],
+  long: ["docker-new", "podman", "podman-old"],
 };
 
 /**
@@ -115,7 +115,11 @@ export function assignEngines(
     if (needsNoEngine || isOnline(job)) return [job];
     if (job.name.startsWith("test/released/")) return [{ ...job, engine: "docker-host" }];
     const isContract = job.name.startsWith("test/agent/runtime/docker/");
-    const repeated = isContract ? (["docker-host", ...otherEngines] as const) : [];
+    // The oldest Podman gets only the main contracts, which are those of the ci tier.
+    const others = otherEngines.filter(
+      (name) => name !== "podman-old" || tierOf(job.name) === "ci",
+    );
+    const repeated = isContract ? (["docker-host", ...others] as const) : [];
     return [{ ...job, engine: "docker-new" }, ...repeated.map((engine) => onEngine(job, engine))];
   });
 }

@@ -4,22 +4,29 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isInstalled } from "../test-tools.ts";
 
-/** The Debian packages of each engine. */
+const podmanPackages = ["podman", "runc", "netavark", "nftables", "catatonit", "docker-cli"];
+
+/** The Debian packages of each engine. `podman-old` is from Debian 13, the others from Debian 14. */
 export const enginePackages = {
   "docker-new": ["docker.io", "docker-cli", "docker-buildx"],
-  podman: ["podman", "runc", "netavark", "nftables", "catatonit", "docker-cli"],
+  podman: podmanPackages,
+  "podman-old": podmanPackages,
 } as const;
 
 export type TestEngine = keyof typeof enginePackages;
 
 /** `docker-host` is the `dockerd` that is installed on the host, which is 20.10 on Debian 12. */
-const sandboxEngines = ["docker-new", "docker-host", "podman"] as const;
+const sandboxEngines = ["docker-new", "docker-host", "podman", "podman-old"] as const;
 export type SandboxEngine = (typeof sandboxEngines)[number];
 
 export function parseEngine(name: string | undefined): SandboxEngine | undefined {
   const engine = sandboxEngines.find((known) => known === name);
   if (name === undefined || engine !== undefined) return engine;
   throw new Error(`Unknown engine "${name}"; use one of ${sandboxEngines.join(", ")}.`);
+}
+
+export function isPodmanEngine(engine: SandboxEngine | undefined): boolean {
+  return engine === "podman" || engine === "podman-old";
 }
 
 /** Undefined for the engine that is installed on the host. */
@@ -54,7 +61,7 @@ export function engineUnavailable(engine: SandboxEngine): string | undefined {
 export function engineCommand(engine: TestEngine | undefined, directory: string): string[] {
   // The files of the selected engine are already mounted.
   const files = engine === undefined || engine === selectedEngine ? "" : engineDirectory(engine);
-  const program = engine === "podman" ? "podman" : "dockerd";
+  const program = isPodmanEngine(engine) ? "podman" : "dockerd";
   return [join(import.meta.dirname, "run-engine.sh"), program, directory, files];
 }
 

@@ -14,6 +14,7 @@ import {
   dockerSettings,
   engineCommand,
   hostNetworkFile,
+  isPodmanEngine,
   type SandboxEngine,
   unpackedEngineOf,
 } from "./engines.ts";
@@ -95,7 +96,7 @@ export async function startSandbox(
     stop: () => removeLeftovers(basename(directory)),
   });
   // Podman has no setting for its control groups, so they would not be found by name afterwards.
-  if (engine === "podman") {
+  if (isPodmanEngine(engine)) {
     options.cleanup.defer(() => void shell(pid, "docker ps -aq | xargs -r docker rm -f"));
   }
   options.signal.throwIfAborted();

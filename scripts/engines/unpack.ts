@@ -15,8 +15,9 @@ type DebianSuite = "bookworm" | "trixie" | "forky";
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
 export async function unpackEngine(engine: TestEngine): Promise<void> {
+  const suite = engine === "podman-old" ? "trixie" : "forky";
   // The host's `getent` and `ldconfig` work only with the host's libc.
-  await unpackPackages("forky", [...enginePackages[engine], "libc-bin"], engineDirectory(engine));
+  await unpackPackages(suite, [...enginePackages[engine], "libc-bin"], engineDirectory(engine));
 }
 
 /** Includes all their dependencies. The directory `target` appears only when it is complete. */

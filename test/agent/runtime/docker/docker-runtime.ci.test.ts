@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { selectedEngine } from "../../../../scripts/engines/engines.ts";
+import { isPodmanEngine, selectedEngine } from "../../../../scripts/engines/engines.ts";
 import {
   type Container,
   type ContainerRuntime,
@@ -36,7 +36,7 @@ import {
 import { collectOutput, execRequest, execSessionContract } from "../exec-session.contract.ts";
 
 const skip = (await whyNoDocker()) ?? false;
-const isPodman = selectedEngine === "podman";
+const isPodman = isPodmanEngine(selectedEngine);
 const open = (socketPath?: string) =>
   openDockerRuntime({
     ...contractOwner,

@@ -20,6 +20,10 @@ if (selectedEngine === undefined) {
   t.test("the host's Docker is the oldest supported one", { skip: notOldest }, async (t) => {
     t.equal(seriesOf(readEngineVersion()), supportedVersions.docker.oldest);
   });
+} else if (selectedEngine === "podman-old") {
+  t.test("Debian 13's Podman is the oldest supported one", { skip }, async (t) => {
+    t.equal(seriesOf(readEngineVersion()), supportedVersions.podman.oldest);
+  });
 } else {
   // Debian may have moved on, but the table must claim no version beyond the one that runs.
   t.test("the unpacked engine is at least the newest supported one", { skip }, async (t) => {
