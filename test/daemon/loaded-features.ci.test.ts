@@ -31,7 +31,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   kubernetes: 1,
   logs: 18,
   metrics: 8,
-  nodes: 14,
+  nodes: 13,
   notifications: 2,
   "offline-queue": 8,
   "pod-api": 3,

@@ -9,7 +9,6 @@ import { type ClusterNode, clusterVersionOf, nodeName } from "../../../model/sta
 import type { FactsSource } from "../../../node/facts.ts";
 import { describeRpcFailure } from "../../../transport/index.ts";
 import { findNode } from "../node-handlers.ts";
-import { listRebootBlockers } from "./blockers.ts";
 import { listInterruptedJobs, predictPauses } from "./pauses.ts";
 import type { RebootService } from "./reboot-service.ts";
 
@@ -19,6 +18,7 @@ export const rebootHandlers: Handlers<"reboot", Deps> = {
   getRebootStatus: {
     permission: { role: "admin" },
     handle: async (request, { facts, reboots }) => {
+      const { listRebootBlockers } = await import("./blockers.ts");
       const hosts = await reboots.askAll(request);
       const { state } = facts();
       return {

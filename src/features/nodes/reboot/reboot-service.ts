@@ -10,7 +10,6 @@ import { shutdownExpiryMs } from "../../../model/state/scheduling/shutdown.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { fanOut, type RpcHost, serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import type { HostStatus } from "../restart-blockers.ts";
-import { listRebootBlockers } from "./blockers.ts";
 import { withoutIgnored } from "./ignore.ts";
 
 const statusProtocol = unaryProtocol({
@@ -79,6 +78,7 @@ export function serveReboots(deps: Deps) {
   async function decide({ bootId, ignore }: RebootRequest, options: Abortable): Promise<Outcome> {
     const refusal = await host.findRefusal(options);
     if (refusal !== undefined) return { kind: "refused", message: refusal };
+    const { listRebootBlockers } = await import("./blockers.ts");
     const hosts = new Map(await askAll(options));
     // This node's own mark is no obstacle.
     const own = { bootId, isGoingDown: deps.isShuttingDown(), isCaughtUp: deps.isCaughtUp() };

@@ -28,7 +28,7 @@ import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type ProbeReport, probeReportSchema } from "../../network/io/task-prober.ts";
-import { findUnsupportedPrograms, type ProgramVersions } from "../program-versions.ts";
+import type { ProgramVersions } from "../program-versions.ts";
 import { portProbeSchema, probePublishedPorts } from "../published-ports.ts";
 import { type CheckedNode, diagnose, type NodeCheckResult } from "./diagnose.ts";
 
@@ -154,6 +154,7 @@ export class Doctor {
     const installed = checked.flatMap((each) =>
       "result" in each ? { name: each.node.name, programs: each.result.programs ?? {} } : [],
     );
+    const { findUnsupportedPrograms } = await import("../program-versions.ts");
     const unsupported = findUnsupportedPrograms(installed, state.get());
     return { ...view, findings: [...view.findings, ...unsupported] };
   }
