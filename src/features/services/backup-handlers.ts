@@ -9,7 +9,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
-import { pathEndsWith } from "../../lib/outline.ts";
+import { formatPart, pathEndsWith } from "../../lib/outline.ts";
 import { isDispensable } from "../../model/spec/releases/dispensable.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
@@ -59,12 +59,13 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       return { clusterId, index, takenAt, isConfirmed, services: specs, ...storage, ...settings };
     },
     forLegacyClient: (backup, release) => {
-      // A backup is submitted again, so dropping fields would lose settings.
-      const subject = findUnreadable(backup, release);
       // Without its owner, a repository only needs an admin's approval again.
       const kinds = outlineFor(release, "backup", "owners", "kind");
       const owners = backup.owners?.filter(({ kind }) => kinds.allows(kind));
-      if (subject === undefined) return { ...backup, ...(owners && { owners }) };
+      const view = { ...backup, ...(owners && { owners }) };
+      // A backup is submitted again, so dropping fields would lose settings.
+      const subject = findUnreadable(view, release) ?? findUnreadableSetting(view, release);
+      if (subject === undefined) return view;
       throw new ApiError(
         "conflict",
         `${subject} that Skein ${release.name} cannot read. Upgrade this client; other programs must send a User-Agent header.`,
@@ -92,6 +93,32 @@ function findUnreadable(
   if (group) return `Volume ${group.volumes[0]} has settings`;
   const record = storage?.find((record) => hasUnreadableSettings(record, release));
   return record && `Volume ${record.name} has settings`;
+}
+
+/** The fields of a backup that {@link findUnreadableSetting} does not compare. */
+const uncomparedFields: ReadonlySet<string> = new Set([
+  // `findUnreadable` has compared these.
+  ...["services", "storage", "groups"],
+  // These describe the response, and are no settings.
+  ...["clusterId", "index", "takenAt", "isConfirmed", "hasObjects", "hasAutomations"],
+  // A namespace is recorded again when a deploy token or a source next deploys to it.
+  "restrictedNamespaces",
+]);
+
+/** Compares the cluster's own settings, such as its limits, quotas and reserved ports. */
+function findUnreadableSetting(
+  backup: RouteResponse<"backup">,
+  release: FrozenRelease,
+): string | undefined {
+  // A release without recorded owners derives them from the services.
+  const hasOwners = release.backup.at("owners") !== undefined;
+  const part = release.backup.compare(backup).unknown.find(({ path: [field] }) => {
+    const name = String(field);
+    // The file also has fields that the client adds, which count as missing here.
+    const isInResponse = Object.hasOwn(backup, name);
+    return isInResponse && !uncomparedFields.has(name) && (name !== "owners" || hasOwners);
+  });
+  return part && `The cluster has the setting \`${formatPart(part)}\``;
 }
 
 /** A release that keeps no records, or no `protection` in them, has only the services' settings. */

@@ -91,6 +91,26 @@ t.test("a client of 0.4 is not sent an added field, and cannot back up without i
   });
 });
 
+t.test("an older client cannot back up without a setting of the cluster itself", async (t) => {
+  const backUp = (settings: object, release: string) =>
+    backupHandlers.backup.forLegacyClient?.(
+      { ...emptyBackup, ...settings },
+      frozenRelease(release),
+    );
+  const quotas = { shop: { tasks: 3 } };
+  const port = { kind: "port", name: "5432/tcp", namespace: null };
+  const readable = { quotas, maxVoters: 3, owners: [port], restrictedNamespaces: ["shop"] };
+  for (const { name } of frozenReleases) {
+    t.ok(backUp({ ...readable, hasAutomations: true }, name), `${name} can back up what it knows`);
+  }
+  t.throws(() => backUp({ quotas: { shop: { ...quotas.shop, ...added } } }, "0.4"), {
+    message: /has the setting `quotas.shop.added` that Skein 0\.4 cannot read/,
+  });
+  t.throws(() => backUp({ owners: [{ ...port, isExplicit: true }] }, "0.3"), {
+    message: /has the setting `owners.isExplicit` that Skein 0\.3 cannot read/,
+  });
+});
+
 t.test("a deploy by a client of 0.4 keeps an added backup setting, and only that", async (t) => {
   const [sent] = servicesWithVolume("x-backup: {to: /b, secret: s}");
   const [thinned] = servicesWithVolume("x-backup: {to: /b, secret: s, keep: '2d,daily=14'}");
