@@ -33,10 +33,10 @@ type Deps = Pick<NodeContext, "state" | "observations" | "isReady" | "clock" | "
 };
 
 export class HookTargets implements AsyncDisposable {
-  /** The nodes whose proxies are ready. Undefined until the first round of checks has ended. */
+  /** The nodes whose proxies are ready. Undefined until the checks have decided on each node. */
   readonly ready = new Cell<readonly NodeId[] | undefined>(undefined);
   readonly #deps: Deps;
-  readonly #tracker = new ReadinessTracker();
+  #tracker: ReadinessTracker | undefined;
   readonly #controller: AsyncDisposable;
   #targets: readonly ClusterNode[] | undefined;
 
@@ -47,7 +47,7 @@ export class HookTargets implements AsyncDisposable {
       watch: [isReady],
       reconcile: async (options) => {
         if (!isReady.get()) return;
-        const ready = (await this.#checkProxies(options)) ?? this.ready.get() ?? [];
+        const ready = await this.#checkProxies(options);
         if (!sameValue(ready, this.ready.get())) this.ready.set(ready);
       },
       resyncMs: () => Math.max(probeIntervalMs, state.get().nodes.size * intervalPerNodeMs),
@@ -58,7 +58,7 @@ export class HookTargets implements AsyncDisposable {
     });
   }
 
-  /** Returns undefined until the first round of checks has ended. */
+  /** Returns undefined until the checks have decided on each node. */
   choose(): readonly ClusterNode[] | undefined {
     const ready = this.ready.get();
     if (ready === undefined) return undefined;
@@ -72,14 +72,19 @@ export class HookTargets implements AsyncDisposable {
     await this.#controller[Symbol.asyncDispose]();
   }
 
-  /** Returns undefined if checks can say nothing about the nodes. */
+  /** Returns the new value of {@link ready}. */
   async #checkProxies(options: Abortable): Promise<readonly NodeId[] | undefined> {
     const { state, probe, log } = this.#deps;
-    if (clusterVersionOf(state.get()) < readinessMinVersion) return undefined;
-    if (isRehearsal(state.get())) return undefined; // The hook is not called.
+    // Where checks can say nothing, the hook must not wait for them.
+    const unchanged = this.ready.get() ?? [];
+    if (clusterVersionOf(state.get()) < readinessMinVersion) return unchanged;
+    if (isRehearsal(state.get())) return unchanged; // The hook is not called.
     const round = await probeProxies(this.#listLiveNodes(), probe, options);
     // Checks can fail before a node that is cut off has noticed the loss of its quorum.
-    return reachesMajority(round, log.get().voters) ? this.#tracker.record(round) : undefined;
+    if (!reachesMajority(round, log.get().voters)) return unchanged;
+    // The load balancer may use every node already, so one lost check must not remove any.
+    this.#tracker ??= new ReadinessTracker([...round.keys()]);
+    return this.#tracker.record(round) ?? this.ready.get();
   }
 
   #listLiveNodes(): readonly ClusterNode[] {

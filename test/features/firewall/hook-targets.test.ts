@@ -44,13 +44,21 @@ function readLive<T>(get: () => T) {
 t.test("a node whose proxy is not ready is no target, although its daemon is alive", async (t) => {
   await using world = new TargetWorld();
   world.answers.set("n2", "starting");
-  t.equal(world.targets, undefined, "the first call waits for one round of checks");
-  t.strictSame(await world.after(0), ["n1", "n3"]);
+  t.equal(await world.after(0), undefined, "the first call waits for further checks of n2");
+  t.strictSame(await world.after(3), ["n1", "n3"]);
   world.answers.clear();
   t.strictSame(await world.after(5), all);
   world.answers.set("n3", "unreachable");
   t.strictSame(await world.after(1), all, "one failed check changes nothing");
   t.strictSame(await world.after(4), ["n1", "n2"]);
+});
+
+t.test("a check that is lost right after the daemon's start removes no target", async (t) => {
+  await using world = new TargetWorld();
+  world.answers.set("n3", "unreachable");
+  t.equal(await world.after(0), undefined);
+  world.answers.clear();
+  t.strictSame(await world.after(1), all);
 });
 
 t.test("a failure or a drain counts at once, but some node always remains", async (t) => {
