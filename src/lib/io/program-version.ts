@@ -9,7 +9,7 @@ export type HostProgram = Exclude<OutsideProgram, "docker" | "podman">;
 
 type VersionQuery = {
   readonly command: readonly [program: string, ...args: string[]];
-  /** What precedes the version at the start of a line. */
+  /** A pattern for what precedes the version at the start of a line. */
   readonly prefix: string;
 };
 
@@ -22,7 +22,8 @@ export const versionQueries: Readonly<Record<HostProgram, VersionQuery>> = {
   git: { command: ["git", "--version"], prefix: "git version" },
   bubblewrap: { command: ["bwrap", "--version"], prefix: "bubblewrap" },
   helm: { command: ["helm", "version", "--short"], prefix: "" },
-  kustomize: { command: ["kustomize", "version"], prefix: "" },
+  // Version 4 prints `{Version:kustomize/v4.5.7 …}`, and later ones only the number.
+  kustomize: { command: ["kustomize", "version"], prefix: "(?:\\{Version:kustomize/)?" },
   // Without the flag, sops asks GitHub for its latest release.
   sops: { command: ["sops", "--disable-version-check", "--version"], prefix: "sops" },
   cosign: { command: ["cosign", "version"], prefix: "GitVersion:" },
