@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, DemoNode } from "../../../scripts/demo/cluster.ts";
+import { selectedEngine } from "../../../scripts/engines/engines.ts";
 import { buildPackage } from "../../../scripts/package.ts";
 import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import type { RouteResponse, TaskView } from "../../../src/api/contract/index.ts";
@@ -119,12 +120,15 @@ t.test(
     const volumeUsers = /"Name":"[0-9a-f]{64}"/.test(volumes?.received ?? "")
       ? ["containers/json"]
       : [];
+    // The containerd store lists a digest even for a local build. Only the registry can tell.
+    const registryLookups = selectedEngine === "docker-new" ? ["distribution/ID/json"] : [];
     t.strictSame(
       engineCalls.filter((call) => call !== inspectImage).sort(),
       [
         "containers/json",
         "volumes",
         ...volumeUsers,
+        ...registryLookups,
         "containers/create",
         "containers/ID/start",
       ].sort(),
