@@ -18,7 +18,7 @@ fi
 mkdir -p /var/lib/skein
 mount --bind "$dir/skein" /var/lib/skein
 # Must precede the engine's start, because the engine caches this file.
-if [ -e "$dir/etc/resolv.conf" ]; then mount --bind "$dir/etc/resolv.conf" /etc/resolv.conf; fi
+mount --bind "$dir/etc/resolv.conf" /etc/resolv.conf
 "$@" >>"$dir/dockerd.log" 2>&1 &
 # Reaps orphaned processes until the host is killed.
 while :; do wait -n || sleep 0.2; done

@@ -95,7 +95,7 @@ export type Sample = {
 type TestHostsOptions = {
   /** The `skein` program that they run. Defaults to this checkout's. */
   readonly skein?: string;
-  /** Their /etc/resolv.conf. Defaults to the real host's. */
+  /** Their /etc/resolv.conf. By default it names the neighbour, which refuses every query. */
   readonly resolvConf?: string;
   /** Engines by host number. Defaults to the one that the test runs on. */
   readonly engines?: Readonly<Record<number, TestEngine>>;
@@ -127,13 +127,13 @@ export class TestHosts implements AsyncDisposable {
   readonly #prefix = ownerName;
   readonly #directory: string;
   readonly #skein: string;
-  readonly #resolvConf: string | undefined;
+  readonly #resolvConf: string;
   readonly #options: TestHostsOptions;
   readonly #inits = new Map<number, ChildProcess>();
   readonly #daemons = new Map<number, ChildProcess>();
 
   constructor(options: TestHostsOptions = {}) {
-    const { skein = ownSkein, resolvConf } = options;
+    const { skein = ownSkein, resolvConf = `nameserver ${neighbour.address}\n` } = options;
     this.#resolvConf = resolvConf;
     this.#skein = skein;
     this.#options = options;
@@ -403,6 +403,9 @@ export class TestHosts implements AsyncDisposable {
     ip("-n", namespace, "link", "add", "lan", "address", mac, "type", "bridge");
     ip("-n", namespace, "addr", "add", `${neighbour.address}/24`, "dev", "lan");
     ip("-n", namespace, "link", "set", "lan", "up");
+    // With the containerd store, each deploy asks a registry about its local images. The lookup must
+    // be refused at once, or the deploy waits for its timeout. The kernel would limit such refusals.
+    ip("netns", "exec", namespace, "sh", "-c", "echo 0 >/proc/sys/net/ipv4/icmp_ratemask");
   }
 
   #boot(number: number): void {
@@ -420,9 +423,7 @@ export class TestHosts implements AsyncDisposable {
       ...this.#options.dockerSettings?.[number],
     };
     writeFileSync(join(directory, "etc", "daemon.json"), JSON.stringify(settings));
-    if (this.#resolvConf !== undefined) {
-      writeFileSync(join(directory, "etc", "resolv.conf"), this.#resolvConf);
-    }
+    writeFileSync(join(directory, "etc", "resolv.conf"), this.#resolvConf);
     const namespace = this.#namespace(number);
     const [lan, link] = [this.#namespace(0), `m${number}`];
     ip("netns", "add", namespace);
