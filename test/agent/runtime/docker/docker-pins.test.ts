@@ -59,6 +59,24 @@ t.test("only images from a registry are pinned, in the containerd store too", as
   t.equal(await pin("built", true), `built@${two}`);
 });
 
+t.test("without a registry, only an image that may have more platforms is reported", async (t) => {
+  const message = "network is unreachable";
+  for (const [kind, expected] of [
+    ["index", [message]],
+    ["manifest", []],
+  ] as const) {
+    const Descriptor = { mediaType: `application/vnd.oci.image.${kind}.v1+json` };
+    const { engine, options } = await openFakeEngine(t, {
+      "/images/web/json": [200, { Id: one, RepoDigests: [`web@${one}`], Descriptor }],
+      [`/distribution/web@${one}/json`]: [500, { message }],
+    });
+    const reasons: string[] = [];
+    const onLookupFailure = (reason: string) => reasons.push(reason);
+    t.equal(await pinDockerImage(engine, "web", { ...options, onLookupFailure }), undefined);
+    t.strictSame(reasons, expected, kind);
+  }
+});
+
 t.test("a lookup that fails is told apart from an image that the registry lacks", async (t) => {
   for (const [status, message, isFailure] of [
     [429, "toomanyrequests: unauthenticated pull rate limit", true],

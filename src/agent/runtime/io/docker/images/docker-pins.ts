@@ -19,7 +19,16 @@ import { buildAuthConfig, isAuthError } from "./docker-login.ts";
 /** Short, so that an unresponsive registry does not block a deployment. */
 const registryTimeoutMs = 5_000;
 
-const localSchema = z.object({ Id: z.string(), RepoDigests: z.array(z.string()).nullish() });
+const localSchema = z.object({
+  Id: z.string(),
+  RepoDigests: z.array(z.string()).nullish(),
+  /** Only the containerd store has this. */
+  Descriptor: z.object({ mediaType: z.string().optional() }).nullish(),
+});
+const singlePlatformMediaTypes: readonly unknown[] = [
+  "application/vnd.oci.image.manifest.v1+json",
+  "application/vnd.docker.distribution.manifest.v2+json",
+];
 const indexSchema = z.object({ manifests: z.array(z.unknown()).min(1) });
 const remoteSchema = z.object({
   Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
@@ -36,13 +45,18 @@ export async function pinDockerImage(
   if (isPinned(image)) return undefined;
   try {
     const inspect = () => engine.docker.getImage(image).inspect();
-    const { Id, RepoDigests } = localSchema.parse(
+    const { Id, RepoDigests, Descriptor } = localSchema.parse(
       await engine.call(`The image ${image} cannot be inspected`, inspect, options),
     );
     const pins = (RepoDigests ?? []).flatMap((each) => pinToRepoDigest(image, [each]) ?? []);
     // Podman and the containerd store list digests even for local builds. The latter uses the id.
     const isUncertain = pins[0]?.endsWith(`@${Id}`) || (await engine.isPodman(options));
-    return isUncertain ? await queryRegistry(engine, pins, options) : pins[0];
+    if (!isUncertain) return pins[0];
+    // A failed lookup is reported because the registry may have the image for other platforms too.
+    // For a single manifest, as of most local builds, the local copy is all that there is.
+    const isSinglePlatform = singlePlatformMediaTypes.includes(Descriptor?.mediaType);
+    const silenced = { ...options, onLookupFailure: () => undefined };
+    return await queryRegistry(engine, pins, isSinglePlatform ? silenced : options);
   } catch (error) {
     options.signal.throwIfAborted();
     return engineStatusOf(error) === 404
