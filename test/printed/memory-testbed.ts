@@ -1,6 +1,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
 import { root, skein } from "../../scripts/run.ts";
 import { addDaemonCommand } from "../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../src/cli/program.ts";
@@ -14,7 +15,7 @@ import { runInProcess } from "./terminal.ts";
 import { Operator, type Outcome, type RunOptions, type Testbed } from "./testbed.ts";
 
 const launch = {
-  version: "0.2.0",
+  version: manifest.version,
   mainPath:
     process.env["SKEIN_BUNDLED"] === undefined
       ? join(root, "src/main.mjs")

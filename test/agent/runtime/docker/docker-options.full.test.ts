@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import t from "tap";
 import { selectedEngine } from "../../../../scripts/engines/engines.ts";
+import { ownerName } from "../../../../scripts/leftovers/owner.ts";
 import { buildCreateOptions } from "../../../../src/agent/runtime/io/docker/containers/docker-create.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { requiredLogLimits } from "../../../../src/agent/runtime/io/docker/streams/docker-log-limits.ts";
@@ -36,9 +37,9 @@ const cases: readonly Case[] = [
   },
   {
     key: "cgroup_parent",
-    lines: "cgroup_parent: /skein-test",
+    lines: `cgroup_parent: /${ownerName}`,
     inspect: "{{.HostConfig.CgroupParent}}",
-    output: /^\/skein-test$/,
+    output: new RegExp(`^/${ownerName}$`),
   },
   {
     key: "cpu_period",
