@@ -55,6 +55,24 @@ t.test("the Kubernetes API on three daemons", { timeout: 300_000 }, async (t) =>
     body: { metadata: { name, labels: { test: "" } }, data: { value } },
   });
 
+  // This comes before the first object, because a leader that has objects loads the feature too,
+  // and any of the three daemons can become the leader.
+  await t.test(
+    "a daemon loads the feature only with its first authenticated request",
+    async (t) => {
+      const loaded = () =>
+        readFileSync(`${third.dataDirectory}.log`, "utf8").match(/(?<=^loaded ).*/gm) ?? [""];
+      await t.rejects(
+        connect(third, first.name).api.listNamespace(),
+        { code: 401 },
+        "a proof is for one node",
+      );
+      t.strictSame(loaded(), ["start-kubernetes.ts"]);
+      await connect(third).api.listNamespace();
+      await t.resolves(until("the API is loaded", async () => loaded().includes("create-api.ts")));
+    },
+  );
+
   await t.test(
     "an informer converges through a restart of its daemon",
     { timeout: 200_000 },
@@ -95,22 +113,6 @@ t.test("the Kubernetes API on three daemons", { timeout: 300_000 }, async (t) =>
       await t.resolves(untilCached("b=2 c=1"), "it catches up");
       await writer.replaceNamespacedConfigMap(put("c", "2"));
       await t.resolves(untilCached("b=2 c=2"), "and follows again");
-    },
-  );
-
-  await t.test(
-    "a daemon loads the feature only with its first authenticated request",
-    async (t) => {
-      const loaded = () =>
-        readFileSync(`${third.dataDirectory}.log`, "utf8").match(/(?<=^loaded ).*/gm) ?? [""];
-      await t.rejects(
-        connect(third, first.name).api.listNamespace(),
-        { code: 401 },
-        "a proof is for one node",
-      );
-      t.strictSame(loaded(), ["start-kubernetes.ts"]);
-      await connect(third).api.listNamespace();
-      await t.resolves(until("the API is loaded", async () => loaded().includes("create-api.ts")));
     },
   );
 });
