@@ -2,7 +2,12 @@
  * The scheduler turns desired and observed state into one `update_tasks` command, and explains why
  * replicas are pending. Planning is pure and stateless; only the leader acts on it.
  */
-export { createDryRunView, findBetterNode, simulateNewNode } from "./explain/alternatives.ts";
+export {
+  createDryRunView,
+  findBetterNode,
+  predictNodes,
+  simulateNewNode,
+} from "./explain/alternatives.ts";
 export {
   type Explanations,
   findSmallestShortfall,

@@ -26,19 +26,23 @@ import { keepUnknownProtection } from "./legacy-protection.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { type PreviewDeps, previewVerdicts } from "./review/verdicts.ts";
 import { requireService } from "./service-state.ts";
-import { collectDeployedStorageNotices } from "./storage-notices.ts";
+import { collectDeployedStorageNotices, selectSpecs } from "./storage-notices.ts";
 
 type Deps = ResolveDeps & Pick<NodeContext, "clock"> & PreviewDeps;
 
 export const planHandlers: Handlers<"plan", Deps> = {
   storageWarnings: {
     permission: namespaceDeployer,
-    handle: async ({ params, query, within }, { facts }) =>
-      collectDeployedStorageNotices(
-        facts(),
-        { namespace: params.namespace, service: query.service },
-        within,
-      ),
+    handle: async ({ params, query, within }, { facts, clock }) => {
+      const { unspreadStoreNotices } = await import("./unspread-stores.ts");
+      const { state, observations } = facts();
+      const current = { state, observations, now: clock.now() };
+      const selection = { namespace: params.namespace, service: query.service };
+      return [
+        ...collectDeployedStorageNotices(current, selection, within),
+        ...unspreadStoreNotices(current, selectSpecs(state, selection)),
+      ];
+    },
   },
   whatIf: {
     permission: {

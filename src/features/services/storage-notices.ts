@@ -2,7 +2,7 @@
 
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { serviceKeyOf } from "../../model/state/index.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import {
   abandonedDataNotices,
   detachedDataNotices,
@@ -39,15 +39,23 @@ export function collectStorageNotices(
   ];
 }
 
+type Selection = { readonly namespace: string; readonly service?: string | undefined };
+
+/** The specs of a namespace, or of one of its services. */
+export function selectSpecs(state: ClusterState, { namespace, service }: Selection): ServiceSpec[] {
+  return [...state.services.values()]
+    .map(({ spec }) => spec)
+    .filter((spec) => spec.namespace === namespace)
+    .filter((spec) => service === undefined || spec.name === service);
+}
+
 /** The warnings for a deployed namespace or service, including those that only a rollout reveals. */
 export function collectDeployedStorageNotices(
   facts: Pick<ClusterFacts, "state" | "observations">,
-  { namespace, service }: { readonly namespace: string; readonly service?: string | undefined },
+  selection: Selection,
   within?: Options["within"],
 ): string[] {
-  const specs = [...facts.state.services.values()]
-    .map(({ spec }) => spec)
-    .filter((spec) => spec.namespace === namespace && spec.name === (service ?? spec.name));
+  const specs = selectSpecs(facts.state, selection);
   return [
     ...collectStorageNotices(facts, specs, { within }),
     ...specs.flatMap((spec) => detachedDataNotices(facts.state, spec)),

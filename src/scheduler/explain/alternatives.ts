@@ -1,8 +1,14 @@
 // Asks the placement code about other nodes: a better one for a running task, or a new one.
 
-import { type NodeId, nodeId } from "../../lib/index.ts";
+import { type NodeId, nodeId, taskId } from "../../lib/index.ts";
 import { withEntry, withoutKey } from "../../lib/persistent-map.ts";
-import { type Service, serviceKeyOf, type Task, tasksOf } from "../../model/state/index.ts";
+import {
+  type Service,
+  serviceKeyOf,
+  type Task,
+  tasksOf,
+  templateResources,
+} from "../../model/state/index.ts";
 import { checkFeasibility } from "../placement/feasibility.ts";
 import { NodeUsages } from "../placement/node-usage.ts";
 import { placeTask, ranksHigher } from "../placement/placement.ts";
@@ -57,6 +63,33 @@ export function findBetterNode(input: Input, service: Service, task: Task) {
   return best && current && ranksHigher(view, usages, request, [best, current])
     ? placement
     : undefined;
+}
+
+/** Where the first replicas of some services would go if they were placed now, in this order. */
+export function predictNodes(
+  input: Input,
+  services: readonly Service[],
+): readonly (NodeId | undefined)[] {
+  const view = createDryRunView(input);
+  const usages = new NodeUsages(view);
+  return services.map((service, i) => {
+    const request = createPlainRequest(view, service, 1);
+    const placement = placeTask(view, usages, request);
+    if (placement.kind === "unplaceable") return undefined;
+    const task: Task = {
+      id: taskId(`supposed-${i}`),
+      service: serviceKeyOf(service.spec),
+      revision: service.revision,
+      slot: request.slot,
+      nodeId: placement.nodeId,
+      desired: "running",
+      createdAtMs: input.now,
+      reason: "",
+    };
+    usages.add(task, templateResources(request.template));
+    usages.addVolumes(task, request.template);
+    return task.nodeId;
+  });
 }
 
 /**

@@ -12,6 +12,7 @@ import type { PlacementRequest } from "./placement-request.ts";
 import { topologyRanker } from "./pod-topology.ts";
 import { pathAffinity } from "./shared-paths.ts";
 import { distanceFromProject, sharerConflicts, unreportedPaths } from "./storage-affinity.ts";
+import { countSiblingsAndPeers, findStorePeers, type StorePeers } from "./store-peers.ts";
 
 export type Placement =
   | {
@@ -36,6 +37,7 @@ type Ranked = { readonly node: NodeInfo; readonly rank: readonly number[] };
  * 7. fewest siblings, so that a node failure costs the fewest replicas, then fewest tasks, then
  * most free memory. With `pack`, the fullest node instead.
  *
+ * The other members of a store count as siblings in 6 and 7, and a member skips 5.
  * Ties are broken by node id, so that every leader makes the same choice.
  */
 export function placeTask(
@@ -73,7 +75,8 @@ function chooseNode(
   needs: TaskRequirements,
 ): Placement {
   const refusals: PlacementRefusal[] = [];
-  const rankNode = createRanker(view, usages, request);
+  const peers = findStorePeers(view, usages, request);
+  const rankNode = createRanker(view, usages, request, peers);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
   let feasible = 0;
@@ -94,7 +97,7 @@ function chooseNode(
   }
   if (best === undefined) return { kind: "unplaceable", refusals };
   const why = describeChoice(usages, request, { best, second, feasible, refused: refusals.length });
-  return { kind: "placed", nodeId: best.node.node.id, why };
+  return { kind: "placed", nodeId: best.node.node.id, why: why + describePeers(peers) };
 }
 
 /** Whether a node ranks higher than another by more than the last tie-breaker. */
@@ -104,7 +107,7 @@ export function ranksHigher(
   request: PlacementRequest,
   [node, other]: readonly [NodeInfo, NodeInfo],
 ): boolean {
-  const rankNode = createRanker(view, usages, request);
+  const rankNode = createRanker(view, usages, request, findStorePeers(view, usages, request));
   return compareRanks(rankNode(node).slice(0, -1), rankNode(other)) < 0;
 }
 
@@ -160,6 +163,11 @@ function describeChoice(
   return `${load(best)}; next best: ${load(second)}. ${able} nodes could take it.`;
 }
 
+function describePeers({ declared }: StorePeers): string {
+  if (declared.size === 0) return "";
+  return ` It prefers a node without the ${pluralize(declared.size, "other member")} of its store.`;
+}
+
 function listCandidates(view: SchedulerView, only: NodeId | undefined): readonly NodeInfo[] {
   if (only === undefined) return view.nodesInOrder;
   const node = view.node(only);
@@ -172,10 +180,12 @@ function createRanker(
   view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
+  peers: StorePeers,
 ): (node: NodeInfo) => readonly number[] {
-  const { service, siblings, failures, preferredNode } = request;
+  const { service, failures, preferredNode } = request;
+  const siblings = countSiblingsAndPeers(request, peers);
   const missingPaths = unreportedPaths(view, request);
-  const distance = distanceFromProject(view, usages, request);
+  const distance = distanceFromProject(view, usages, request, peers);
   const affinity = pathAffinity(view, usages, request);
   const conflicts = sharerConflicts(view, usages, request);
   const { preferences = [], strategy } = service.spec.placement;

@@ -1,20 +1,26 @@
 // Storage-related penalties for ranking nodes.
 
-import type { NodeId } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
 import {
+  type ClusterState,
   compareText,
   findUnmetConstraint,
   hostPathsOf,
   type Service,
   slotCount,
 } from "../../model/state/index.ts";
+import {
+  findPeerStorage,
+  isDeclaredData,
+  memberStorage,
+} from "../../model/state/volumes/store-members.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { findVolumeSharers, pinningVolumes } from "./shared-volumes.ts";
 import { sharerConstraints } from "./storage-constraints.ts";
 import { probeOf } from "./storage-search.ts";
+import type { StorePeers } from "./store-peers.ts";
 
 type Penalty = (node: NodeInfo) => number;
 
@@ -55,18 +61,38 @@ export function unreportedPaths(
 
 /**
  * Keeps the volumes of a namespace's single-replica services on one node, as under Compose, so that
- * a later service such as a backup can mount them all. A spread preference turns this off.
+ * a later service such as a backup can mount them all. A spread preference turns this off, and so
+ * does being a member of a store.
  */
 export function distanceFromProject(
   { state }: SchedulerView,
   usages: NodeUsages,
   { service: { spec }, slot }: PlacementRequest,
+  peers: StorePeers,
 ): Penalty {
   if (slotCount(spec) > 1 || spec.placement.preferences?.length) return () => 0;
-  if (pinningVolumes(spec, slot).length === 0) return () => 0;
-  const nodes = new Set<NodeId | undefined>();
-  for (const { spec: other } of singlesWithVolumes(state.services).get(spec.namespace) ?? []) {
-    for (const mount of pinningVolumes(other, 1)) nodes.add(usages.locationOf(mount));
-  }
+  if (pinningVolumes(spec, slot).length === 0 || peers.declared.size > 0) return () => 0;
+  const singles = singlesWithVolumes(state.services).get(spec.namespace) ?? [];
+  const located = singles
+    .flatMap((other) => pinningVolumes(other.spec, 1))
+    .filter((mount) => usages.locationOf(mount) !== undefined);
+  // Members are on many nodes, so following them would scatter the other volumes too.
+  const ofMembers = listMemberStorage(state, singles);
+  const ofOthers = located.filter(({ name }) => !ofMembers.has(name));
+  const followed = ofOthers.length > 0 ? ofOthers : located;
+  const nodes = new Set(followed.map((mount) => usages.locationOf(mount)));
   return ({ node }) => Number(!nodes.has(node.id));
+}
+
+/** The names of the volumes of all stores in a namespace. */
+function listMemberStorage(state: ClusterState, singles: readonly Service[]): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const { spec } of singles) {
+    // A member that was found as a peer has no further peers, which keeps large stores cheap.
+    if (memberStorage(spec).some(({ name }) => names.has(name))) continue;
+    const peers = findPeerStorage(state, spec).filter(isDeclaredData);
+    if (peers.length === 0) continue;
+    for (const { name } of [...memberStorage(spec), ...peers]) names.add(name);
+  }
+  return names;
 }

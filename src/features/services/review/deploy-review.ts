@@ -19,6 +19,7 @@ type Reviewer = (
 
 const reviewers: readonly Reviewer[] = [
   reviewStorage,
+  reviewStores,
   reviewProtection,
   reviewNames,
   reviewRestrictions,
@@ -78,6 +79,14 @@ function reviewStorage(change: ProposedChange): readonly Finding[] {
   const state = { ...before, ...(after.objects && { objects: after.objects }) };
   const options = { removed, within, isPartial: !isWholeProject };
   return toWarnings(collectStorageNotices({ state, observations }, specs, options));
+}
+
+async function reviewStores(
+  { after, observations, specs }: ProposedChange,
+  { clock }: ProtectionDeps,
+): Promise<readonly Finding[]> {
+  const { unspreadStoreNotices } = await import("../unspread-stores.ts");
+  return toWarnings(unspreadStoreNotices({ state: after, observations, now: clock.now() }, specs));
 }
 
 /** Only a Compose file can name the volumes and networks of other namespaces. */
