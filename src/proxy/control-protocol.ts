@@ -23,7 +23,7 @@ export const controlProtocolVersion = 1;
 /**
  * Incremented by each release that changes proxy behaviour, since a proxy can outlive an upgrade.
  */
-export const proxyRevision = 6;
+export const proxyRevision = 7;
 
 export const proxyWorkersMax = 16;
 
@@ -103,6 +103,17 @@ const heldServicesSchema = z.object({
   services: z.array(service).readonly(),
 });
 
+/**
+ * What an old proxy must still follow. It gets no route tables, because it accepts nothing new, and
+ * because it may outlive several releases that change their format.
+ */
+const restrictionsSchema = tableSchema.pick({ silentNodes: true, removedNodes: true }).extend({
+  /** The ports that the node still serves, as `formatPortKey` writes them. */
+  ports: z.array(z.string()).readonly(),
+});
+
+export type OldProxyRestrictions = z.infer<typeof restrictionsSchema>;
+
 export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
   z.object({ kind: z.literal("configure"), configuration: configurationSchema }),
@@ -134,6 +145,12 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   }),
   /** Hot-restarts into the proxy that `command` starts. On failure the old one keeps serving. */
   z.object({ kind: z.literal("handOver"), command: z.array(z.string()).readonly() }),
+  /** Lists the replaced proxies that still serve connections. Proxies before 0.5 refuse this. */
+  z.object({ kind: z.literal("oldProxies") }),
+  /** Stops those proxies, which resets their connections. */
+  z.object({ kind: z.literal("closeOldProxies") }),
+  /** From the current proxy to an old one. Without `restrictions` it only reads the status. */
+  z.object({ kind: z.literal("supervise"), restrictions: restrictionsSchema.optional() }),
   z.object({ kind: z.literal("stop") }),
 ]);
 
@@ -199,6 +216,24 @@ const trafficSchema = z.object({
 
 export type TrafficCounts = Omit<z.infer<typeof trafficSchema>, "kind">;
 
+const openConnectionsSchema = z.object({
+  connections: z.int(),
+  /** The services at either end of its service connections. */
+  services: z.array(z.string()).readonly(),
+});
+
+export type OpenConnections = z.infer<typeof openConnectionsSchema>;
+
+/** A proxy of a release before 0.5 has `closesAtMs`, and does not report its connections. */
+const oldProxySchema = openConnectionsSchema.partial().extend({
+  pid: z.int(),
+  replacedAtMs: z.number(),
+  closesAtMs: z.number().optional(),
+});
+
+/** A proxy that a hot restart has replaced, and that still serves the connections it had. */
+export type OldProxy = z.infer<typeof oldProxySchema>;
+
 export const controlResponseSchema = z.discriminatedUnion("kind", [
   helloResponseSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
@@ -222,6 +257,9 @@ export const controlResponseSchema = z.discriminatedUnion("kind", [
   }),
   z.object({ kind: z.literal("stop") }),
   z.object({ kind: z.literal("handOver") }),
+  z.object({ kind: z.literal("oldProxies"), proxies: z.array(oldProxySchema).readonly() }),
+  z.object({ kind: z.literal("closeOldProxies") }),
+  openConnectionsSchema.extend({ kind: z.literal("supervise") }),
   z.object({ kind: z.literal("logLevel"), level, usual: level, untilMs: z.number().optional() }),
   z.object({ kind: z.literal("refused"), message: z.string() }),
 ]);

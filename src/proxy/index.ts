@@ -2,6 +2,7 @@
 
 export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./certificate-identity.ts";
 export type {
+  OldProxy,
   ProxyConfiguration,
   ProxyPortProblem,
   ProxyStats,

@@ -18,7 +18,10 @@ export const frameKinds = {
   data: 5,
   /** Grants flow control credit (4 bytes). See `flow-control.ts`. */
   credit: 6,
-  /** Half-closes the stream: the sender has no more data. */
+  /**
+   * Half-closes the stream: the sender has no more data. On stream 0 it asks the dialling side to
+   * open no more streams on this link, which releases before 0.5 ignore.
+   */
   end: 7,
   /** Aborts the stream in both directions. */
   reset: 8,

@@ -7,6 +7,7 @@ export const auditActions = [
   "attach",
   "backup",
   "cancel",
+  "close-old-proxies",
   "confirm",
   "copy",
   "cordon",

@@ -23,6 +23,7 @@ import {
 import { isDownStatus } from "../../model/state/observations.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
+import { oldProxiesField } from "./old-proxies.ts";
 import { redactMessage, redactService } from "./redact.ts";
 import { shouldRun } from "./rollout/replica-failures.ts";
 import {
@@ -77,6 +78,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
     closedPorts: closed,
     ...portAddresses(facts),
     ...publicAddress(facts),
+    ...oldProxiesField(facts),
     unsettled: unsettledServices(facts, audience),
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined

@@ -9,6 +9,7 @@ const load = {
   hook: () => import("../commands/cluster/node-hook.ts"),
   rebalance: () => import("../commands/cluster/rebalance.ts"),
   reboot: () => import("../commands/cluster/reboot.ts"),
+  oldProxies: () => import("../commands/cluster/close-old-proxies.ts"),
   rotateKey: () => import("../commands/cluster/rotate-key.ts"),
   list: () => import("../commands/observe/list.ts"),
 };
@@ -74,6 +75,7 @@ export function addNodeCommands(program: Command): void {
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
   addRebootCommand(node);
+  addCloseOldProxiesCommand(node);
   addRotateKeyCommand(node);
   addAddressCommands(node);
   addHookCommands(node);
@@ -93,6 +95,19 @@ function addRebootCommand(node: Command): void {
       .option(...yesFlag),
     async (session, [names], options) =>
       (await load.reboot()).rebootNodes(session, stringList(names), options),
+  );
+}
+
+function addCloseOldProxiesCommand(node: Command): void {
+  clientAction(
+    node
+      .command("close-old-proxies")
+      .description("reset the connections that proxies from before an upgrade still serve")
+      .argument("<NODE>")
+      .option("--dry-run", "list the proxies and the services that use them")
+      .option(...yesFlag),
+    async (session, [name], options) =>
+      (await load.oldProxies()).closeOldProxies(session, String(name), options),
   );
 }
 

@@ -9,15 +9,24 @@ import { CliError } from "../session/cli-error.ts";
  * `command` is the link to the installed program.
  */
 export function refuseDowngrade(root: string, dataDirectory: string, command: string): void {
-  const versions = new VersionStore(dataDirectory, root);
-  const current = versions.lastWritten()?.current.name ?? findInstalledVersion(command);
-  // Installing the same package again keeps the version that it was upgraded to.
-  const next = versions.read().current.name;
+  const { current, next } = findVersionChange(root, dataDirectory, command);
   if (current === undefined || !isOlderRelease(next, current)) return;
   throw new CliError(
     "conflict",
     `This package would downgrade the node from ${current} to ${next}. Nothing was changed. Install a newer package, or add --allow-downgrade.`,
   );
+}
+
+/** The version that the node runs, if any, and the one that installing `root` would start. */
+export function findVersionChange(
+  root: string,
+  dataDirectory: string,
+  command: string,
+): { readonly current: string | undefined; readonly next: string } {
+  const versions = new VersionStore(dataDirectory, root);
+  const current = versions.lastWritten()?.current.name ?? findInstalledVersion(command);
+  // Installing the same package again keeps the version that it was upgraded to.
+  return { current, next: versions.read().current.name };
 }
 
 function findInstalledVersion(command: string): string | undefined {

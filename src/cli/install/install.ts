@@ -9,6 +9,8 @@ import {
   podmanSocketPath,
   startPodmanHint,
 } from "../../agent/runtime/io/docker/engine-socket.ts";
+import { createApiClient } from "../../api/client/io/create-client.ts";
+import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { requestOverSocket } from "../../lib/io/socket-request.ts";
@@ -24,7 +26,8 @@ import { decodeToken } from "../../transport/index.ts";
 import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { refuseDowngrade } from "./downgrade.ts";
+import { checkOldProxyLimit, warnOfLostConnections } from "../upgrade/connection-warnings.ts";
+import { findVersionChange, refuseDowngrade } from "./downgrade.ts";
 import { chooseDefaultGroup, groupExistsNote, planGroupCreation } from "./operator-group.ts";
 import { installPaths } from "./paths.ts";
 import {
@@ -120,6 +123,7 @@ export async function install(
   else if (dryRun) session.print(`It would:\n${formatSteps(steps)}`);
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
     session.note(groupExistsNote);
+  if (wasRunning && isStartDue && !isDelegated) await warnOfVersionChange(session, root, paths);
   if (dryRun) return;
   const isJoining = settings.join.length > 0 && loadCredentials(paths.data) === undefined;
   try {
@@ -142,6 +146,18 @@ export async function install(
   await removeUnusedCopies();
   if (isStartDue && settings.join.length > 0) await waitForRoutes(paths, signal);
   await printOutcome(session, settings);
+}
+
+/** Says what another version means for the connections through this node's running proxy. */
+async function warnOfVersionChange(session: Session, root: string, paths: Paths): Promise<void> {
+  const { current, next } = findVersionChange(root, paths.data, installPaths.command);
+  if (current === undefined || current === next) return;
+  const status = await fetchLocalStatus(paths.apiSocket, session.signal);
+  if (status === undefined) return;
+  const changes = [{ name: status.node.name, from: current, to: next }];
+  const client = createApiClient(socketTransport(paths.apiSocket));
+  checkOldProxyLimit(session, status, { changes, mayDefer: true });
+  await warnOfLostConnections({ ...session, client }, changes);
 }
 
 async function checkPrerequisites(settings: Settings, variables: DaemonVariables): Promise<void> {

@@ -8,6 +8,7 @@ export { UpgradeError } from "./errors.ts";
 export {
   findUnrevertedNodes,
   isOlderRelease,
+  keepsConnections,
   planRollback,
   planUpgrade,
   sortForRestart,

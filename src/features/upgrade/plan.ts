@@ -44,6 +44,14 @@ export function isOlderRelease(name: string, other: string): boolean {
   return otherPrerelease === undefined || compare(prerelease, otherPrerelease) < 0;
 }
 
+/**
+ * Whether a version's proxy keeps its connections once it is replaced, and lets its predecessors
+ * keep theirs.
+ */
+export function keepsConnections(version: string): boolean {
+  return !/^0\.[0-4]\./.test(version);
+}
+
 /** Reverts the last round. Nodes that it did not reach are left unchanged. */
 export function planRollback<N extends UpgradeCandidate>(
   nodes: readonly N[],

@@ -1,9 +1,14 @@
-// The API handler that forwards an upgrade step to a node.
+// The API handlers that forward an upgrade step, or a request about old proxies, to a node.
 
-import type { UpgradeRequest, UpgradeStatus } from "../../api/contract/cluster/upgrade.ts";
+import type {
+  OldProxyDetail,
+  UpgradeRequest,
+  UpgradeStatus,
+} from "../../api/contract/cluster/upgrade.ts";
 import { auditEntry } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import type { Abortable, NodeId } from "../../lib/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { UpgradeError } from "./errors.ts";
 
@@ -14,6 +19,12 @@ type Deps = Pick<NodeContext, "state"> & {
     step: UpgradeRequest,
     options: Abortable,
   ) => Promise<UpgradeStatus>;
+  /** Returns a node's old proxies, and then stops them if the action is `close`. */
+  readonly askOldProxies: (
+    node: NodeId,
+    action: "list" | "close",
+    options: Abortable,
+  ) => Promise<OldProxyDetail[]>;
 };
 
 export const upgradeHandlers: Handlers<"upgrade", Deps> = {
@@ -26,14 +37,25 @@ export const upgradeHandlers: Handlers<"upgrade", Deps> = {
         { kind: "node", name: params.node },
         "name" in body ? body.name : "back",
       ),
-    handle: async ({ params, body, signal }, { state, runStep }) => {
-      const node = state
-        .get()
-        .nodes.values()
-        .find(({ name }) => name === params.node);
-      if (node === undefined)
-        throw new UpgradeError("invalid", `Node "${params.node}" not found. See: skein node ls`);
-      return await runStep(node.id, body, { signal });
-    },
+    handle: ({ params, body, signal }, { state, runStep }) =>
+      runStep(requireNode(state.get(), params.node), body, { signal }),
+  },
+  listOldProxies: {
+    permission: { role: "admin" },
+    handle: ({ params, signal }, { state, askOldProxies }) =>
+      askOldProxies(requireNode(state.get(), params.node), "list", { signal }),
+  },
+  closeOldProxies: {
+    permission: { role: "admin" },
+    audit: ({ params }) => auditEntry("close-old-proxies", { kind: "node", name: params.node }),
+    handle: ({ params, signal }, { state, askOldProxies }) =>
+      askOldProxies(requireNode(state.get(), params.node), "close", { signal }),
   },
 };
+
+function requireNode({ nodes }: ClusterState, name: string): NodeId {
+  const node = nodes.values().find((candidate) => candidate.name === name);
+  if (node === undefined)
+    throw new UpgradeError("invalid", `Node "${name}" not found. See: skein node ls`);
+  return node.id;
+}

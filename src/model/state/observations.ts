@@ -8,6 +8,7 @@ import type { NodeDevices } from "../spec/index.ts";
 import type { VrrpReport } from "./automation/public-address.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { KeyReport } from "./keys/keyring.ts";
+import type { OldProxyReport } from "./old-proxies.ts";
 import type { ReplicationReport } from "./replication/replication-report.ts";
 import type { TaskStatus } from "./task.ts";
 import type { StorageProbe } from "./volumes/storage-record.ts";
@@ -26,6 +27,7 @@ export type NodeReport = {
   readonly isUpgrading?: boolean;
   /** When this changes, peers stop reusing their connections to the previous proxy. */
   readonly proxyPid?: number;
+  readonly oldProxies?: readonly OldProxyReport[] | undefined;
   /** `docker`, `process`, `memory`, or a runtime of a newer daemon. */
   readonly runtime: string;
   readonly runtimeVersion: string;

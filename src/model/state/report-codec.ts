@@ -128,6 +128,11 @@ const statusSchema = z.object({
   holdsVolumes: z.literal(true).optional(),
 });
 
+/** Far more than `oldProxiesMax`, which a later release may raise. */
+const maxOldProxies = 64;
+/** The latest time that a `Date` can hold. */
+const maxTimeMs = 8.64e15;
+
 const amount = z.number().nonnegative();
 
 const devicesSchema = z.object({
@@ -145,6 +150,17 @@ const reportSchema = z.object({
   skeinVersion: z.string().max(64),
   isUpgrading: z.boolean().exactOptional(),
   proxyPid: z.int().exactOptional(),
+  oldProxies: z
+    .array(
+      z.object({
+        pid: z.int(),
+        replacedAtMs: z.int().min(0).max(maxTimeMs),
+        connections: z.int().optional(),
+        closesAtMs: z.int().min(0).max(maxTimeMs).optional(),
+      }),
+    )
+    .max(maxOldProxies)
+    .optional(),
   runtime: z.string().max(32),
   runtimeVersion: z.string().max(64),
   platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),

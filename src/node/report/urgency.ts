@@ -47,6 +47,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     report.lacksPodFilter !== last.lacksPodFilter ||
     report.isUpgrading !== last.isUpgrading ||
     report.proxyPid !== last.proxyPid ||
+    report.oldProxies?.length !== last.oldProxies?.length ||
     report.isEngineSilent !== last.isEngineSilent ||
     !hasSameAlerts(report, last) ||
     !sameValue(report.portProblems, last.portProblems) ||

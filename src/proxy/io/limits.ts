@@ -66,9 +66,22 @@ export const drainTimeoutMs = 60_000;
 /** Drain timeouts at shutdown, for all connections and for silent ones. */
 export const shutdownDrainTimeoutMs = 10_000;
 export const shutdownSilenceMs = 1_000;
-/** After a hot restart: when the old proxy closes idle connections, and when it closes all. */
+/**
+ * After a hot restart, the old proxy accepts requests and streams on its open connections for this
+ * long, since they may be in transit. It then keeps only what is in use.
+ */
 export const retiredIdleMs = 10_000;
-export const retiredMaxMs = 600_000;
+/** When the old proxy tells its peers to open no more streams. Its last handshakes are done by then. */
+export const retiredNoticeMs = 1_000;
+/** When the old proxy closes the connections between daemons, which never end and are redialled. */
+export const retiredPeerMs = 60_000;
+/**
+ * An old proxy that no current one supervises would miss the removal of a node, so it stops after
+ * this long. Proxies before 0.5 supervise none, and stop this long after they were replaced.
+ */
+export const unsupervisedMaxMs = 600_000;
+/** The same if no proxy is listening at all. A restart of the current one takes less. */
+export const orphanedMaxMs = 30_000;
 /** Pipelined input that is buffered before reading pauses. */
 export const pipelinedMaxBytes = 65_536;
 /** Messages up to this size are coalesced into one write. */

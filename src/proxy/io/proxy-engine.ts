@@ -11,9 +11,10 @@ import {
   silentLogger,
   type TaskId,
 } from "../../lib/index.ts";
-import { timeoutSignal } from "../../lib/io/system.ts";
 import { countIndex } from "../../lib/map-index.ts";
+import { sameValue } from "../../model/state/index.ts";
 import type {
+  OldProxyRestrictions,
   ProxyConfiguration,
   ProxyPortProblem,
   ProxyStats,
@@ -34,7 +35,7 @@ import type { AccessLog } from "./access-log/access-log.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
-import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
+import { retiredPeerMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { toBinding, withPublicAddress } from "./listeners/bindings.ts";
 import { planClosedPorts } from "./listeners/closed-ports.ts";
 import { ClusterPort } from "./listeners/cluster-port.ts";
@@ -111,6 +112,12 @@ export class ProxyEngine implements AsyncDisposable {
   #listenersKey: string | undefined;
   /** Whether the first table has been applied completely. */
   #hasOpenedPorts = false;
+  #isClosed = false;
+  #retiredAtMs: number | undefined;
+  /** The nodes that a retired engine was last told are gone. */
+  #goneNodes: readonly NodeId[] = [];
+  /** Ends a retired engine's wait for its connections. */
+  readonly #retirement = new AbortController();
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
@@ -305,13 +312,45 @@ export class ProxyEngine implements AsyncDisposable {
     return this.#backends.takeTraffic();
   }
 
-  /** Releases all ports. `ended` resolves once in-flight traffic has finished or timed out. */
+  /** What this proxy's predecessors must follow. Undefined while its ports are not open. */
+  get restrictions(): OldProxyRestrictions | undefined {
+    if (!this.#hasOpenedPorts || this.#isClosed) return undefined;
+    const { silentNodes, removedNodes } = this.#current.table.head;
+    return { silentNodes, removedNodes, ports: this.#listeners.desiredPorts };
+  }
+
+  /** After a hot restart: ends the connections that the current proxy would end as well. */
+  restrict({ silentNodes, removedNodes = [], ports }: OldProxyRestrictions): void {
+    if (this.#retiredAtMs === undefined) return;
+    this.#listeners.drainExcept(new Set(ports));
+    this.#clusterPort?.refuse(removedNodes);
+    this.mesh.transport.updateNodes({ silentNodes, removedNodes });
+    const lostNodes = silentNodes.filter(({ isLost }) => isLost).map(({ nodeId }) => nodeId);
+    const gone = [...removedNodes, ...lostNodes];
+    if (sameValue(gone, this.#goneNodes)) return;
+    this.#goneNodes = gone;
+    // A relay ends when its endpoint leaves the table and the endpoint's node is lost.
+    const table = withoutNodes(this.#current.table, gone);
+    const head = { ...table.head, silentNodes: gone.map((nodeId) => ({ nodeId, isLost: true })) };
+    this.#backends.applyTable({ ...this.#current, table: { ...table, head } }, this.#frontends);
+  }
+
+  /** After a hot restart: stops waiting for the open connections, so that disposal closes them. */
+  endRetirement(): void {
+    this.#retirement.abort();
+  }
+
+  /**
+   * Releases all ports. `ended` resolves once in-flight traffic has finished or timed out. After a
+   * hot restart there is no timeout.
+   */
   async close(
     options: ProxyCloseOptions = { isReplaced: false },
   ): Promise<{ readonly ended: Promise<unknown> }> {
+    this.#isClosed = true;
     this.demands.close();
-    const drainSignal = options.hasHandedOver ? timeoutSignal(retiredMaxMs) : undefined;
-    this.#context.isRetired = drainSignal !== undefined;
+    const drainSignal = options.hasHandedOver ? this.#retirement.signal : undefined;
+    if (options.hasHandedOver) this.#retire();
     const closed = await Promise.all([
       drainSignal ? this.#listeners.retire(drainSignal) : this.#listeners.close(),
       this.mesh.network.close({ ...options, drainSignal }),
@@ -326,6 +365,14 @@ export class ProxyEngine implements AsyncDisposable {
     await this.mesh[Symbol.asyncDispose]();
     await this.#listeners[Symbol.asyncDispose]();
     this.#backends[Symbol.dispose]();
+  }
+
+  #retire(): void {
+    this.#retiredAtMs = performance.now();
+    this.#context.isRetired = true;
+    this.mesh.transport.retire(this.#retiredAtMs);
+    // The successor sends the removal notices from now on.
+    this.#removalNotifier.apply({});
   }
 
   #isIngressPortClosed(): boolean {
@@ -415,6 +462,8 @@ export class ProxyEngine implements AsyncDisposable {
     this.#context.failures.sweep(nowMs);
     this.#options.workerRole?.sweep?.(nowMs);
     this.mesh.sweep(nowMs);
+    if (this.#retiredAtMs !== undefined && nowMs - this.#retiredAtMs >= retiredPeerMs)
+      this.#clusterPort?.closeDaemonPeers();
     void this.#impairment.sweep(nowMs);
     if (!this.#listeners.areAllOpen) void this.#retryListeners();
   }

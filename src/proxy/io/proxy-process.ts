@@ -1,11 +1,11 @@
 // The main function of the proxy process: runs the workers and serves the control socket.
 
-import { existsSync } from "node:fs";
 import { pino } from "pino";
 import { type Logger, messageOf } from "../../lib/index.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
 import { LogLevelSwitch } from "../../lib/io/log-level.ts";
 import { shieldFromOomKiller } from "../../lib/io/oom-score.ts";
+import { readProcessIdentity } from "../../lib/io/process-identity.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { releaseStartupMemory } from "../../lib/io/startup-memory.ts";
@@ -20,6 +20,8 @@ import {
 import { diffTables, noTable, type PatchPart, type VersionedTable } from "../table/table-patch.ts";
 import { ControlSocket } from "./control/control-socket.ts";
 import { isSuccessor, startSuccessor, takeOverFromPredecessor } from "./control/hot-restart.ts";
+import { OldProxies } from "./control/old-proxies.ts";
+import { openOldProxyServer } from "./control/old-proxy-server.ts";
 import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
 import type { ProxyEngine } from "./proxy-engine.ts";
 import { WorkerPool } from "./workers/worker-pool.ts";
@@ -91,20 +93,31 @@ export async function startProxyServer({
     isDaemonAttached: () => attached > 0,
     inherited: inherited ?? new Map(),
   });
+  const predecessor = isSuccessor() ? readProcessIdentity(process.ppid) : undefined;
+  const restrictions = () => pool.engine.restrictions;
+  const oldProxies = new OldProxies({ socketPath, predecessor, restrictions, logger });
+  let oldProxyServer: AsyncDisposable | undefined;
   const handOver = async (command: readonly string[]) => {
+    const server = await openOldProxyServer({ socketPath, pool, logger });
     const onServing = () => {
       hasHandedOver = true;
       control.stopListening();
     };
-    await startSuccessor({ command, orders: pool.replayRequests, onServing }).finally(() => {
-      if (hasHandedOver) setImmediate(resolve);
-    });
+    try {
+      await startSuccessor({ command, orders: pool.replayRequests, onServing });
+    } finally {
+      if (hasHandedOver) {
+        oldProxyServer = server;
+        setImmediate(resolve);
+      } else await server[Symbol.asyncDispose]();
+    }
   };
   const readTable = createTableReader(pool.engine);
   const handle = (request: ControlRequest) =>
     handleControlRequest(pool, request, {
       requestStop: createStopHandler(1),
       handOver,
+      oldProxies,
       readTable,
       logger,
       levels,
@@ -120,24 +133,27 @@ export async function startProxyServer({
     });
   const opening = isSuccessor() ? takeOverFromPredecessor(handle, openControl) : openControl();
   const control: ControlSocket = await opening.catch(async (error: unknown) => {
+    await oldProxies[Symbol.asyncDispose]();
     await pool[Symbol.asyncDispose]();
     throw error;
   });
   const orphanCheck = setInterval(() => {
     // Without its socket, no daemon can find this process, which would hold the ports forever.
     if (attached === 0 && !control.isReachable()) requestStop();
-    // The successor was stopped, so all traffic through this node must end.
-    if (hasHandedOver && attached === 0 && !existsSync(socketPath)) process.exit(0);
   }, orphanCheckIntervalMs);
   return {
     requestStop,
     stopped,
     [Symbol.asyncDispose]: async () => {
-      using _checking = orphanCheck;
+      clearInterval(orphanCheck);
+      await using _server = oldProxyServer;
       const { ended } = await pool.close({
         isReplaced: isReplaced || hasHandedOver,
         hasHandedOver,
       });
+      // Without a next proxy, all traffic through this node must end.
+      if (!isReplaced && !hasHandedOver) await oldProxies.close();
+      await oldProxies[Symbol.asyncDispose]();
       // From here on another proxy may take over.
       await control[Symbol.asyncDispose]();
       await ended;
@@ -152,12 +168,14 @@ async function handleControlRequest(
   {
     requestStop,
     handOver,
+    oldProxies,
     readTable,
     logger,
     levels,
   }: {
     readonly requestStop: () => void;
     readonly handOver: (command: readonly string[]) => Promise<void>;
+    readonly oldProxies: OldProxies;
     readonly readTable: ReturnType<typeof createTableReader>;
     readonly logger: Logger;
     readonly levels: LogLevelSwitch;
@@ -205,10 +223,16 @@ async function handleControlRequest(
       return { kind: "patchKeys", version: await pool.patchKeys(request.base, request.patch) };
     case "routes":
       return { kind: "routes", table: engine.table };
-    case "inUse":
-      return { kind: "inUse", counts: await pool.inUse(request.taskIds) };
-    case "demand":
-      return { kind: "demand", services: await pool.demand() };
+    case "inUse": {
+      const counts = await pool.inUse(request.taskIds);
+      await oldProxies.addInUse(counts, request.taskIds);
+      return { kind: "inUse", counts };
+    }
+    case "demand": {
+      const services = await pool.demand();
+      await oldProxies.addDemand(services);
+      return { kind: "demand", services };
+    }
     case "traffic":
       return { kind: "traffic", ...(await pool.traffic()) };
     case "selectAccessLogs":
@@ -231,6 +255,13 @@ async function handleControlRequest(
     case "handOver":
       await handOver(request.command);
       return { kind: "handOver" };
+    case "oldProxies":
+      return { kind: "oldProxies", proxies: oldProxies.list() };
+    case "closeOldProxies":
+      await oldProxies.close();
+      return { kind: "closeOldProxies" };
+    case "supervise":
+      throw new Error("This is the node's current proxy, which no other proxy supervises.");
     case "stop":
       // Send the response first.
       setImmediate(requestStop);

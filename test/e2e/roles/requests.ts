@@ -76,6 +76,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   beginMove: "admin",
   awaitMove: "admin",
   askUpgrade: "admin",
+  listOldProxies: "admin",
+  closeOldProxies: "admin",
   setMaxVoters: "admin",
   getKeyRotation: "admin",
   startKeyRotation: "admin",

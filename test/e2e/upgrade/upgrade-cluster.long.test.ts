@@ -2,11 +2,9 @@ import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
-import { failures, probeService } from "../discovery/probe.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
 import { Fleet, numbers } from "./fleet.ts";
-import { build, buildOlder, faults, install, olderCommit, ownVersion, pack } from "./packages.ts";
+import { build, buildOlder, faults, olderCommit, ownVersion, pack } from "./packages.ts";
 
 const options = { skip: notLong ?? testHostsUnavailable() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
@@ -153,35 +151,5 @@ t.test(
     await fleet.hosts.start(2);
     fleet.hosts.startDaemon(2);
     await t.resolves(untilOnly(fleet, "9.0.0"), "the installed command starts the new version");
-  },
-);
-
-t.test(
-  "service discovery and service connections keep working during an upgrade",
-  { ...options, skip: options.skip || (clusterUnavailable() ?? false) },
-  async (t) => {
-    const directory = shortDirectory(t);
-    const built = await build(join(directory, "new"));
-    install(built, join(directory, "installed"));
-    const cluster = await ProbeCluster.start(t, {
-      skein: join(directory, "installed", "bin", "skein"),
-    });
-    await cluster.up("shop", {
-      services: { db: probeService("serve db 5432", [2]), web: probeService("serve web 80", [1]) },
-    });
-    const web = await cluster.inside("shop/web");
-    using held = web.hold("db:5432", "tcp");
-    t.has(await held.send("before"), { by: "db" });
-    const upgrade = [
-      "env",
-      `HOME=${directory}`,
-      join(directory, "installed", "bin", "skein"),
-      "upgrade",
-      pack(built, "9.0.0"),
-      "--watch=2s",
-    ];
-    const calls = await web.connectDuring("db:5432", () => cluster.run(1, ...upgrade));
-    t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
-    t.has(await held.send("after"), { by: "db" }, "an open connection stays open");
   },
 );

@@ -21,7 +21,8 @@ function cluster(onB: string, overrides: Partial<Session> = {}) {
     request: { params: { node: string }; body: UpgradeRequest },
   ) => {
     if (route === "status") return statusWith({ hasQuorum: true });
-    if (route === "listProtectedVolumes") return [];
+    if (["listProtectedVolumes", "listServices", "listTasks"].includes(route)) return [];
+    if (route === "getNode") return nodeDetail({ name: request.params.node });
     if (route === "listNodes") {
       return [...statuses].map(([name, { current }]) =>
         nodeDetail({ name, version: current.name, status: "ready", role: "leader" }),
@@ -43,7 +44,7 @@ t.test(
   async (t) => {
     const { session, requested, notes } = cluster("0.2.0", { ask: async () => "n" });
     await t.rejects(upgrade(session, undefined, rollbackFlags), { code: "interrupted" });
-    t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
+    t.match(notes.join(""), /^In cluster .*\nwarning: .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
     t.strictSame([...requested], ["look"]);
     await upgrade(session, undefined, { ...rollbackFlags, yes: true });
     t.ok(requested.has("back"));

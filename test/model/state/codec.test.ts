@@ -232,6 +232,7 @@ t.test("a report with every field round-trips", async (t) => {
     ...report,
     isUpgrading: true,
     proxyPid: 4711,
+    oldProxies: [{ pid: 41, replacedAtMs: 1_000, connections: 2, closesAtMs: 601_000 }],
     httpsPort: 443,
     issuer: "local",
     volumes: [{ name: "files", isThere: true }],

@@ -5,6 +5,7 @@ import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { committedSchema } from "../common/changes.ts";
 import { alertViewSchema } from "../observability/alerts.ts";
 import type { RouteContracts } from "../route-contract.ts";
+import { oldProxyViewSchema } from "./upgrade.ts";
 
 /** API contract for the cluster's status, name, voter count and limits. */
 
@@ -84,6 +85,8 @@ export const statusViewSchema = z.object({
   hasPools: z.literal(true).optional(),
   /** Set if a namespace follows a Git repository. See `listSources`. */
   hasSources: z.literal(true).optional(),
+  /** Replaced proxies that still serve connections. Absent if there are none. */
+  oldProxies: z.array(oldProxyViewSchema).optional(),
   publicAddress: z.object({ address: z.string(), holders: z.array(z.string()) }).optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });

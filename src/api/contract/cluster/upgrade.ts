@@ -97,13 +97,48 @@ export type UpgradeVerification = VerificationOptions & {
   readonly report: (message: VerificationMessage) => void;
 };
 
+/** A proxy that an upgrade has replaced, and that still serves the connections it had. */
+export const oldProxyViewSchema = z.object({
+  node: z.string(),
+  pid: z.number(),
+  replacedAt: z.string(),
+  /** Absent if the proxy does not report it. */
+  connections: z.number().optional(),
+  /** When a proxy of a release before 0.5 will close its connections. */
+  closesAt: z.string().optional(),
+});
+
+export const oldProxyDetailSchema = oldProxyViewSchema.extend({
+  /** The services at either end of its service connections, as `namespace/name`. */
+  services: z.array(z.string()),
+});
+
+export type OldProxyView = z.infer<typeof oldProxyViewSchema>;
+export type OldProxyDetail = z.infer<typeof oldProxyDetailSchema>;
+
+const nodeParams = z.object({ node: z.string().max(63) });
+
 export const routes = {
   askUpgrade: {
     method: "POST",
     path: "/v1/nodes/:node/upgrade",
     summary: "Run one upgrade step on a node; not_found if its daemon predates upgrades",
-    params: z.object({ node: z.string().max(63) }),
+    params: nodeParams,
     body: upgradeRequestSchema,
     response: upgradeStatusSchema,
+  },
+  listOldProxies: {
+    method: "GET",
+    path: "/v1/nodes/:node/old-proxies",
+    summary: "List the replaced proxies that still serve connections on a node",
+    params: nodeParams,
+    response: z.array(oldProxyDetailSchema),
+  },
+  closeOldProxies: {
+    method: "DELETE",
+    path: "/v1/nodes/:node/old-proxies",
+    summary: "Stop a node's old proxies, which resets their connections, and list them",
+    params: nodeParams,
+    response: z.array(oldProxyDetailSchema),
   },
 } as const satisfies RouteContracts;

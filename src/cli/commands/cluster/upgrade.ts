@@ -18,6 +18,7 @@ import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { awaitHealthyCluster, RestartGate } from "../../upgrade/await-cluster.ts";
+import { checkOldProxyLimit, warnOfLostConnections } from "../../upgrade/connection-warnings.ts";
 import { findExposedPrimaries, warnOfExposedVoters } from "../../upgrade/exposed-primaries.ts";
 import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
 import { awaitVerification, switchNode } from "../../upgrade/switch-node.ts";
@@ -63,7 +64,7 @@ export async function upgrade(
     source === undefined
       ? undefined
       : await loadPackage(session, source, options.nodePackage ?? []);
-  const cluster = describeCluster(await session.client.call("status", { signal: session.signal }));
+  const status = await session.client.call("status", { signal: session.signal });
   const nodes = await awaitHealthyCluster(session, initialTimeoutMs);
   // Without a tarball this changes nothing. Planning an upgrade needs no remote shell.
   const probed = await connectTargets(session, nodes, {
@@ -76,19 +77,22 @@ export async function upgrade(
     newPackage ? planUpgrade(targets, newPackage.version) : { changes: planRollback(targets) };
   let plan = planFor(probed);
   let targets = probed;
-  session.note(`In ${cluster}:\n`);
+  session.note(`In ${describeCluster(status)}:\n`);
   const exposed = rollback ? new Set<string>() : await findExposedPrimaries(session, nodes);
+  const changes = toRows(plan, nodes, exposed);
+  checkOldProxyLimit(session, status, { changes, mayDefer: rollback });
+  await warnOfLostConnections(session, changes);
   if (newPackage) {
     warnOfExposedVoters(session, nodes, exposed);
     warnOfClusterVersion(session, plan.changes);
-    warnOfDowngrades(session, toRows(plan, nodes, exposed));
+    warnOfDowngrades(session, changes);
   }
 
   if (!dryRun) {
     if (plan.changes.length > 0 || probed.some(({ status }) => status?.onTrial))
       await confirm(session, {
         yes: options.yes,
-        preview: formatPlan(toRows(plan, nodes, exposed)),
+        preview: formatPlan(changes),
         question: "Continue?",
       });
     const found =

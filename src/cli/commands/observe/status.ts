@@ -4,6 +4,7 @@ import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
 import type { AlertView, StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import { formatOldProxy } from "../../output/old-proxies.ts";
 import { type DetailRows, formatAge, formatDetails } from "../../output/table.ts";
 import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -82,6 +83,7 @@ function formatStatus(
     ...failing.map((each) => ["failing", each.join(": ")] as const),
     ["tasks", `${view.tasks.running} of ${desired} running${staleNote}`],
     ...features,
+    ...oldProxyRows(view, nowMs),
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
@@ -105,6 +107,18 @@ function addressRows({ publicAddress }: StatusView): DetailRows {
     [
       "address",
       holders.length > 0 ? `${address} on ${holders.join(", ")}` : `${address}, no known holder`,
+    ],
+  ];
+}
+
+function oldProxyRows({ oldProxies = [] }: StatusView, nowMs: number): DetailRows {
+  const [first] = oldProxies;
+  if (first === undefined) return [];
+  return [
+    ...oldProxies.map((proxy) => ["old proxy", formatOldProxy(proxy, nowMs)] as const),
+    [
+      "",
+      `Each ends with its last connection. To end it now: skein node close-old-proxies ${first.node}`,
     ],
   ];
 }

@@ -1,13 +1,13 @@
 // The last steps, when the daemon itself is stopped.
 
 import type { Clock } from "../../../lib/index.ts";
+import { findRunningPid, readProcessIdentity } from "../../../lib/io/process-identity.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { shutdownMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import { clusterVersionOf } from "../../../model/state/index.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { shutdownDrainTimeoutMs } from "../../../proxy/io/limits.ts";
-import { findRunningPid, readProcessIdentity } from "../../upgrade/io/process-identity.ts";
 
 /** Publishing only queues a message, which has yet to pass through the proxy. */
 const sendMs = 100;

@@ -3,8 +3,8 @@
 import { execFileSync, spawn } from "node:child_process";
 import { openSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { findRunningPid, readProcessIdentity } from "../../../lib/io/process-identity.ts";
 import { UpgradeError } from "../index.ts";
-import { findRunningPid, readProcessIdentity } from "./process-identity.ts";
 
 const pollMs = 25;
 const stopTimeoutMs = 10_000;

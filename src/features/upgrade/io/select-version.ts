@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { assert, type Clock, messageOf } from "../../../lib/index.ts";
+import { findRunningPid, readProcessIdentity } from "../../../lib/io/process-identity.ts";
 import { UpgradeError } from "../index.ts";
 import { programPath } from "./package.ts";
-import { findRunningPid, readProcessIdentity } from "./process-identity.ts";
 import { type VerificationResult, verifyDaemon } from "./verification.ts";
 import type { VersionState, VersionStore } from "./version-store.ts";
 

@@ -84,9 +84,9 @@ async function resetPeerTunnels(
       .some(({ isDialOutOnly }) => isDialOutOnly)
   )
     return;
-  const original = report.get();
-  report.set({ ...original, isDialOutOnly: true });
+  report.set({ ...report.get(), isDialOutOnly: true });
   await clock.sleep(gossipPropagationMs, { signal });
-  report.set(original);
+  const { isDialOutOnly: _isDialOutOnly, ...restored } = report.get();
+  report.set(restored);
   await clock.sleep(gossipPropagationMs, { signal });
 }

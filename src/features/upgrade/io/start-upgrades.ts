@@ -29,11 +29,12 @@ import {
 } from "../../../transport/index.ts";
 import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import { UpgradeError } from "../index.ts";
+import { keepsConnections, UpgradeError } from "../index.ts";
 import { takeLeadershipFromOldRelease } from "../take-leadership.ts";
 import { upgradeHandlers } from "../upgrade-handlers.ts";
 import { packageRootOf, takeVerificationFailure } from "./launch-daemon.ts";
 import { NodeUpgrader } from "./node-upgrader.ts";
+import { oldProxyPollMs, serveOldProxies } from "./old-proxies.ts";
 import { gossipPropagationMs, type ReadinessSignals, runUpgradeSelfCheck } from "./self-check.ts";
 import { upgradeProxy } from "./upgrade-proxy.ts";
 import { VersionStore } from "./version-store.ts";
@@ -126,6 +127,14 @@ export function startUpgrades(
     return await call(node, body, { signal }).catch(throwUpgradeError);
   };
 
+  const callOldProxies = serveOldProxies(context, report);
+  const askOldProxies = async (node: NodeId, action: "list" | "close", options: Abortable) => {
+    const peerVersion = context.observations.get().reports.get(node)?.skeinVersion;
+    // An earlier daemon does not serve the request, and knows of no old proxies.
+    if (peerVersion !== undefined && !keepsConnections(peerVersion)) return [];
+    return await callOldProxies(node, { action }, options).catch(throwUpgradeError);
+  };
+
   async function activate(): Promise<void> {
     if (verification !== undefined) {
       // The daemon restarts again after its verification, whatever the result.
@@ -136,7 +145,8 @@ export function startUpgrades(
     takeLeadershipFromOldRelease(context, { signal }).catch(onError);
     if (proxy.hasStarted) return;
     await whenCell(deps.routesIndex, (index) => index > 0, { signal });
-    await upgradeProxy(context);
+    while ((await upgradeProxy(context)) === "deferred")
+      await clock.sleep(oldProxyPollMs, { signal });
   }
 
   const onError = (error: unknown) => {
@@ -148,7 +158,10 @@ export function startUpgrades(
     verification?.report({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(activate).catch(onError);
-  return { handlers: bindHandlers(upgradeHandlers, { state: context.state, runStep }), report };
+  return {
+    handlers: bindHandlers(upgradeHandlers, { state: context.state, runStep, askOldProxies }),
+    report,
+  };
 }
 
 function recordVerificationFailure(

@@ -3,10 +3,12 @@ import { whenCell } from "../../../lib/index.ts";
 import { listListeningSockets } from "../../../lib/io/inherited-sockets.ts";
 import { spawnDetached } from "../../../lib/io/spawn-detached.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import { oldProxiesMax } from "../../../model/state/old-proxies.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { proxyCommand } from "../../../node/start-proxy.ts";
 import { proxyRevision } from "../../../proxy/index.ts";
 import { ControlConnection } from "../../../proxy/io/control/control-connection.ts";
+import { ignoreRefused } from "../../../proxy/io/control/proxy-sessions.ts";
 import { delayNewConnections, stopBetweenRequests } from "./stop-old-proxy.ts";
 
 const pollMs = 20;
@@ -14,11 +16,12 @@ const loadTimeoutMs = 10_000;
 
 /**
  * Brings the proxy to this daemon's version, and returns how. A proxy without hot restart is
- * restarted only during an upgrade, because that cuts long-lived connections.
+ * restarted only during an upgrade, because that cuts long-lived connections. For the same reason,
+ * the change is deferred while the node has its maximum of old proxies.
  */
 export async function upgradeProxy(
   context: NodeContext,
-): Promise<"kept" | "handed_over" | "restarted"> {
+): Promise<"kept" | "deferred" | "handed_over" | "restarted"> {
   const { mainPath, paths, proxy, settings, signal } = context;
   using control = await ControlConnection.open(paths.proxySocket);
   const { pid, program, revision } = await control.request({ kind: "hello" }, { signal });
@@ -26,6 +29,8 @@ export async function upgradeProxy(
   const command = proxyCommand(mainPath, paths.proxySocket, settings.proxyDirectIo);
   const waitUntilReplaced = () => whenCell(proxy.pid, (now) => now !== pid, { signal });
   if (program !== undefined) {
+    const old = await control.request({ kind: "oldProxies" }, { signal }).catch(ignoreRefused);
+    if (old !== undefined && old.proxies.length >= oldProxiesMax) return "deferred";
     await control.request({ kind: "handOver", command }, { signal });
     await waitUntilReplaced();
     return "handed_over";

@@ -74,10 +74,17 @@ export class ConnectionRouter {
   readonly #options: ConnectionRouterOptions & RouterContext;
   readonly #roundRobin: TaskRoundRobin;
   readonly #sessions = new ClientSessions();
+  /** The number of open connections that each service is an end of. */
+  readonly #openByService = new Map<ServiceKey, number>();
 
   constructor(options: ConnectionRouterOptions & RouterContext) {
     this.#options = options;
     this.#roundRobin = new TaskRoundRobin(options.random);
+  }
+
+  /** The services at either end of the open connections. */
+  get connectedServices(): readonly ServiceKey[] {
+    return [...this.#openByService.keys()];
   }
 
   /**
@@ -91,10 +98,12 @@ export class ConnectionRouter {
   ): Promise<boolean> {
     return this.#route(origin, servicePort, async (route, task) => {
       const endTaskUse = this.#beginUse(task);
+      const endConnection = this.#beginConnection(toConnectionSource(origin), task);
       const demand = this.#findDemand(origin, servicePort);
       demand?.count(1);
       const endUse = () => {
         endTaskUse();
+        endConnection();
         demand?.count(-1);
       };
       const failure = await this.#options.transport.connect(socket, route, () => {
@@ -150,7 +159,12 @@ export class ConnectionRouter {
     }
     const { task, destination } = verdict;
     if (hasProcessExited(task)) return "absent";
-    const onEnd = this.#beginUse(connection.protocol === "tcp" ? task : undefined);
+    const endTaskUse = this.#beginUse(connection.protocol === "tcp" ? task : undefined);
+    const endConnection = this.#beginConnection(connection.caller, task);
+    const onEnd = () => {
+      endTaskUse();
+      endConnection();
+    };
     return {
       ...destination,
       from: this.#chooseSourceAddress(connection.caller, task, destination.address),
@@ -326,6 +340,23 @@ export class ConnectionRouter {
       this.#isAllowed(directory, caller, entry) &&
       checkPodPolicy(directory, caller, task, servicePort) === undefined
     );
+  }
+
+  /** Counts a connection for the services at its ends, until the returned function is called. */
+  #beginConnection(caller: ConnectionSource, task: DiscoveryTask): () => void {
+    const tasks = this.#options.directory.get()?.tasks;
+    const client = caller.kind === "task" ? tasks?.get(caller.task)?.service.key : undefined;
+    const server = tasks?.get(task.id)?.service.key;
+    const count = (change: number) => {
+      for (const service of [client, server]) {
+        if (service === undefined) continue;
+        const open = (this.#openByService.get(service) ?? 0) + change;
+        if (open === 0) this.#openByService.delete(service);
+        else this.#openByService.set(service, open);
+      }
+    };
+    count(1);
+    return () => count(-1);
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   type Logger,
   messageOf,
   randomBelow,
+  type ServiceKey,
   whenCell,
 } from "../../../lib/index.ts";
 import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
@@ -65,6 +66,7 @@ export class ServiceNetworkManager {
   readonly #directory = new Cell<ServiceDirectory | undefined>(undefined);
   readonly #applied = new Cell<ServiceDirectory | undefined>(undefined);
   readonly #refusals = new RefusalCounts();
+  readonly #router: ConnectionRouter;
   readonly #dispatcher: ConnectionDispatcher;
   readonly #published: PublishedListeners;
   #settings: ServiceNetworkSettings | undefined;
@@ -85,6 +87,7 @@ export class ServiceNetworkManager {
     this.#options = options;
     const shared = { refusals: this.#refusals, hostNetwork: () => this.#hostNetwork };
     const router = new ConnectionRouter({ ...options, ...shared, directory: this.#directory });
+    this.#router = router;
     this.admit = router.admit;
     this.#dispatcher = new ConnectionDispatcher({
       ...shared,
@@ -103,6 +106,15 @@ export class ServiceNetworkManager {
 
   get problems(): readonly PortProblem[] {
     return this.#published.problems;
+  }
+
+  /** The number of open connections whose client is on this node. */
+  get localConnections(): number {
+    return this.#dispatcher.connections.get();
+  }
+
+  get connectedServices(): readonly ServiceKey[] {
+    return this.#router.connectedServices;
   }
 
   /** Resolves once the table is applied or `status` explains why it is not. */

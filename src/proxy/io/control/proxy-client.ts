@@ -14,8 +14,9 @@ import type { LogLevelChange } from "../../../lib/io/log-level.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { sameValue } from "../../../model/state/index.ts";
+import { oldProxiesMax } from "../../../model/state/old-proxies.ts";
 import type { AccessPage, AccessRange, AccessSelection } from "../../access-log-protocol.ts";
-import { type DemandMetrics, proxyRevision } from "../../control-protocol.ts";
+import { type DemandMetrics, type OldProxy, proxyRevision } from "../../control-protocol.ts";
 import type { DiscoveryStatus, PolicyRefusal } from "../../discovery/index.ts";
 import { ProxyError } from "../../errors.ts";
 import type {
@@ -54,6 +55,16 @@ export { stopProxyAt };
 const respawnMinMs = 100;
 const respawnMaxMs = 5_000;
 
+const oldProxyLimitWarning = nodeWarning(
+  "proxy_old",
+  (node = "this node") =>
+    `the proxy of ${node} runs another version than its daemon, because ${oldProxiesMax} old proxies still serve connections there, which is the limit`,
+  {
+    remedy: (node = "NODE") =>
+      `Restart the services that use them, or reset their connections with \`skein node close-old-proxies ${node}\``,
+  },
+);
+
 /**
  * Attaches to the running proxy or starts one. If the proxy dies, restarts it and replays its
  * state. Disposing detaches and leaves the proxy running.
@@ -70,6 +81,8 @@ export class ProxyClient implements AsyncDisposable {
   #configuration: ProxyConfiguration;
   #keys: ServingKeys | undefined;
   #previous: IndexedTable | undefined;
+  /** As of the last `listOldProxies`. */
+  #oldProxyCount = 0;
   #done: Promise<void> = Promise.resolve();
 
   /**
@@ -134,7 +147,10 @@ export class ProxyClient implements AsyncDisposable {
    * Warns about an outdated proxy. Replacing it drops connections, so the operator chooses when.
    */
   warnings(): readonly NodeWarning[] {
-    const revision = this.#session.get()?.revision ?? proxyRevision;
+    const { revision = proxyRevision, program } = this.#session.get() ?? {};
+    const isOtherProgram = program !== undefined && !this.#options.command.includes(program);
+    if (this.#oldProxyCount >= oldProxiesMax && (isOtherProgram || revision < proxyRevision))
+      return [oldProxyLimitWarning];
     if (revision >= proxyRevision) return [];
     const limitation =
       revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
@@ -258,6 +274,20 @@ export class ProxyClient implements AsyncDisposable {
       { signal },
     );
     return stats;
+  }
+
+  /** Lists the replaced proxies that still serve connections. A proxy before 0.5 knows of none. */
+  async listOldProxies(options: Abortable): Promise<readonly OldProxy[]> {
+    const { connection } = this.#requireSession();
+    const response = await connection.request({ kind: "oldProxies" }, options).catch(ignoreRefused);
+    const proxies = response?.proxies ?? [];
+    this.#oldProxyCount = proxies.length;
+    return proxies;
+  }
+
+  /** Stops the old proxies, which resets their connections. */
+  async closeOldProxies(options: Abortable): Promise<void> {
+    await this.#requireSession().connection.request({ kind: "closeOldProxies" }, options);
   }
 
   /** Returns the proxy's log level, after applying `change` if given. */

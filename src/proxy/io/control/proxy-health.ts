@@ -2,13 +2,14 @@
 // hung one.
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
-import { readdir, readFile, readlink } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { waitUntilHung } from "../../hang-detector.ts";
 import type { ControlConnection } from "./control-connection.ts";
 import type { ProxyClientOptions } from "./proxy-sessions.ts";
+import { findSocketOwner } from "./socket-owner.ts";
 
 /** Leaves space for the remedy in a node report. */
 const maxReasonLength = 300;
@@ -136,36 +137,4 @@ async function readCpuMs(pid: number): Promise<number> {
     .split(" ")
     .slice(11);
   return (Number(user) + Number(system)) * tickMs;
-}
-
-/** A listener in /proc/net/unix: `Num RefCount Protocol Flags Type St Inode Path`. */
-const listenerRow = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (.*)$/gm;
-
-/**
- * Returns the pid of the listener that has `path` in its command line. Returns undefined if the
- * socket is ambiguous, since the result may be killed.
- */
-async function findSocketOwner(path: string): Promise<number | undefined> {
-  const sockets = (await readFileOrEmpty("/proc/net/unix"))
-    .matchAll(listenerRow)
-    .flatMap(([, inode, name]) => (name === path ? [`socket:[${inode}]`] : []))
-    .toArray();
-  const [socket, another] = sockets;
-  if (socket === undefined || another !== undefined) return undefined;
-  for (const pid of await listNumericEntries("/proc")) {
-    if (!(await readFileOrEmpty(`/proc/${pid}/cmdline`)).includes(path)) continue;
-    for (const fd of await listNumericEntries(`/proc/${pid}/fd`)) {
-      if ((await readlink(`/proc/${pid}/fd/${fd}`).catch(() => "")) === socket) return pid;
-    }
-  }
-  return undefined;
-}
-
-/** Ignores errors: processes exit during the scan, and some belong to other users. */
-function readFileOrEmpty(file: string): Promise<string> {
-  return readFile(file, "utf8").catch(() => "");
-}
-
-async function listNumericEntries(folder: string): Promise<readonly number[]> {
-  return (await readdir(folder).catch(() => [])).map(Number).filter(Number.isInteger);
 }

@@ -48,6 +48,8 @@ export type ProxySession = {
   readonly table: IndexedTable | undefined;
   /** Lower than `proxyRevision` if the process predates an upgrade. */
   readonly revision: number;
+  /** The path of its entry script, if it supports hot restart. */
+  readonly program?: string | undefined;
 };
 
 type Supervisor = {
@@ -164,6 +166,7 @@ export class ProxySessions {
         problems,
         table,
         revision,
+        program: hello.program,
         hasPatches,
       };
       // Keys go before the first table, which admits the waiting clients.

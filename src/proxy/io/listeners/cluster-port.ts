@@ -107,6 +107,8 @@ export class ClusterPort {
   });
   /** Open tunnels and links from other nodes. */
   readonly #tunnels = new Map<TLSSocket, readonly NodeId[]>();
+  /** The libp2p connections that other daemons have opened to this node's. */
+  readonly #daemonPeers = new Set<Socket>();
   #removedNodes: ReadonlySet<NodeId> = new Set();
 
   constructor(configuration: ProxyConfiguration, options: ClusterPortOptions) {
@@ -137,6 +139,11 @@ export class ClusterPort {
   refuse(removedNodes: readonly NodeId[]): void {
     this.#removedNodes = new Set(removedNodes);
     for (const [socket, nodes] of this.#tunnels) if (this.#isRefused(nodes)) socket.destroy();
+  }
+
+  /** Closes the connections between daemons, which then dial the port's new owner. */
+  closeDaemonPeers(): void {
+    for (const socket of this.#daemonPeers) socket.destroy();
   }
 
   /** Serves a newly accepted connection. */
@@ -208,7 +215,9 @@ export class ClusterPort {
       return;
     }
     const timer = setTimeout(release, pendingPeerMs);
+    this.#daemonPeers.add(socket);
     socket.once("close", () => {
+      this.#daemonPeers.delete(socket);
       clearTimeout(timer);
       release();
     });

@@ -1,7 +1,7 @@
 // Reconciles the proxy's open TCP listeners with the desired ones, and reports bind failures.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf, messageOf } from "../../../lib/index.ts";
+import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
@@ -36,7 +36,7 @@ export interface PortSharer {
 }
 
 /** Interval for checking whether the last connection has closed. */
-const endPollMs = 50;
+const endPoll = { initialMs: 50, maxMs: 250 };
 
 type OpenListener = { readonly desired: DesiredListener; readonly listener: TcpListener };
 
@@ -46,6 +46,8 @@ export class ListenerSet implements AsyncDisposable {
   readonly #sharer: PortSharer | undefined;
   readonly #open = new Map<string, OpenListener>();
   readonly #draining = new Set<TcpListener>();
+  /** After a hot restart, the listeners whose ports the node still serves. */
+  readonly #retired = new Map<string, TcpListener>();
   /** Publish addresses that this host does not have yet. */
   readonly #absent = new Set<string>();
   /** Ports that another process held at the last attempt. */
@@ -73,6 +75,11 @@ export class ListenerSet implements AsyncDisposable {
 
   get areAllOpen(): boolean {
     return this.#problems.length + this.#absent.size === 0;
+  }
+
+  /** The keys of the ports that should be open. */
+  get desiredPorts(): readonly string[] {
+    return this.#desired.map(formatPortKey);
   }
 
   isOpen(port: number, address?: string): boolean {
@@ -134,8 +141,9 @@ export class ListenerSet implements AsyncDisposable {
    */
   async retire(drainSignal: AbortSignal): Promise<{ readonly ended: Promise<void> }> {
     await this.#pass;
-    for (const { listener } of this.#open.values()) {
+    for (const [key, { listener }] of this.#open) {
       this.#draining.add(listener);
+      this.#retired.set(key, listener);
       listener.retire();
     }
     this.#open.clear();
@@ -143,9 +151,19 @@ export class ListenerSet implements AsyncDisposable {
     return { ended: this.#waitUntilDrained(drainSignal) };
   }
 
+  /** After `retire`: gives the connections of all other ports the drain timeout of a removed port. */
+  drainExcept(ports: ReadonlySet<string>): void {
+    for (const [key, listener] of this.#retired) {
+      if (ports.has(key)) continue;
+      this.#retired.delete(key);
+      listener.drain();
+    }
+  }
+
   async #waitUntilDrained(drainSignal: AbortSignal): Promise<void> {
     const isOpen = () => [...this.#draining].some((listener) => !listener.isEmpty);
-    while (isOpen() && !drainSignal.aborted) await sleep(endPollMs);
+    for (let polls = 0; isOpen() && !drainSignal.aborted; polls += 1)
+      await sleep(backoffMs(polls, endPoll));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

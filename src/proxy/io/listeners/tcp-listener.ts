@@ -100,6 +100,7 @@ export class TcpListener {
 
   /** Stops accepting, and lets open connections finish within the drain timeout. */
   drain(): void {
+    clearTimeout(this.#drainTimer);
     this.#server.close();
     for (const connection of this.#connections.all()) connection.drain();
     this.#drainTimer = setTimeout(() => this.destroy(), drainTimeoutMs);

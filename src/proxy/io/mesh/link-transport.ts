@@ -10,7 +10,7 @@ import type {
 } from "../../discovery/io/mesh-transport.ts";
 import type { WindowBudget } from "../../flow-control.ts";
 import type { RouteTable } from "../../route-table.ts";
-import { bulkLinksMax, windowBudgetBytes } from "../limits.ts";
+import { bulkLinksMax, retiredIdleMs, retiredNoticeMs, windowBudgetBytes } from "../limits.ts";
 import { absorbErrors, keepAliveDelayMs } from "../sockets/connect-tcp.ts";
 import type { Dialer } from "../upstream/dialer.ts";
 import type { BulkLinkBudget } from "./bulk-links.ts";
@@ -42,6 +42,9 @@ export class LinkTransport implements MeshTransport, Disposable {
   readonly #local = new Set<() => void>();
   #lost: ReadonlySet<NodeId> = new Set();
   #removed: ReadonlySet<NodeId> = new Set();
+  #retiredAtMs: number | undefined;
+  /** False once a retired proxy's table is too old to authorize a connection. */
+  #admitsStreams = true;
   #isDisposed = false;
 
   constructor(options: LinkTransportOptions) {
@@ -92,7 +95,9 @@ export class LinkTransport implements MeshTransport, Disposable {
     });
     const acceptor = new StreamAcceptor(link, {
       admit: (connection) =>
-        isTrusted() ? this.#options.admit(connection, nodes) : Promise.resolve("absent"),
+        this.#admitsStreams && isTrusted()
+          ? this.#options.admit(connection, nodes)
+          : Promise.resolve("absent"),
       findLink: (id) => this.#findInbound(id, nodes),
       tasks: this.#tasks,
       budget: this.#budget,
@@ -120,7 +125,20 @@ export class LinkTransport implements MeshTransport, Disposable {
     }
   }
 
+  /** The links that other nodes have opened, and the number of streams on them. */
+  countInbound(): { readonly links: number; readonly streams: number } {
+    let streams = 0;
+    for (const link of this.#inbound.keys()) streams += link.streamCount;
+    return { links: this.#inbound.size, streams };
+  }
+
+  /** After a hot restart: open streams continue, and peers open new ones at the successor. */
+  retire(nowMs: number): void {
+    this.#retiredAtMs = nowMs;
+  }
+
   sweep(nowMs: number): void {
+    if (this.#retiredAtMs !== undefined) this.#drainInbound(nowMs - this.#retiredAtMs);
     this.#dropPeers((peer) => !peer.sweep(nowMs));
     for (const link of this.#inbound.keys()) link.sweep(nowMs);
     trimSpareBuffers();
@@ -131,6 +149,15 @@ export class LinkTransport implements MeshTransport, Disposable {
     this.#dropPeers(() => true);
     for (const link of this.#inbound.keys()) link.destroy();
     for (const close of this.#local) close();
+  }
+
+  #drainInbound(retiredForMs: number): void {
+    if (retiredForMs < retiredNoticeMs) return;
+    if (retiredForMs >= retiredIdleMs) this.#admitsStreams = false;
+    for (const link of this.#inbound.keys()) {
+      if (!this.#admitsStreams && link.isEmpty) link.end();
+      else link.drain();
+    }
   }
 
   #findInbound(id: Uint8Array, nodes: readonly NodeId[]): MeshLink | undefined {

@@ -36,6 +36,8 @@ type LinkEvents = {
   /** Moves a stream to a bulk link. Only the dialling side can. */
   readonly onMoveRequest?: (id: number) => void;
   readonly onPong?: () => void;
+  /** The accepting side wants no more streams on this link. */
+  readonly onDrain?: () => void;
   readonly onClose: () => void;
 };
 
@@ -57,6 +59,7 @@ export class MeshLink {
   #readsAtPing = 0;
   #roundTripMs = 0;
   #isSuspect = false;
+  #isDraining = false;
   #isClosed = false;
 
   constructor(socket: TLSSocket, events: LinkEvents) {
@@ -99,9 +102,9 @@ export class MeshLink {
     return this.#isClosed;
   }
 
-  /** Whether the link is writable and has stream ids left. */
+  /** Whether the link is writable, is not draining, and has stream ids left. */
   get canOpenStreams(): boolean {
-    return this.#socket.isWritable && this.#lastId < streamIdMax;
+    return this.#socket.isWritable && !this.#isDraining && this.#lastId < streamIdMax;
   }
 
   get isEmpty(): boolean {
@@ -156,6 +159,13 @@ export class MeshLink {
     else this.#events.onMoveRequest(id);
   }
 
+  /** Asks the dialling side to open its next streams on a new link. Open streams continue. */
+  drain(): void {
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    this.send(frameKinds.end, 0);
+  }
+
   ping(): void {
     if (this.#pingedAtMs !== undefined) return;
     this.#pingedAtMs = performance.now();
@@ -198,6 +208,11 @@ export class MeshLink {
   }
 
   #onFrame(frame: MeshFrame): boolean {
+    if (frame.kind === frameKinds.end && frame.stream === 0) {
+      this.#isDraining = true;
+      this.#events.onDrain?.();
+      return true;
+    }
     switch (frame.kind) {
       case frameKinds.open:
       case frameKinds.join:

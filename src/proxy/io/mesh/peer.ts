@@ -133,6 +133,9 @@ export class MeshPeer {
         this.#adopt(link);
         resolve(true);
       },
+      onDrain: () => {
+        if (link === this.#current) this.#current = undefined;
+      },
       onClose: () => {
         this.#links.delete(link);
         if (link === this.#current) this.#current = undefined;

@@ -22,6 +22,8 @@ const publishedPorts = countIndex(({ port, isNarrow }: PortRoute) => (isNarrow ?
 export class ServiceMesh implements AsyncDisposable {
   readonly network: ServiceNetworkManager;
   readonly transport: LinkTransport;
+  /** The connections of pods to the Kubernetes API, which would keep the process running. */
+  readonly #apiClients = new Set<Socket>();
 
   constructor({ dialer, ...options }: ServiceMeshOptions) {
     this.transport = new LinkTransport({
@@ -45,7 +47,7 @@ export class ServiceMesh implements AsyncDisposable {
     if (httpsPort !== undefined) ports.push(httpsPort);
     await this.network.apply(discovery, {
       ...names,
-      passToApi: (socket) => passToApi(socket, configuration.podApiSocketPath),
+      passToApi: (socket) => this.#passToApi(socket, configuration.podApiSocketPath),
       host: isEverywhere === true ? undefined : listenAddress,
       publicAddress: bindsAllAddresses ? undefined : table.head.publicAddress,
       ownPorts: new Set(bindsAllAddresses ? ports : []),
@@ -68,13 +70,16 @@ export class ServiceMesh implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.network.close({ isReplaced: false });
     this.transport[Symbol.dispose]();
+    for (const socket of this.#apiClients) socket.destroy();
   }
-}
 
-async function passToApi(socket: Socket, path: string | undefined): Promise<void> {
-  const daemon = path && (await connectUnix(path).catch(() => undefined));
-  if (daemon) await relay(socket, daemon);
-  else socket.destroy();
+  async #passToApi(socket: Socket, path: string | undefined): Promise<void> {
+    this.#apiClients.add(socket);
+    const daemon = path && (await connectUnix(path).catch(() => undefined));
+    if (daemon) await relay(socket, daemon);
+    else socket.destroy();
+    this.#apiClients.delete(socket);
+  }
 }
 
 function createPassiveConnection(socket: Socket): ServedConnection {

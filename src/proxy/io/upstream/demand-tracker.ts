@@ -5,6 +5,14 @@ import type { IndexedTable } from "../../table/indexed-table.ts";
 import { heldPollMs } from "../limits.ts";
 import { ServiceDemand } from "./service-demand.ts";
 
+/** Adds the load of another thread or process to `sums`, for the services that `sums` has. */
+export function addDemand(sums: DemandMetrics, other: DemandMetrics): void {
+  for (const [service, sum] of Object.entries(sums)) {
+    sum.concurrency += other[service]?.concurrency ?? 0;
+    sum.isUsed ||= other[service]?.isUsed === true;
+  }
+}
+
 /** Tracks the load and the held traffic of all services that autoscale on requests. */
 export class DemandTracker {
   readonly #nowMs: () => number;
@@ -67,8 +75,9 @@ export class DemandTracker {
     return services.filter(hasHeld);
   }
 
-  /** Fails all held traffic, since no further table will arrive. */
+  /** Fails all held traffic, since no further table will arrive. Open uses are still counted. */
   close(): void {
-    this.applyTable({ metered: new Map() })();
+    for (const demand of this.#all.values()) demand.holdMs = undefined;
+    this.sweep();
   }
 }

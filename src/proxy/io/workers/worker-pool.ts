@@ -4,6 +4,8 @@ import type { AccessPage, AccessRange, AccessSelection } from "../../access-log-
 import {
   type ControlRequest,
   type DemandMetrics,
+  type OldProxyRestrictions,
+  type OpenConnections,
   type ProxyConfiguration,
   type ProxyStats,
   proxyWorkersMax,
@@ -15,6 +17,7 @@ import { patchValue, type ValuePatch } from "../../table/value-patch.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
 import type { DesiredListener, SharedPorts } from "../listeners/listener-set.ts";
 import { type ProxyCloseOptions, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
+import { addDemand } from "../upstream/demand-tracker.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
 import { WorkerClient } from "./worker-client.ts";
 import type { WorkerRole } from "./worker-role.ts";
@@ -163,12 +166,7 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
 
   async demand(): Promise<DemandMetrics> {
     const sums = this.engine.demands.take();
-    for (const worker of await this.#broadcast("demand")) {
-      for (const [service, sum] of Object.entries(sums)) {
-        sum.concurrency += worker[service]?.concurrency ?? 0;
-        sum.isUsed ||= worker[service]?.isUsed === true;
-      }
-    }
+    for (const worker of await this.#broadcast("demand")) addDemand(sums, worker);
     return sums;
   }
 
@@ -207,6 +205,25 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
       this.engine.close(options),
     ]);
     return closed;
+  }
+
+  /** Counts the connections of clients and services. A link between nodes counts as its streams. */
+  async describeConnections(): Promise<OpenConnections> {
+    const { connections: accepted } = await this.stats();
+    const { network, transport } = this.engine.mesh;
+    const { links, streams } = transport.countInbound();
+    const connections = Math.max(0, accepted - links) + streams + network.localConnections;
+    return { connections, services: network.connectedServices };
+  }
+
+  async restrict(restrictions: OldProxyRestrictions): Promise<void> {
+    this.engine.restrict(restrictions);
+    await this.#broadcast("restrict", restrictions);
+  }
+
+  async endRetirement(): Promise<void> {
+    this.engine.endRetirement();
+    await this.#broadcast("endRetirement");
   }
 
   /** After `close`, waits for the other workers' in-flight traffic. */

@@ -4,7 +4,7 @@ import { type MessagePort, parentPort, Worker, workerData } from "node:worker_th
 import { type ServiceKey, silentLogger, type TaskId } from "../../../lib/index.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
 import type { AccessRange, AccessSelection } from "../../access-log-protocol.ts";
-import type { ProxyConfiguration } from "../../control-protocol.ts";
+import type { OldProxyRestrictions, ProxyConfiguration } from "../../control-protocol.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { formatPortKey } from "../../table/indexed-table.ts";
 import type { PatchPart } from "../../table/table-patch.ts";
@@ -70,6 +70,8 @@ function createCommands({ connectionCounts, buckets }: WorkerData, mainThread: M
     close: async (options: ProxyCloseOptions) => {
       ({ ended } = await engine.close(options));
     },
+    restrict: (restrictions: OldProxyRestrictions) => engine.restrict(restrictions),
+    endRetirement: () => engine.endRetirement(),
     end: async () => {
       await ended;
       await engine[Symbol.asyncDispose]();

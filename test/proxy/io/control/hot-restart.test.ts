@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import t from "tap";
-import { readProcessIdentity } from "../../../../src/features/upgrade/io/process-identity.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
+import { readProcessIdentity } from "../../../../src/lib/io/process-identity.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
