@@ -26,7 +26,7 @@ export const volumeKeys: SectionSchema = {
   external: supported(
     { kind: "short", section: "external", shape: "true or false" },
     "true",
-    "Whether the volume is managed outside the project. Its name is then the key, without a prefix, and tasks are placed on a node that has it. If none does, an empty one is created, with a warning.",
+    "Whether the volume is managed outside the project. Its name is then the key, without a prefix, and tasks are placed on a node that has it. If none does, the deploy is refused.",
   ),
   driver: supported(
     { kind: "text", mayBeEmpty: true },

@@ -1,5 +1,6 @@
 import type { WhatIfView } from "../../../api/contract/index.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
+import { checkExternalVolumes } from "../../../features/services/io/deploy/check-external-volumes.ts";
 import { checkWriters } from "../../../features/services/io/deploy/check-writers.ts";
 import {
   type PrepareOptions,
@@ -100,6 +101,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   if (files) {
     warnOfOrphans(session, files, view.others);
     await checkWriters(session, services, { files, onlyWarns: true });
+    await checkExternalVolumes(session, services, { onlyWarns: true });
     await warnOfSharedFolders(session, files, services);
   }
   for (const notice of view.protection ?? []) session.note(`notice: ${notice}\n`);

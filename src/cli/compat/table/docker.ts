@@ -68,7 +68,7 @@ export const docker: AliasTable = {
     near(
       "volume create [VOLUME]",
       "volume ls",
-      "A volume is created on the node where a task first needs it.",
+      "A volume is created on the node where a task first needs it. Create an external one with Docker on its node.",
     ),
     none(
       "network [ARGS...]",

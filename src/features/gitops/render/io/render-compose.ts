@@ -20,6 +20,7 @@ import {
 import { maxValueBytes } from "../../../../model/spec/storage/stored-value-spec.ts";
 import { listImages } from "../../../images/io/deploy/built-images.ts";
 import { createContentBudget } from "../../../secrets/io/deploy/content-budget.ts";
+import { checkExternalVolumes } from "../../../services/io/deploy/check-external-volumes.ts";
 import { checkWriters } from "../../../services/io/deploy/check-writers.ts";
 import { uploadDependencies } from "../../../services/io/deploy/prepare.ts";
 import { RenderError, type RenderedCompose } from "../rendered.ts";
@@ -87,6 +88,7 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
         options,
       );
       await checkWriters(deploy, specs, options);
+      await checkExternalVolumes(deploy, specs);
       return { services: specs, images: built.images };
     },
   };

@@ -3,6 +3,7 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api/contract/index.ts";
 import { isJobMode, type Manifest, type ServiceSpec } from "../../../../model/spec/index.ts";
+import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
@@ -43,6 +44,7 @@ export async function deploy(
   const { isDryRun, files, pull, removeOrphans, queue = true, recreate = [] } = options;
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
+  await checkExternalVolumes(context, services);
   const preparedAtMs = context.now();
   const deployed =
     removeOrphans || recreate.length > 0
