@@ -18,7 +18,9 @@ export async function suggestWithFile(
   const isChange = commandPath(suggestion.command).join(" ") === "up";
   const stack = isChange ? await findOtherStack(session, suggestion, flags) : undefined;
   if (stack === undefined)
-    return hasDefaultManifest(session) ? undefined : appendFlags(suggestion, noFile, "-f FILE");
+    return (await hasDefaultManifest(session))
+      ? undefined
+      : appendFlags(suggestion, noFile, "-f FILE");
   const note = `This belongs to ${stack}, not to this folder's project: name the file that defines it.`;
   return appendFlags(
     suggestion,

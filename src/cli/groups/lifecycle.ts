@@ -49,7 +49,7 @@ function addUp(program: Command): void {
         "stop waiting after this long; 60 means 60s",
         parseWaitTimeout,
       )
-      .option("--no-deps", "skip the dependencies of the named services")
+      .option("--no-deps", "do not deploy or wait for the dependencies of the named services")
       .option("--scale <SERVICE=N>", "override the number of replicas in the file", collect)
       .option("--force-recreate", "replace containers even if nothing has changed")
       .option(...removeOrphans)
@@ -124,7 +124,7 @@ function addStartStopCommands(program: Command): void {
   const actions = [
     ["restart", "replace the containers of services, as in a rolling update"],
     ["stop", "stop services without removing them"],
-    ["start", "start stopped services"],
+    ["start", "start stopped services and their dependencies"],
   ] as const;
   for (const [action, description] of actions) {
     clientAction(

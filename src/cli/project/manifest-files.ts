@@ -1,11 +1,10 @@
 // Finds and reads a project's Compose files, `.env` variables and profiles.
 
 import { existsSync, readdirSync } from "node:fs";
-import { basename, delimiter, dirname, join, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
+import { readList, reportIgnoredSettings } from "../../compose/load/compose-settings.ts";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
-import { readDotEnvFiles } from "../../compose/load/dot-env.ts";
 import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
-import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import {
   type ManifestOutline,
   type ParseManifestOptions,
@@ -16,20 +15,18 @@ import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { readGivenFiles, readTextFile, requireText } from "../session/text-file.ts";
+import { readGivenFiles, readTextFile } from "../session/text-file.ts";
 import { validateNamespace } from "../session/validate-namespace.ts";
 import { suggestParentProject } from "./default-files.ts";
 import { rejectKubernetesManifests } from "./kubernetes-files.ts";
+import { loadProjectVariables, type VariableFlags } from "./variables.ts";
 
 type ProjectContext = Pick<
   Session,
   "workingDirectory" | "environment" | "namespace" | "note" | "signal"
 >;
-type Variables = Readonly<Record<string, string>>;
 
-export type ManifestFlags = {
-  readonly file?: readonly string[];
-  readonly envFile?: readonly string[];
+export type ManifestFlags = VariableFlags & {
   readonly profile?: readonly string[];
   readonly allowIgnored?: boolean;
 };
@@ -89,21 +86,17 @@ export async function loadManifestFiles(
   session: ProjectContext,
   flags: ManifestFlags,
 ): Promise<ParseManifestOptions> {
-  const { workingDirectory, environment, namespace } = session;
-  const processVariables = definedOnly(environment);
-  const envFiles = flags.envFile && (await readGivenFiles(session, flags.envFile));
-  const variablesAt = (path: string) =>
-    readVariables(envFiles ?? readDefaultDotEnv(workingDirectory, path), processVariables);
-  const names =
-    flags.file ??
-    parseComposeFileVariable(variablesAt(".").values) ??
-    findDefaultFiles(workingDirectory);
+  const { workingDirectory, namespace } = session;
+  const variables = await loadProjectVariables(session, flags);
+  const known = variables.values;
+  const names = variables.files ?? findDefaultFiles(workingDirectory);
   const files = await readGivenFiles(session, names);
   const projectPath = dirname(names[0] ?? "");
-  const { values: known, notices } = variablesAt(projectPath);
-  showNotices(session, notices);
+  showNotices(session, variables.notices);
+  for (const notice of reportIgnoredSettings({ ...variables, files }))
+    session.note(`notice: ${notice}\n`);
   const projectName = namespace ?? (known["COMPOSE_PROJECT_NAME"] || undefined);
-  const profiles = flags.profile ?? parseProfiles(known);
+  const profiles = flags.profile ?? readList(known, "COMPOSE_PROFILES");
   return {
     files,
     environment: known,
@@ -149,30 +142,13 @@ export async function readProjectOutline(
 }
 
 /** Whether a Compose file can be found without `-f`. */
-export function hasDefaultManifest({ workingDirectory, environment }: ProjectContext): boolean {
-  const { values } = readVariables(
-    readDefaultDotEnv(workingDirectory, "."),
-    definedOnly(environment),
-  );
-  return (
-    (parseComposeFileVariable(values) ?? findFirst(workingDirectory, defaultFiles)) !== undefined
-  );
+export async function hasDefaultManifest(context: ProjectContext): Promise<boolean> {
+  const { files } = await loadProjectVariables(context, {});
+  return (files ?? findFirst(context.workingDirectory, defaultFiles)) !== undefined;
 }
 
 function findFirst(directory: string, names: readonly string[]): string | undefined {
   return names.find((name) => existsSync(resolve(directory, name)));
-}
-
-/** Parses `COMPOSE_FILE`, which like all Compose variables may come from `.env`. */
-function parseComposeFileVariable(variables: Variables): readonly string[] | undefined {
-  const separator = variables["COMPOSE_PATH_SEPARATOR"] || delimiter;
-  const names = variables["COMPOSE_FILE"]?.split(separator).filter(Boolean) ?? [];
-  return names.length === 0 ? undefined : names;
-}
-
-function parseProfiles(variables: Variables): readonly string[] {
-  const names = variables["COMPOSE_PROFILES"]?.split(",") ?? [];
-  return names.map((name) => name.trim()).filter(Boolean);
 }
 
 /** Finds the default Compose file and its override file. */
@@ -186,26 +162,4 @@ function findDefaultFiles(directory: string): readonly string[] {
   }
   const override = findFirst(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
-}
-
-/** Reads env files. The process environment overrides them. */
-function readVariables(files: readonly ManifestFile[], processVariables: Variables) {
-  const read = readDotEnvFiles(files, processVariables);
-  if (read.kind === "valid") return { ...read, values: { ...read.values, ...processVariables } };
-  throw new CliError("usage", read.problems.map(formatProblem).join("\n"));
-}
-
-/** Reads the `.env` next to the manifest, if there is one. */
-function readDefaultDotEnv(workingDirectory: string, projectPath: string): readonly ManifestFile[] {
-  const name = join(projectPath, ".env");
-  const text = readTextFile(resolve(workingDirectory, name), name);
-  return text === undefined ? [] : [{ name, text: requireText(text, name) }];
-}
-
-function definedOnly(environment: NodeJS.ProcessEnv): Record<string, string> {
-  const values: Record<string, string> = {};
-  for (const [name, value] of Object.entries(environment)) {
-    if (value !== undefined) values[name] = value;
-  }
-  return values;
 }

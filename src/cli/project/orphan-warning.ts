@@ -1,3 +1,4 @@
+import { isSwitchOn } from "../../compose/load/compose-settings.ts";
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
 import type { Session } from "../session/session.ts";
 
@@ -15,7 +16,7 @@ export function warnOfOrphans(
   /** Set if the namespace was last deployed from another folder, which may own the services. */
   otherFolder?: string,
 ): void {
-  if (others.length === 0) return;
+  if (others.length === 0 || isSwitchOn(options.environment, "COMPOSE_IGNORE_ORPHANS")) return;
   const whole = parseManifest({ ...options, profiles: ["*"] });
   // Profiles may conflict, for example over a port. Orphans cannot be identified then.
   if (whole.kind === "invalid") return;

@@ -70,9 +70,8 @@ function toProjectContext({ workingDirectory, environment, signal }: Session) {
 }
 
 function isExplicit({ environment }: Session, { file, envFile }: ManifestFlags): boolean {
-  return Boolean(
-    file || envFile || environment["COMPOSE_FILE"] || environment["COMPOSE_PROJECT_NAME"],
-  );
+  const variables = ["COMPOSE_FILE", "COMPOSE_ENV_FILES", "COMPOSE_PROJECT_NAME"];
+  return Boolean(file || envFile || variables.some((name) => environment[name]));
 }
 
 function mayHaveProject(session: Session, flags: ManifestFlags): boolean {

@@ -35,18 +35,6 @@ export function selectServices(
   return [...new Set(found)];
 }
 
-export function withDependencies(
-  { services }: Manifest,
-  chosen: readonly ServiceSpec[],
-): readonly ServiceSpec[] {
-  const all = new Set(chosen);
-  for (const { dependsOn = [] } of all) {
-    for (const spec of services)
-      if (dependsOn.some(({ service }) => service === spec.name)) all.add(spec);
-  }
-  return [...all];
-}
-
 function namesOf({ name, template }: ServiceSpec): readonly string[] {
   return [name, ...containersOf(template).flatMap((each) => each.name || [])];
 }

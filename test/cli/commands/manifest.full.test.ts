@@ -179,7 +179,7 @@ t.test("skein config", async (t) => {
       },
     });
     t.match(parse((await skein(other, ["config"])).stdout), {
-      "x-namespace": "shop",
+      "x-namespace": "here",
       services: { web: {}, debug: {} },
     });
   });

@@ -118,3 +118,24 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
     `warning: n2 could not start web, which runs on other nodes: ${why}\nSee: skein events web\n`,
   ]);
 });
+
+t.test("up prints each warning event of its rollout once", async (t) => {
+  const warning = (reason: string, message: string, more: Partial<EventView> = {}): EventView => ({
+    ...{ id: message, time: "2026-01-01T00:00:00Z", type: "Warning", reason, message },
+    ...{ object: "task/shop/web.1", objectId: "t1", namespace: "shop", service: "web" },
+    ...{ node: "n1", revision: 2, index: 7, isAgreed: false, ...more },
+  });
+  const events = [
+    warning("Pending", "The progress has shown this."),
+    warning("HookFailed", "The hook of web.1 failed."),
+    warning("HookFailed", "The hook of web.2 failed.", { object: "task/shop/web.2" }),
+    warning("HookFailed", "Not part of this rollout.", { service: "other" }),
+    warning("NodeSuspect", "Not about this project.", { namespace: null, service: null }),
+    warning("VolumeUnexpected", "It is new.", { object: "volume/data", service: null }),
+  ];
+  const { warnings } = await runUp(t, [], [], events);
+  t.strictSame(warnings, [
+    "warning: web on n1: The hook of web.2 failed.\n",
+    "warning: volume/data: It is new.\n",
+  ]);
+});

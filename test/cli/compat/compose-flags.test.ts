@@ -1,4 +1,5 @@
 import t from "tap";
+import { ApiError } from "../../../src/api/contract/index.ts";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
 import { controlServices } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
@@ -6,6 +7,7 @@ import { pull } from "../../../src/cli/commands/images/pull.ts";
 import { logs } from "../../../src/cli/commands/logs/logs.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { serviceSpec } from "../../builders.ts";
 import { nothingToTakeOver, quietSession, serviceView, statusWith } from "../views.ts";
 
 const workingDirectory = t.testdir({
@@ -102,6 +104,51 @@ t.test("up with names submits them and their dependencies, and removes nothing",
   t.equal(await upWith({ deps: false }, "web"), "apply web");
   t.equal(await upWith({}, "debug"), "apply debug");
   await t.rejects(upWith({}, "wbe"), { code: "not_found", message: /Did you mean "web"/ });
+});
+
+t.test("the variables for orphans work like the flag, and exclude each other", async (t) => {
+  const run = async (environment: Session["environment"], command?: "down") => {
+    const notes: string[] = [];
+    const { session, done } = cluster({ environment, note: (text) => notes.push(text) });
+    await (command === "down" ? down(session, {}) : up(session, { detach: true }));
+    return { changes: done.join("; "), notes: notes.join("") };
+  };
+  const removes = { COMPOSE_REMOVE_ORPHANS: "1" };
+  const ignores = { COMPOSE_IGNORE_ORPHANS: "true" };
+  t.equal((await run(removes)).changes, "apply api db web for old");
+  t.match((await run(removes, "down")).changes, /remove .*old/);
+  t.notMatch((await run(ignores, "down")).notes, /not in the file/);
+  await t.rejects(run({ ...removes, ...ignores }), { code: "usage", message: /both true/ });
+});
+
+t.test("up refuses an external volume only if it is known to be missing", async (t) => {
+  const withTypo = (unanswered: readonly object[] = []) => {
+    const notes: string[] = [];
+    const fake = cluster({ note: (text) => notes.push(text) });
+    fake.answers["listVolumes"] = () => ({ volumes: [volume("their")], unanswered });
+    fake.answers["getVolume"] = () => Promise.reject(new ApiError("not_found", "Not found."));
+    return { ...fake, notes, deploy: () => up(fake.session, { detach: true }, ["db"]) };
+  };
+  const missing = withTypo();
+  const message = /external volume "theirs" was not found on any node. Did you mean "their"/;
+  await t.rejects(missing.deploy(), { code: "conflict", message });
+  t.strictSame(missing.done, [], "nothing is submitted");
+
+  const unknown = withTypo([{ node: "n2" }]);
+  await unknown.deploy();
+  t.match(unknown.notes.join(""), /warning: .*"theirs".*no response from n2/);
+
+  const foreign = withTypo();
+  foreign.answers["getVolume"] = () => Promise.reject(new ApiError("forbidden", "Not yours."));
+  await foreign.deploy();
+  t.strictSame(foreign.done, ["apply db"], "the cluster judges a volume that the token cannot see");
+
+  const mounted = withTypo();
+  const mounts = [{ kind: "volume", source: "theirs", target: "/b", readOnly: false } as const];
+  const spec = serviceSpec({ template: { ...serviceSpec().template, mounts } });
+  mounted.answers["listServices"] = () => [serviceView({ name: "db", spec })];
+  await mounted.deploy();
+  t.strictSame(mounted.done, ["apply db"], "a deployed service can still be updated");
 });
 
 t.test("up recognizes a Kubernetes manifest", async (t) => {

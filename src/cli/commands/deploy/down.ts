@@ -5,6 +5,7 @@ import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
+import { groupInStopOrder } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
@@ -16,6 +17,7 @@ import {
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { checkProjectCluster } from "../../project/project.ts";
 import { selectServices } from "../../project/select-services.ts";
+import { removesOrphans } from "../../project/variables.ts";
 import { type StoppedScope, warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
@@ -155,8 +157,9 @@ async function findFileTargets(
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
   const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === oneOffOrigin(spec)));
-  const orphans = [...oneOffs, ...(options.removeOrphans ? findOrphans(all, files) : [])];
-  if (names.length === 0 && !options.removeOrphans) {
+  const removeOrphans = removesOrphans(options, files.environment);
+  const orphans = [...oneOffs, ...(removeOrphans ? findOrphans(all, files) : [])];
+  if (names.length === 0 && !removeOrphans) {
     const others = all
       .filter(({ spec }) => !spec.isStopped && isManifestService(spec))
       .map(({ namespace, name }) => `${namespace}/${name}`);
@@ -230,19 +233,4 @@ function omitDeletedVolumes(
       (on) => !unnamed.some(({ node }) => node === on),
     ),
   };
-}
-
-/** Groups services in stop order: dependents before their dependencies. */
-function groupInStopOrder(services: readonly ServiceSpec[]): readonly (readonly ServiceSpec[])[] {
-  const groups: (readonly ServiceSpec[])[] = [];
-  let left = services;
-  while (left.length > 0) {
-    const needed = new Set(left.flatMap(({ dependsOn = [] }) => dependsOn.map((on) => on.service)));
-    const leaves = left.filter(({ name }) => !needed.has(name));
-    // The parser rejects cycles. If there were one, its services would stop together.
-    const group = leaves.length === 0 ? left : leaves;
-    groups.push(group);
-    left = left.filter((service) => !group.includes(service));
-  }
-  return groups;
 }

@@ -7,6 +7,7 @@ import { describeChanges } from "../../output/format-changes.ts";
 import { formatKeyHolderNotice } from "../../output/key-holder-notice.ts";
 import { formatStrandedData } from "../../output/stranded-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
+import { dependsOn, groupInStopOrder, withDependencies } from "../../project/dependencies.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
@@ -87,15 +88,29 @@ export async function controlServices(
   names: readonly string[],
   { detach, ...flags }: QueueFlags & YesFlag & { readonly detach?: boolean },
 ): Promise<void> {
-  const found =
+  const named =
     names.length === 0
       ? await selectControllableServices(session, action)
       : await resolveServices(session, names, action);
+  // A start would wait in vain for a stopped dependency, so it starts those too.
+  const related = action === "start" ? await withDeployedDependencies(session, named) : named;
+  const found = related.filter((service) => named.includes(service) || service.spec.isStopped);
   if (action === "stop" && names.length === 0)
     await confirmDestructive(session, flags, "stops", () => found.map(describeAffectedService));
-  const waits: (() => Promise<unknown>)[] = [];
-  await forEachAllowingQueued(found, async (service) => {
+  const groups = groupInStopOrder(related);
+  const ordered = (action === "stop" ? groups : groups.toReversed())
+    .flat()
+    .filter((service) => found.includes(service));
+  const waits = new Map<ServiceView, () => Promise<unknown>>();
+  const awaitSubmitted = async () => {
+    if (!detach) for (const wait of waits.values()) await wait();
+    waits.clear();
+  };
+  await forEachAllowingQueued(ordered, async (service) => {
     const { namespace, name } = service;
+    // The scheduler orders starts, but not stops. A service must outlast those that use it.
+    if (action === "stop" && waits.keys().some((other) => dependsOn(other, service)))
+      await awaitSubmitted();
     if (action !== "stop") noteNoReplicas(session, service);
     if (action !== "stop") noteSyncedFiles(session, service);
     if (action === "start" && (await hasExited(session, service)))
@@ -110,17 +125,28 @@ export async function controlServices(
     if (action === "start" && service.spec.isStopped) await warnOfStorage(session, service);
     // A start succeeds once the service runs, regardless of how its last rollout ended.
     const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
-    waits.push(() =>
+    waits.set(service, () =>
       action === "stop"
         ? waitUntilStopped(session, { namespace, service: name })
         : followRollout(session, new Set([name]), options),
     );
   });
-  if (!detach) for (const wait of waits) await wait();
+  await awaitSubmitted();
   if (action !== "stop") return;
   const { areAllReachable } = await warnOfUnreachableNodes(session, found);
   if (detach || !areAllReachable) return;
   for (const { namespace, name } of found) session.note(`stopped ${namespace}/${name}\n`);
+}
+
+async function withDeployedDependencies(
+  { client, signal }: Session,
+  named: readonly ServiceView[],
+): Promise<readonly ServiceView[]> {
+  const dependents = named.filter(({ spec }) => spec.dependsOn !== undefined);
+  const deployed: ServiceView[] = [];
+  for (const namespace of new Set(dependents.map((each) => each.namespace)))
+    deployed.push(...(await client.call("listServices", { query: { namespace }, signal })));
+  return withDependencies(deployed, named);
 }
 
 /**

@@ -3,6 +3,7 @@
 import type { Change, ServiceView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { oneOffOrigin } from "../../../model/spec/index.ts";
+import { withDependencies } from "../../project/dependencies.ts";
 import { listProjectServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -81,17 +82,11 @@ async function collectDependencies(
   services: readonly ServiceView[],
 ): Promise<readonly Change[]> {
   const all = await client.call("listServices", { query: { namespace }, signal });
-  const needed = new Map(services.map((each) => [each.name, each]));
-  const changes: Change[] = [];
-  for (const { spec } of needed.values()) {
-    for (const { service: name } of spec.dependsOn ?? []) {
-      const other = all.find((each) => each.name === name);
-      if (other === undefined || other.spec.isStopped || needed.has(name)) continue;
-      needed.set(name, other);
-      changes.push({ namespace, name, action: "none", details: [] });
-    }
-  }
-  return changes;
+  const active = all.filter(({ spec }) => !spec.isStopped);
+  const dependencies = withDependencies(active, services).filter(
+    (each) => !services.includes(each),
+  );
+  return dependencies.map(({ name }) => ({ namespace, name, action: "none", details: [] }));
 }
 
 /** Rewrites `deployment web` as `deployment/web`. `job` and `service` may be service names. */

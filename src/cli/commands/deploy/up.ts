@@ -4,6 +4,7 @@ import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
+import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
@@ -13,8 +14,9 @@ import {
 } from "../../project/manifest-files.ts";
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
-import { selectServices, withDependencies } from "../../project/select-services.ts";
+import { selectServices } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
+import { removesOrphans } from "../../project/variables.ts";
 import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
@@ -56,10 +58,13 @@ export async function up(
       ...files,
       names,
     });
-  const manifest = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
-  const { namespace } = manifest;
-  const named = selectServices(manifest, names);
-  const chosen = options.deps === false ? named : withDependencies(manifest, named);
+  const declared = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
+  const { namespace } = declared;
+  const named = selectServices(declared, names);
+  const skipsDependencies = options.deps === false && names.length > 0;
+  const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
+  const manifest = skipsDependencies ? await skipDependencies(session, declared, named) : declared;
+  const removeOrphans = removesOrphans(options, files.environment);
   const { needsConfirmation, otherFolder, remember } = await announceDeployTarget(
     session,
     files,
@@ -77,7 +82,7 @@ export async function up(
     only: names.length === 0 ? undefined : chosen,
     queue: options.queue,
     recreate: options.forceRecreate ? named.map(({ name }) => name) : [],
-    removeOrphans: options.removeOrphans,
+    removeOrphans,
     takeOver: options.takeOver,
     shareStorage: options.shareStorage,
     inPlace: options.inPlace,
@@ -100,7 +105,7 @@ export async function up(
   }
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
-  if (!options.removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
+  if (!removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
   for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   await warnOfSharedFolders(session, files, submitted);
@@ -118,6 +123,7 @@ export async function up(
   const awaited = new Set(chosen.map(({ name }) => name));
   await awaitAndReport(session, {
     namespaces: [namespace],
+    services: awaited,
     warnings: applied.notices,
     sinceMs: preparedAtMs,
     result: applied,
@@ -125,6 +131,21 @@ export async function up(
     follow: (limited) =>
       followRollout(limited, awaited, { namespace, isUpdate: true, changes: applied.changes }),
   });
+}
+
+/** Returns a manifest in which the named services start without waiting for any other. */
+async function skipDependencies(
+  { client, signal, note }: Session,
+  manifest: Manifest,
+  named: readonly ServiceSpec[],
+): Promise<Manifest> {
+  const query = { namespace: manifest.namespace };
+  const deployed = await client.call("listServices", { query, signal });
+  const changed = withoutUnmetDependencies(named, deployed, note);
+  const services = manifest.services.map(
+    (spec) => changed.find(({ name }) => name === spec.name) ?? spec,
+  );
+  return { ...manifest, services };
 }
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */

@@ -7,6 +7,7 @@ import {
   requireTerminal,
   runExecSession,
 } from "../../exec/exec-session.ts";
+import type { VariableFlags } from "../../project/variables.ts";
 import { parseEnvFlags } from "../../session/env-flags.ts";
 import { resolveTaskTarget, selectTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
@@ -16,7 +17,7 @@ export async function exec(
   session: Session,
   name: string,
   command: readonly string[],
-  options: {
+  options: VariableFlags & {
     readonly interactive?: boolean;
     readonly tty?: boolean;
     readonly terminal?: boolean;
@@ -29,7 +30,7 @@ export async function exec(
   const { terminal = true, interactive = false, workdir, user } = options;
   const isAtTerminal = [0, 1, 2].every(isatty);
   const stdin = interactive || !terminal || (isAtTerminal && options.tty === undefined);
-  const environment = parseEnvFlags(options.env ?? [], session);
+  const environment = await resolveEnvFlags(session, options.env ?? [], options);
   if (terminal && options.tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);
   await passExitCode(session, async () => {
@@ -53,6 +54,15 @@ export async function exec(
       { terminal: process, tty, signal: session.signal },
     );
   });
+}
+
+/** `-e NAME` takes the project's variable. The env files are read only if the shell lacks one. */
+async function resolveEnvFlags(session: Session, pairs: readonly string[], flags: VariableFlags) {
+  const hasValue = (pair: string) => pair.includes("=") || session.environment[pair] !== undefined;
+  if (pairs.every(hasValue)) return parseEnvFlags(pairs, session);
+  const { loadProjectVariables } = await import("../../project/variables.ts");
+  const { values } = await loadProjectVariables(session, flags);
+  return parseEnvFlags(pairs, { environment: values, note: session.note });
 }
 
 /** The process runtime has no TTYs. That is an error only if the user requested one. */

@@ -5,6 +5,7 @@ import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
 import type { ServiceView } from "../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { checkExternalVolumes } from "../../../features/services/io/deploy/check-external-volumes.ts";
 import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import {
   buildOneOffSpec,
@@ -21,13 +22,14 @@ import { checkOutdated } from "../../deploy/outdated-dependencies.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { requireTerminal } from "../../exec/exec-session.ts";
 import { launchOneOff } from "../../exec/launch.ts";
+import { withDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
-import { selectServices, withDependencies } from "../../project/select-services.ts";
+import { selectServices } from "../../project/select-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
@@ -67,12 +69,12 @@ export async function once(
   const problem = options.name === undefined ? undefined : validateServiceName(options.name);
   if (problem !== undefined) throw new CliError("usage", `--name ${problem}. Choose another name.`);
   const streams = resolveStreams(options);
+  const { files, manifest } = await readProject(session, text, options);
   const changes = parseOverrides(
-    session,
+    { ...session, environment: files.environment },
     command[0] === "--" ? command.slice(1) : command,
     options,
   );
-  const { files, manifest } = await readProject(session, text, options);
   const { namespace } = manifest;
   const [target] = selectServices(manifest, [text]);
   if (target === undefined)
@@ -142,6 +144,7 @@ async function prepareSpecs(
   const only = [target, ...needs.missing];
   const settings = { isDryRun: false, only, keepsValuesInUse: true, build, registryAuth, files };
   const specs = await prepareServices(session, { ...manifest, services }, settings);
+  await checkExternalVolumes(session, specs);
   const service = specs.find((each) => each.name === target.name) ?? target;
   return { service, others: specs.filter((each) => each !== service) };
 }
@@ -177,7 +180,8 @@ function resolveDependencies(
   dependent: ServiceSpec | undefined,
   deployed: readonly ServiceView[],
 ) {
-  const needed = dependent === undefined ? [] : withDependencies(manifest, [dependent]).slice(1);
+  const needed =
+    dependent === undefined ? [] : withDependencies(manifest.services, [dependent]).slice(1);
   const isNeeded = (name: string) => needed.some((each) => each.name === name);
   // Also wait for a migration that only a dependency waits for, since that may already run.
   const completions = needed
@@ -286,7 +290,7 @@ function resolveStreams({ detach, terminal = true, stdin = true, tty }: OnceOpti
 
 /** Returns the template fields that the command line overrides. */
 function parseOverrides(
-  session: Session,
+  project: Pick<Session, "environment" | "note">,
   command: readonly string[],
   { env = [], workdir, user, entrypoint }: OnceOptions,
 ): Partial<TaskTemplate> {
@@ -298,7 +302,7 @@ function parseOverrides(
     );
   }
   return {
-    environment: parseEnvFlags(env, session),
+    environment: parseEnvFlags(env, project),
     // The file's command was written for the file's entrypoint.
     ...((command.length > 0 || program !== undefined) && { command: [...command] }),
     ...(program !== undefined && { entrypoint: [...program] }),

@@ -2,25 +2,30 @@
 
 import { isUtf8 } from "node:buffer";
 import { basename, dirname } from "node:path";
+import {
+  isSwitchOn,
+  readList,
+  reportIgnoredSettings,
+} from "../../../../compose/load/compose-settings.ts";
 import { formatProblem } from "../../../../compose/load/diagnostics.ts";
-import { readDotEnvFiles } from "../../../../compose/load/dot-env.ts";
 import { defaultFiles, defaultOverrides } from "../../../../compose/load/file-kinds.ts";
+import { resolveProjectVariables } from "../../../../compose/load/project-variables.ts";
 import type { ReadFile } from "../../../../compose/load/referenced-file.ts";
 import { maxFileLength } from "../../../../compose/load/yaml-tree.ts";
 import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import type { ManifestProblem } from "../../../../model/spec/index.ts";
 import { RenderError } from "../rendered.ts";
-import { joinPath } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 
 export async function loadCompose(context: RenderContext) {
   const { checkout, decryptor, settings, warn } = context;
-  const environment = await readVariables(context);
-  const names = selectFiles(context, environment["COMPOSE_FILE"]);
-  const texts = [];
-  for (const name of names)
-    texts.push({ name, text: decode(name, await decryptor.read(name, context)) });
+  const variables = await readVariables(context);
+  const environment = variables.values;
+  const names = variables.files ?? findDefaultFiles(context);
+  const texts = await readFiles(context, names);
+  for (const notice of reportIgnoredSettings({ ...variables, files: texts })) warn(notice);
+  warnOfOverriddenSettings(context, environment);
   const encrypted = new Set<string>();
   const files = {
     files: texts,
@@ -30,7 +35,7 @@ export async function loadCompose(context: RenderContext) {
     projectPath: checkout.resolve(dirname(names[0] ?? ".")),
     profiles: settings.profiles?.length
       ? settings.profiles
-      : (environment["COMPOSE_PROFILES"]?.match(/[^,\s]+/g) ?? []),
+      : readList(environment, "COMPOSE_PROFILES"),
     readFile: createReader(context, encrypted),
     listFiles: (path) =>
       !path.startsWith("/") && checkout.kindOf(path) === "directory"
@@ -49,30 +54,50 @@ export async function loadCompose(context: RenderContext) {
   return { manifest: parsed.manifest, files };
 }
 
-/** The source's variables over those of `.env`. The daemon's environment has no part in them. */
-async function readVariables(context: RenderContext): Promise<Readonly<Record<string, string>>> {
-  const { checkout, decryptor, directory, files, settings } = context;
+/** The source's variables over those of the env files. The daemon's environment has no part. */
+async function readVariables(context: RenderContext) {
+  const { checkout, directory, files, settings } = context;
   const given = { PWD: ".", ...settings.variables };
-  const name = checkout.findFile(files[0] ? dirname(files[0]) : directory, [".env"]);
-  if (name === undefined) return given;
-  const read = readDotEnvFiles(
-    [{ name, text: decode(name, await decryptor.read(name, context)) }],
+  const resolved = await resolveProjectVariables({
     given,
-  );
-  if (read.kind === "invalid") throw invalid(read.problems);
-  for (const notice of read.notices) context.warn(formatProblem(notice));
-  return { ...read.values, ...given };
+    directory,
+    files: files.length > 0 ? files : undefined,
+    readFiles: (paths) => readFiles(context, paths),
+    readDotEnv: (parent) => {
+      const name = checkout.findFile(parent, [".env"]);
+      return readFiles(context, name === undefined ? [] : [name]);
+    },
+  });
+  if (resolved.kind === "invalid") throw invalid(resolved.problems);
+  for (const notice of resolved.notices) context.warn(formatProblem(notice));
+  return { ...resolved, given };
 }
 
-function selectFiles(
-  { checkout, directory, files }: RenderContext,
-  composeFile: string | undefined,
-): readonly string[] {
-  if (files.length > 0) return files;
-  return (
-    composeFile?.match(/[^:]+/g)?.map((name) => joinPath(directory, name)) ??
-    [defaultFiles, defaultOverrides].flatMap((names) => checkout.findFile(directory, names) ?? [])
+/** Reports the variables that work for commands, but that a source's own settings replace. */
+function warnOfOverriddenSettings(
+  { settings, warn }: RenderContext,
+  variables: Readonly<Record<string, string>>,
+): void {
+  const projectName = variables["COMPOSE_PROJECT_NAME"];
+  if (projectName && projectName !== settings.namespace)
+    warn(`COMPOSE_PROJECT_NAME has no effect: the source deploys to ${settings.namespace}`);
+  for (const name of ["COMPOSE_REMOVE_ORPHANS", "COMPOSE_IGNORE_ORPHANS"] as const) {
+    if (isSwitchOn(variables, name))
+      warn(`${name} has no effect: the source's settings decide what is pruned`);
+  }
+}
+
+function findDefaultFiles({ checkout, directory }: RenderContext): readonly string[] {
+  return [defaultFiles, defaultOverrides].flatMap(
+    (names) => checkout.findFile(directory, names) ?? [],
   );
+}
+
+async function readFiles(context: RenderContext, names: readonly string[]) {
+  return await Array.fromAsync(names, async (name) => ({
+    name,
+    text: decode(name, await context.decryptor.read(name, context)),
+  }));
 }
 
 /** Adds the files that it cannot read yet to `encrypted`. */
