@@ -1,4 +1,5 @@
 import { abortOnDispose, Cell } from "../lib/index.ts";
+import { privateRangeKeyword } from "../model/state/network/address-range.ts";
 import { startAcks } from "../node/acks/start-acks.ts";
 import { chooseAddressRange } from "../node/choose-address-range.ts";
 import { startClusterVersionLoop } from "../node/consensus/cluster-version-loop.ts";
@@ -64,7 +65,9 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const trust = startTrust(member);
   resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
   // An upgrade continues without a free range. The proxy then reports the conflict.
-  const chooseRange = () => chooseAddressRange(settings).catch(() => settings.addressRange);
+  const fixedRange =
+    settings.addressRange === privateRangeKeyword ? undefined : settings.addressRange;
+  const chooseRange = () => chooseAddressRange(settings).catch(() => fixedRange);
   resources.use(startClusterVersionLoop({ ...member, isLeader, chooseRange }));
 
   const settlingSinceMs = clock.monotonic();

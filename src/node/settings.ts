@@ -9,7 +9,7 @@ import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
 import { readPort } from "../model/spec/scalars.ts";
-import { validateAddressRange, voterCounts } from "../model/state/index.ts";
+import { privateRangeKeyword, validateAddressRange, voterCounts } from "../model/state/index.ts";
 import { discoveryBackends } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
 import { outboundSchema } from "./outbound-settings.ts";
@@ -287,8 +287,13 @@ function isResolver(text: string): boolean {
 
 function rangeSetting(addressRange: string | undefined): Pick<Settings, "addressRange"> {
   if (addressRange === undefined) return {};
+  if (addressRange === privateRangeKeyword) return { addressRange };
   const problem = validateAddressRange(addressRange);
-  if (problem !== undefined) throw new SettingsError("usage", `--address-range: ${problem}`);
+  if (problem !== undefined)
+    throw new SettingsError(
+      "usage",
+      `--address-range: ${problem}, or write ${privateRangeKeyword}`,
+    );
   return { addressRange };
 }
 

@@ -1,5 +1,6 @@
 import t from "tap";
-import { chooseAddressRange } from "../../src/node/choose-address-range.ts";
+import { chooseAddressRange, selectAddressRange } from "../../src/node/choose-address-range.ts";
+import { findNetworkHints } from "../../src/node/host-networks.ts";
 import { parseRouteTables } from "../../src/proxy/discovery/host-routes.ts";
 
 const usual = `default via 10.0.0.254 dev eth0
@@ -9,10 +10,13 @@ blackhole 198.18.0.0/15
 local 198.18.0.0/15 dev lo table local scope host
 `;
 
+function host(route: string, texts: Partial<Parameters<typeof findNetworkHints>[0]> = {}) {
+  const hints = findNetworkHints({ resolvers: "", dockerSettings: "", sockets: "", ...texts });
+  return { routes: parseRouteTables(usual + route), hints };
+}
+
 const choose = (route: string, addressRange?: string) =>
-  chooseAddressRange({ names: "nftables", addressRange }, async () =>
-    parseRouteTables(usual + route),
-  );
+  chooseAddressRange({ names: "nftables", addressRange }, async () => host(route));
 
 t.test("chooseAddressRange avoids the networks of every routing table", async (t) => {
   t.equal(await choose(""), undefined);
@@ -29,3 +33,29 @@ t.test(
     await t.rejects(choose("", "10.0.0.0/16"), /10\.0\.0\.0\/16 overlaps 10\.0\.0\.0\/24 on eth0/);
   },
 );
+
+t.test("a private range avoids the routes of every host, and Docker's default pools", async (t) => {
+  t.equal(await choose("", "private"), "10.56.0.0/15");
+  const hosts = [
+    host("10.57.3.0/24 dev wg0 table 52"),
+    host("10.58.0.0/16 via 10.0.0.254 dev eth0"),
+  ];
+  t.equal(selectAddressRange("private", hosts), "10.60.0.0/15");
+  const routesAllOfTen = "10.0.0.0/8 via 10.0.0.254 dev eth0\n";
+  t.equal(await choose(routesAllOfTen, "private"), "172.16.0.0/16");
+  await t.rejects(
+    choose(`${routesAllOfTen}172.16.0.0/12 dev tun0`, "private"),
+    /overlap every range.*Set --address-range/,
+  );
+});
+
+t.test("a private range avoids networks that have no route of their own", async (t) => {
+  const select = (texts: Parameters<typeof host>[1]) =>
+    selectAddressRange("private", [host("", texts)]);
+  t.equal(select({ resolvers: "nameserver ::1\nnameserver 10.56.0.2\n" }), "10.58.0.0/15");
+  const sshFromVpn = "   3: 0100000A:0016 0900390A:D431 01 00000000:00000000";
+  t.equal(select({ sockets: sshFromVpn }), "10.58.0.0/15", "a client at 10.57.0.9");
+  const pools = { "default-address-pools": [{ base: "10.0.0.0/8", size: 24 }] };
+  t.equal(select({ dockerSettings: JSON.stringify(pools) }), "172.16.0.0/16");
+  t.equal(select({ dockerSettings: "{ broken" }), "10.56.0.0/15");
+});

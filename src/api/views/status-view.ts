@@ -79,6 +79,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
     ...portAddresses(facts),
     ...publicAddress(facts),
     ...oldProxiesField(facts),
+    ...(state.addresses && { addressRange: state.addresses.range }),
     unsettled: unsettledServices(facts, audience),
     certificateExpiresAt:
       facts.certificateExpiresAtMs === undefined

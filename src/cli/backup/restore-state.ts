@@ -17,6 +17,7 @@ import { prepareStoredValueRestore } from "../../features/cluster-backup/io/stat
 import { restoreStorageRecords } from "../../features/cluster-backup/io/state/restore-storage.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { serviceKeyOf } from "../../model/state/cluster-state.ts";
+import { isPrivateRange } from "../../model/state/network/address-range.ts";
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { describeChanges } from "../output/format-changes.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -43,6 +44,7 @@ export async function prepareRestore(
   const objects = await prepareObjectRestore(session, content, seed);
   const quotas = await findMissingQuotas(session, content);
   const owners = await prepareOwnerRestore(session, content);
+  await warnOfLostPrivateRange(session, content);
   // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   const store = async (options?: { readonly loadsData: boolean }) => {
@@ -76,6 +78,19 @@ export async function prepareRestore(
     return changes.filter((change) => !isOldJob(change));
   };
   return { store };
+}
+
+/** The range belongs to a cluster from its creation, so a restore cannot bring it back. */
+export async function warnOfLostPrivateRange(
+  { client, note, signal }: Session,
+  { privateRange }: Pick<BackupContent, "privateRange">,
+): Promise<void> {
+  if (privateRange === undefined) return;
+  const { addressRange } = await client.call("status", { signal });
+  if (addressRange === undefined || isPrivateRange(addressRange)) return;
+  note(
+    `warning: the services had private addresses in ${privateRange}, but this cluster's range is ${addressRange}. Applications that trust only private addresses will refuse their neighbours. If you have such, restore into a cluster that was created with --address-range private\n`,
+  );
 }
 
 /**

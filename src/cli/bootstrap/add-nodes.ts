@@ -7,6 +7,7 @@ import type { StatusView } from "../../api/contract/index.ts";
 import { assert, CodedError, codeOf, messageOf, pluralize } from "../../lib/index.ts";
 import { formatAddress } from "../../node/settings.ts";
 import type { RunningPackage } from "../install/install.ts";
+import { proposePrivateRange } from "../install/propose-range.ts";
 import type { DaemonVariables } from "../install/variables.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm } from "../session/confirm.ts";
@@ -41,7 +42,8 @@ export async function addNodes(
 ): Promise<void> {
   const request = parseRequest(urls, flags, options);
   await using shells = new AsyncDisposableStack();
-  const plan = await planNodes(session, request, root, shells);
+  const checked = await planNodes(session, request, root, shells);
+  const plan = await withProposedRange(session, checked);
   const view = viewPlan(plan);
   if (flags.dryRun) return show(session, view, () => formatPlan(plan));
   session.note(formatPlan(plan));
@@ -60,6 +62,16 @@ export async function addNodes(
     );
   });
   printOutcome(session, plan, status);
+}
+
+async function withProposedRange(session: Session, plan: Plan): Promise<Plan> {
+  const { flags, settings } = plan.request;
+  const isOpen =
+    plan.clusterId === undefined && settings.addressRange === undefined && settings.names !== "off";
+  if (!isOpen || flags.yes || flags.dryRun) return plan;
+  const networks = plan.hosts.map((host) => host.networks);
+  const accepted = await proposePrivateRange(session, networks);
+  return accepted === undefined ? plan : { ...plan, addressRange: accepted };
 }
 
 async function applyPlan(
@@ -99,7 +111,7 @@ async function applyPlan(
   return await waitUntilReady(session, client, hosts);
 }
 
-function variablesFor({ request, addresses }: Plan, host: Host): DaemonVariables {
+function variablesFor({ request, addresses, addressRange }: Plan, host: Host): DaemonVariables {
   const { port } = request.settings.listen;
   const tested = addresses.get(host);
   // A daemon finds its only address by itself, and then follows it when it changes.
@@ -110,6 +122,7 @@ function variablesFor({ request, addresses }: Plan, host: Host): DaemonVariables
   const advertise = host.advertise ?? (isOnlyAddress ? undefined : tested);
   return {
     ...request.variables,
+    ...(addressRange !== undefined && { SKEIN_ADDRESS_RANGE: addressRange }),
     SKEIN_NAME: host.name,
     ...(advertise !== undefined && { SKEIN_ADVERTISE: advertise }),
   };

@@ -2,8 +2,10 @@
 
 import { isIP } from "node:net";
 import { shellQuote } from "../../lib/index.ts";
+import { findNetworkHints, type HostNetworks, hintFiles } from "../../node/host-networks.ts";
 import { isEngineInterface } from "../../node/identity/advertise-address.ts";
 import { defaultNodeName, type Settings } from "../../node/settings.ts";
+import { parseKernelRoutes, parseRouteTables } from "../../proxy/discovery/host-routes.ts";
 import { installPaths } from "../install/paths.ts";
 import { enginePackage, type Requirement, requirements } from "./requirements.ts";
 import type { SshShell } from "./ssh-shell.ts";
@@ -17,6 +19,7 @@ export type HostFacts = {
   /** Node's name of the architecture. Undefined if Skein does not run on the platform. */
   readonly arch: string | undefined;
   readonly addresses: readonly string[];
+  readonly networks: HostNetworks;
   readonly listeningPorts: readonly number[];
   readonly hasSystemd: boolean;
   readonly hasApt: boolean;
@@ -55,15 +58,21 @@ const inspectScript = String.raw`
 if [ -e ${lockFile} ]; then ${lockScript}; fi
 set +e
 has() { command -v "$1" >/dev/null; }
+prefix() { key=$1; shift; cat "$@" 2>/dev/null | awk -v key="$key" '{ print key, $0 }'; }
 setting() { sed -n "s/^$1=//p" ${installPaths.settings} | tr -d '"' | grep .; }
 echo "system $(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/net)"
 echo "name $(setting SKEIN_NAME || uname -n)"
 echo "platform $(uname -sm)"
 if has ip; then
   ip -o address show up scope global | awk '!/temporary|deprecated/ { print "address", $4, $2 }'
+  ip -4 -oneline route show table all | prefix route
 else
   printf 'address %s\n' $(hostname -I)
+  prefix kernel-route /proc/net/route
 fi
+prefix resolver ${hintFiles.resolvers.join(" ")}
+prefix docker ${hintFiles.dockerSettings.join(" ")}
+prefix socket ${hintFiles.sockets.join(" ")}
 cat /proc/net/tcp /proc/net/tcp6 | awk '$4 == "0A" { sub(/.*:/, "", $2); print "port", $2 }'
 [ -d /run/systemd/system ] && echo "has systemd"
 has apt-get && echo "has apt"
@@ -90,6 +99,7 @@ export async function inspectHost(shell: Host["shell"], settings: Settings): Pro
   const all = (key: string) =>
     lines.filter((line) => line.startsWith(`${key} `)).map((line) => line.slice(key.length + 1));
   const first = (key: string) => all(key).at(0);
+  const text = (key: string) => all(key).join("\n");
   const has = (what: string) => all("has").includes(what);
   const platform = first("platform") ?? "";
   const needsEngine = settings.runtime !== "process";
@@ -100,6 +110,14 @@ export async function inspectHost(shell: Host["shell"], settings: Settings): Pro
     platform,
     arch: architectures[platform],
     addresses: all("address").flatMap(parseAddressLine),
+    networks: {
+      routes: [...parseRouteTables(text("route")), ...parseKernelRoutes(text("kernel-route"))],
+      hints: findNetworkHints({
+        resolvers: text("resolver"),
+        dockerSettings: text("docker"),
+        sockets: text("socket"),
+      }),
+    },
     listeningPorts: all("port").map((hex) => Number.parseInt(hex, 16)),
     hasSystemd: has("systemd"),
     hasApt: has("apt"),

@@ -8,6 +8,7 @@ import { formatTable } from "../output/table.ts";
 import { CliError } from "../session/cli-error.ts";
 import { connect } from "../session/connection.ts";
 import type { Session } from "../session/session.ts";
+import { checkAddressRange, planAddressRange } from "./address-range.ts";
 import { listInstallablePackages } from "./change-host.ts";
 import { checkHost, checkNames, refuseRepeatedHosts } from "./check-hosts.ts";
 import { checkNetwork } from "./check-network.ts";
@@ -42,6 +43,8 @@ export type Plan = {
   /** Undefined until one of its daemons runs. */
   readonly cluster: Cluster | undefined;
   readonly addresses: ReadonlyMap<Host, string>;
+  /** The service address range of a new cluster, unless it is the default. */
+  readonly addressRange: string | undefined;
   readonly nodeBinaries: ReadonlyMap<string, Buffer>;
 };
 
@@ -75,6 +78,11 @@ export async function planNodes(
   if (cluster !== undefined) checkCluster(cluster, { destination, hosts, root }, findings);
   for (const host of hosts) checkHost(host, request, findings);
   checkNames(hosts, cluster?.nodes ?? [], findings);
+  const clusterRange = cluster?.status.addressRange;
+  if (clusterRange !== undefined && request.settings.names !== "off")
+    checkAddressRange(hosts, clusterRange, findings);
+  const addressRange =
+    clusterId === undefined ? planAddressRange(hosts, request.settings, findings) : undefined;
 
   const { port } = request.settings.listen;
   const voters = listVoterAddresses(cluster?.nodes ?? []);
@@ -97,7 +105,7 @@ export async function planNodes(
   }
   session.signal.throwIfAborted();
   findings.report(session.note);
-  return { request, destination, hosts, clusterId, cluster, addresses, nodeBinaries };
+  return { request, destination, hosts, clusterId, cluster, addresses, addressRange, nodeBinaries };
 }
 
 /** One at a time, because ssh and sudo may ask questions. */
@@ -185,6 +193,7 @@ export function viewPlan(plan: Plan) {
   return {
     clusterId: clusterId ?? null,
     context: destination.context ?? null,
+    ...(plan.addressRange !== undefined && { addressRange: plan.addressRange }),
     hosts: hosts.map((host) => ({
       url: host.url,
       name: host.name,
@@ -217,7 +226,7 @@ export function formatPlan(plan: Plan): string {
   const size = status === undefined ? "" : ` of ${pluralize(status.nodes.total, "node")}`;
   const cluster =
     clusterId === null
-      ? "New cluster"
+      ? `New cluster${plan.addressRange === undefined ? "" : ` with service addresses in ${plan.addressRange}`}`
       : `Existing cluster ${status?.clusterName ?? clusterId}${size}`;
   const rows = hosts.map(({ url, name, address, steps }) => [
     url,

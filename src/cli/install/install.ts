@@ -16,6 +16,9 @@ import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { requestOverSocket } from "../../lib/io/socket-request.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatSeconds } from "../../lib/units.ts";
+import { privateRangeKeyword } from "../../model/state/index.ts";
+import { chooseAddressRange } from "../../node/choose-address-range.ts";
+import { readHostNetworks } from "../../node/host-networks.ts";
 import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
 import { assertNotRemoved } from "../../node/identity/removal.ts";
 import { type Paths, resolveNodePaths } from "../../node/paths.ts";
@@ -36,6 +39,7 @@ import {
   planProgramCopy,
   removeUnusedCopies,
 } from "./program-copy.ts";
+import { proposePrivateRange } from "./propose-range.ts";
 import { applySteps, formatSteps, type InstallStep, planFileWrite } from "./steps.ts";
 import {
   execProgram,
@@ -85,12 +89,14 @@ export async function install(
     SKEIN_TOKEN_FILE: "",
     ...flagsToVariables(options, flags, environment),
   };
-  const variables = parseEnvironmentFile(formatEnvironmentFile(desired));
-  const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, variables);
+  const given = parseEnvironmentFile(formatEnvironmentFile(desired));
+  const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, given);
   const paths = resolveNodePaths(settings.dataDirectory);
-  await checkPrerequisites(settings, variables);
+  await checkPrerequisites(settings, given);
   if (unit !== undefined) rejectDataDirChange(setup.variables, paths);
   await rejectUnmanagedDaemon(paths.apiSocket, signal);
+  const range = await chooseRangeOfNewCluster(session, settings, { mayAsk: !dryRun });
+  const variables: DaemonVariables = { ...given, ...(range && { SKEIN_ADDRESS_RANGE: range }) };
   const kept = {
     SKEIN_TOKEN: "",
     SKEIN_TOKEN_FILE: settings.join.length > 0 ? installPaths.joinToken : "",
@@ -146,6 +152,22 @@ export async function install(
   await removeUnusedCopies();
   if (isStartDue && settings.join.length > 0) await waitForRoutes(paths, signal);
   await printOutcome(session, settings);
+}
+
+/** Returns a private range for the cluster that this host creates, if the user asks or agrees. */
+async function chooseRangeOfNewCluster(
+  session: Session,
+  settings: Settings,
+  { mayAsk }: { readonly mayAsk: boolean },
+): Promise<string | undefined> {
+  const { join: seeds, dataDirectory, addressRange, names } = settings;
+  if (seeds.length > 0 || loadCredentials(dataDirectory) !== undefined) return undefined;
+  let range: string | undefined;
+  if (addressRange === privateRangeKeyword) range = await chooseAddressRange(settings);
+  else if (addressRange === undefined && names !== "off" && mayAsk)
+    range = await proposePrivateRange(session, [await readHostNetworks()]);
+  if (range !== undefined) session.note(`The new cluster's service address range is ${range}.\n`);
+  return range;
 }
 
 /** Says what another version means for the connections through this node's running proxy. */

@@ -14,6 +14,7 @@ import { isDispensable } from "../../model/spec/releases/dispensable.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
+import { isPrivateRange } from "../../model/state/network/address-range.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -45,10 +46,11 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
-      const { restrictedNamespaces = [], limits } = facts().state;
+      const { restrictedNamespaces = [], limits, addresses } = facts().state;
       const settings = {
         ...(restrictedNamespaces.length > 0 && { restrictedNamespaces: [...restrictedNamespaces] }),
         ...(limits && { limits }),
+        ...(addresses && isPrivateRange(addresses.range) && { privateRange: addresses.range }),
         ...owners,
         ...objects,
         ...automations,
@@ -103,6 +105,8 @@ const uncomparedFields: ReadonlySet<string> = new Set([
   ...["clusterId", "index", "takenAt", "isConfirmed", "hasObjects", "hasAutomations"],
   // A namespace is recorded again when a deploy token or a source next deploys to it.
   "restrictedNamespaces",
+  // A restore only warns if it differs.
+  "privateRange",
 ]);
 
 /** Compares the cluster's own settings, such as its limits, quotas and reserved ports. */

@@ -115,8 +115,10 @@ export {
   defaultAddressRange,
   ipv4ToNumber,
   isInRange,
+  isPrivateRange,
   numberToIpv4,
   parseCidr,
+  privateRangeKeyword,
   reservedAddresses,
   validateAddressRange,
 } from "./network/address-range.ts";

@@ -105,7 +105,7 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
   if (membership.isFounder && state.get().clusterId === "") {
     const addressRange = await chooseAddressRange(options.settings);
     if (addressRange !== options.settings.addressRange)
-      logger.info({ addressRange }, "this host uses the default address range; chose another");
+      logger.info({ addressRange }, "chose a service address range that this host does not use");
     await submitWithRetry(options, async () => ({
       kind: "bootstrap",
       clusterId: membership.credentials.clusterId,

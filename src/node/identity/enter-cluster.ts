@@ -16,6 +16,7 @@ import {
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
 import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts";
+import { readAllRoutes } from "../../proxy/discovery/io/local-range.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
 import { joinCluster } from "../../transport/io/join/join.ts";
@@ -193,6 +194,7 @@ async function join({ settings, identity, signal }: EnterOptions): Promise<Clust
     hosts: listListeningHosts(settings),
     labels: settings.labels,
     rules: maxClusterVersion,
+    routes: settings.names === "off" ? [] : await readAllRoutes(),
     signal,
   });
   return { kind: "joined", isFounder: false, credentials, clusterKey: undefined, address };

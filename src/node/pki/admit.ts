@@ -1,6 +1,7 @@
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { clusterVersionOf } from "../../model/state/index.ts";
 import type { NodeAdmission } from "../../transport/io/join/join-messages.ts";
+import { findJoinConflict } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
 import { hashSecret, verifyJoinToken } from "./tokens.ts";
 
@@ -28,6 +29,11 @@ export function createNodeAdmitter(
     const secretHash = hashSecret(secret);
     const refusal = verifyJoinToken(state.get(), { nodeId, tokenId, secretHash }, nowMs);
     if (refusal !== undefined) throw new CodedError("token_invalid", refusal);
+    const range = state.get().addresses?.range;
+    // A node that repeats its request was admitted already.
+    const isNew = !state.get().nodes.has(nodeId);
+    const conflict = isNew && range !== undefined && findJoinConflict(rest.routes ?? [], range);
+    if (conflict) throw new CodedError("invalid", conflict);
     const node = {
       id: nodeId,
       name,

@@ -5,17 +5,26 @@ import { type AddressRange, isInRange, numberToIpv4, parseCidr } from "../../mod
 /** A network that the host has a route to. */
 export type KernelRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
 
-/** Parses `/proc/net/route`, whose addresses are little-endian hexadecimal. */
+/** Parses an IPv4 address of the tables in `/proc/net`, which are little-endian hexadecimal. */
+export function parseKernelAddress(hex = ""): number {
+  return Number.parseInt(hex.match(/../g)?.reverse().join("") ?? "", 16);
+}
+
+/** Parses `/proc/net/route`. */
 export function parseKernelRoutes(text: string): readonly KernelRoute[] {
-  const parseHex = (hex = "") => Number.parseInt(hex.match(/../g)?.reverse().join("") ?? "", 16);
   return text
     .trim()
     .split("\n")
     .slice(1)
     .map((line) => {
       const { 0: device = "", 1: destination, 2: gateway, 7: mask } = line.split(/\s+/);
-      const size = 2 ** 32 - parseHex(mask);
-      return { device, first: parseHex(destination), size, isDirect: parseHex(gateway) === 0 };
+      const size = 2 ** 32 - parseKernelAddress(mask);
+      return {
+        device,
+        first: parseKernelAddress(destination),
+        size,
+        isDirect: parseKernelAddress(gateway) === 0,
+      };
     });
 }
 
@@ -85,12 +94,13 @@ const widestNetwork = 2 ** 24;
 
 /** Describes a network that the host could no longer reach if `range` became local. */
 export function findRangeConflict(
-  routes: readonly KernelRoute[],
+  routes: readonly Omit<KernelRoute, "isDirect">[],
   range: AddressRange,
 ): string | undefined {
-  const conflict = routes.find(
-    ({ first, size }) =>
-      size <= widestNetwork && first < range.first + range.size && range.first < first + size,
-  );
+  const conflict = routes.find((route) => route.size <= widestNetwork && overlaps(route, range));
   return conflict && `${formatCidr(conflict)} on ${conflict.device}`;
+}
+
+export function overlaps(one: AddressRange, other: AddressRange): boolean {
+  return one.first < other.first + other.size && other.first < one.first + one.size;
 }

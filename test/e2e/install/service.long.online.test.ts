@@ -236,6 +236,25 @@ t.test(
   },
 );
 
+t.test(
+  "install chooses a private range on request, or on a terminal",
+  { ...options },
+  async (t) => {
+    const a = await useHosts(t)("a");
+    const startAgain = "skein uninstall --purge --yes";
+    await a.must("npm install -g /home/ann/skein.tgz; ip route add 10.56.1.0/24 dev docker0");
+    await a.must("skein install --address-range private");
+    t.match(await a.must("skein status"), /^range +10\.58\.0\.0\/15$/m);
+
+    await a.must(`${startAgain}; npm install -g /home/ann/skein.tgz`);
+    t.match(await a.must(withReply("y", "skein install")), "Use 10.58.0.0/15? [Y/n]");
+    t.match(await a.must("skein status"), /^range +10\.58\.0\.0\/15$/m);
+
+    await a.must(`${startAgain}; npm install -g /home/ann/skein.tgz; skein install`);
+    t.notMatch(await a.must("skein status"), /^range/m, "a script gets the default");
+  },
+);
+
 t.test("install takes over a hand-configured host while it runs", { ...options }, async (t) => {
   const a = await useHosts(t)("a");
   await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");

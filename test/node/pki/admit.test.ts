@@ -3,10 +3,11 @@ import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
 import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
+import { parseRouteTables } from "../../../src/proxy/discovery/host-routes.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 
-t.test("an older node can join only until the cluster version is raised", async (t) => {
+t.test("a node joins only if its version and its routes suit the cluster", async (t) => {
   const clock = new VirtualClock();
   const token = {
     ...({ id: "t1", role: "node", secretHash: hashSecret("s") } as const),
@@ -22,7 +23,7 @@ t.test("an older node can join only until the cluster version is raised", async 
     },
     now: () => clock.now(),
   });
-  const join = (name: string, clusterVersion?: number) =>
+  const join = (name: string, clusterVersion?: number, routes = "") =>
     admit(
       {
         nodeId: nodeId(name),
@@ -32,6 +33,7 @@ t.test("an older node can join only until the cluster version is raised", async 
         tokenId: "t1",
         secret: "s",
         rules: clusterVersion,
+        routes: parseRouteTables(routes),
       },
       { signal: new AbortController().signal },
     );
@@ -39,4 +41,11 @@ t.test("an older node can join only until the cluster version is raised", async 
   state.set(applyAll([{ kind: "raise_rules", rules: 2 }], state.get()));
   await t.rejects(join("n3"), { message: /older than the cluster's.*Install the version/ });
   t.equal((await join("n4", 2)).length, 3);
+
+  const raise = { kind: "raise_rules", rules: 6, addressRange: "10.56.0.0/15" } as const;
+  state.set(applyAll([raise], state.get()));
+  await t.rejects(join("n5", 6, "10.57.0.0/24 dev wg0"), {
+    message: /range 10\.56\.0\.0\/15 overlaps this host's route to 10\.57\.0\.0\/24 on wg0/,
+  });
+  t.equal((await join("n5", 6, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length, 4);
 });

@@ -23,6 +23,8 @@ export const backupSchema = z.object({
   hasAutomations: z.boolean().optional(),
   /** Maximum number of voters. Null if it was never set. */
   maxVoters: z.number().nullable().default(null),
+  /** The service address range, if it is private. It is not restored, only compared. */
+  privateRange: z.string().optional(),
   /** Absent unless an admin has changed one. */
   limits: limitsSchema.optional(),
   /** By namespace. */

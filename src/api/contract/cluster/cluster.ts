@@ -85,6 +85,8 @@ export const statusViewSchema = z.object({
   hasPools: z.literal(true).optional(),
   /** Set if a namespace follows a Git repository. See `listSources`. */
   hasSources: z.literal(true).optional(),
+  /** The range of service addresses. Absent from daemons before 0.5. */
+  addressRange: z.string().optional(),
   /** Replaced proxies that still serve connections. Absent if there are none. */
   oldProxies: z.array(oldProxyViewSchema).optional(),
   publicAddress: z.object({ address: z.string(), holders: z.array(z.string()) }).optional(),

@@ -4,6 +4,7 @@ import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
 import type { AlertView, StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
+import { defaultAddressRange } from "../../../model/state/network/address-range.ts";
 import { formatOldProxy } from "../../output/old-proxies.ts";
 import { type DetailRows, formatAge, formatDetails } from "../../output/table.ts";
 import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
@@ -76,6 +77,7 @@ function formatStatus(
     ...(view.feeder === null ? [] : [["follows", view.feeder] as const]),
     ["nodes", formatNodes(view)],
     ...addressRows(view),
+    ...rangeRows(view),
     ["services", formatServices(view)],
     ...unsettled.flatMap(unsettledRows),
     ...(unsettled.length > 0 && below > 0 ? [["", `and ${below} more, see below`] as const] : []),
@@ -109,6 +111,10 @@ function addressRows({ publicAddress }: StatusView): DetailRows {
       holders.length > 0 ? `${address} on ${holders.join(", ")}` : `${address}, no known holder`,
     ],
   ];
+}
+
+function rangeRows({ addressRange = defaultAddressRange }: StatusView): DetailRows {
+  return addressRange === defaultAddressRange ? [] : [["range", addressRange]];
 }
 
 function oldProxyRows({ oldProxies = [] }: StatusView, nowMs: number): DetailRows {

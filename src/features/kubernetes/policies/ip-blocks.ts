@@ -40,7 +40,7 @@ function parseBlock(text: string) {
 export function compileIpBlock({ cidr, except = [] }: IIPBlock): PolicyPeer {
   // Pods have no IPv6 addresses.
   if (cidr.includes(":")) return { cidrs: [] };
-  // Excluding private networks means "not the cluster", but pod addresses here lie outside them.
+  // Excluding private networks means "not the cluster", but pod addresses may lie outside them.
   const isExternal =
     cidr.endsWith("/0") &&
     except.some((each) => privateAddress.test(each) && toRange(each).size > 256);

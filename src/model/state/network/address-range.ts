@@ -43,6 +43,19 @@ export function isInRange({ first, size }: AddressRange, address: string): boole
   return offset >= 0 && offset < size;
 }
 
+/** The value of `--address-range` that asks for any free range within the private networks. */
+export const privateRangeKeyword = "private";
+
+/** The networks of RFC 1918, from which many applications trust their neighbours. */
+const privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"].map(parseCidr);
+
+export function isPrivateRange(range: string): boolean {
+  const { first, size } = parseCidr(range);
+  return privateNetworks.some(
+    (network) => first >= network.first && first + size <= network.first + network.size,
+  );
+}
+
 /** Returns an error message if the range cannot be used for service addresses. */
 export function validateAddressRange(text: string): string | undefined {
   const { first, size } = parseCidr(text);

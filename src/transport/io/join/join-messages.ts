@@ -27,6 +27,24 @@ export type JoinRequest =
   /** Sent by a duplicate of the receiver before it refuses to start; see `duplicate-node.ts`. */
   | { readonly kind: "twin"; readonly where: string; readonly signature: Uint8Array };
 
+/** Keeps a join request within the size that is accepted from an unauthenticated peer. */
+export const joinRoutesMax = 128;
+
+/** A route of the joining host: `size` IPv4 addresses from `first`, through `device`. */
+const routeSchema = z.object({
+  first: z
+    .int()
+    .min(0)
+    .max(2 ** 32),
+  size: z
+    .int()
+    .min(1)
+    .max(2 ** 32),
+  device: z.string().max(32),
+});
+
+export type JoinRoute = z.infer<typeof routeSchema>;
+
 /** The plaintext of a sealed `admit` request. */
 export const sealedJoinSchema = z.object({
   nodeId: z.string().max(128),
@@ -39,6 +57,8 @@ export const sealedJoinSchema = z.object({
   hosts: hostsSchema.optional(),
   /** The highest cluster version that the node supports. Absent means the first. */
   rules: z.int().positive().optional(),
+  /** The routes that the cluster's address range must not hide. Absent before 0.5. */
+  routes: z.array(routeSchema).max(joinRoutesMax).optional(),
 });
 
 export type SealedJoin = z.infer<typeof sealedJoinSchema>;
@@ -62,6 +82,7 @@ export type NodeAdmission = {
   readonly tokenId: string;
   readonly secret: string;
   readonly rules?: number | undefined;
+  readonly routes?: readonly JoinRoute[] | undefined;
 };
 
 export function joinPurpose(clusterId: string): string {

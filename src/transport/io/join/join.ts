@@ -24,7 +24,9 @@ import { joinProtocol } from "../unauthenticated-peers.ts";
 import {
   admittedSchema,
   type JoinRequest,
+  type JoinRoute,
   joinPurpose,
+  joinRoutesMax,
   type SealedJoin,
   seedSchema,
 } from "./join-messages.ts";
@@ -47,6 +49,8 @@ export type JoinOptions = {
   readonly labels: Readonly<Record<string, string>>;
   /** The highest cluster version that this node supports. */
   readonly rules: number;
+  /** The host's routes, if it will route the cluster's address range. */
+  readonly routes?: readonly JoinRoute[];
   readonly signal: AbortSignal;
 };
 
@@ -107,7 +111,7 @@ async function joinThrough(
   connection: Connection,
   options: Omit<JoinOptions, "token"> & { readonly seed: string; readonly token: ClusterToken },
 ): Promise<JoinResult> {
-  const { identity, token, seed, signal, name, labels, rules, hosts = [] } = options;
+  const { identity, token, seed, signal, name, labels, rules, hosts = [], routes = [] } = options;
   const { clusterPublicKey } = token;
   const callSeed = async (request: JoinRequest): Promise<unknown> =>
     packr.unpack(await sendUnaryRequest(connection, joinProtocol, packr.pack(request), signal));
@@ -132,6 +136,10 @@ async function joinThrough(
       publicKeyPem,
       hosts: selectCertifiableHosts([splitPeerAddress(address).host, ...hosts]),
       rules,
+      routes: routes
+        .toSorted((a, b) => b.size - a.size)
+        .slice(0, joinRoutesMax)
+        .map(({ first, size, device }) => ({ first, size, device })),
     };
     const clusterKey = Buffer.from(clusterPublicKey, "base64url");
     const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));

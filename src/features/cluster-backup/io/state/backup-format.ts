@@ -60,6 +60,7 @@ export const contentSchema = savedValuesSchema.extend({
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
   restrictedNamespaces: z.array(z.string()).optional(),
+  privateRange: z.string().optional(),
 });
 
 /** The restorable content of a backup. */
@@ -98,7 +99,11 @@ function canRestore(release: FrozenRelease, content: Pick<SavedContent, "service
   if (release.name === "0.1" && findMisinterpretedSetting(content.services)) return false;
   // Nearly every backup has these. A release that keeps no such records does not miss them.
   const isRecordList = (part: UnknownPart) => ["storage", "owners"].includes(formatPart(part));
-  return release.backup.compare(content).unknown.every(isRecordList);
+  // The range only leads to a warning.
+  const isRange = (part: UnknownPart) => formatPart(part) === "privateRange";
+  return release.backup
+    .compare(content)
+    .unknown.every((part) => isRecordList(part) || isRange(part));
 }
 
 type SavedContent = ReturnType<typeof selectContent>;
@@ -124,6 +129,7 @@ function selectContent(backup: CompleteBackup) {
     objectBlobs,
     offSite,
     automations,
+    privateRange: backup.privateRange,
   };
 }
 

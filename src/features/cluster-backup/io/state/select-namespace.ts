@@ -47,6 +47,7 @@ export function selectNamespace(
     services,
     objects,
     objectBlobs: content.objectBlobs,
+    privateRange: content.privateRange,
     storage: content.storage?.flatMap((record) => selectLocations(record, namespace)),
     owners: content.owners?.filter((owner) => owner.namespace === namespace),
     automations: content.automations?.filter(

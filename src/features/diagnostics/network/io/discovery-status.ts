@@ -6,6 +6,10 @@ import type { NodeId } from "../../../../lib/index.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../../model/reasons/warning.ts";
 import { type ClusterState, compareText, tasksOnNode } from "../../../../model/state/index.ts";
+import {
+  isPrivateRange,
+  privateRangeKeyword,
+} from "../../../../model/state/network/address-range.ts";
 import { isIsolated, resolveTaskPolicy } from "../../../../model/state/policies/task-policy.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
@@ -89,7 +93,9 @@ export function findDiscoveryWarnings(inputs: WarningInputs): readonly NodeWarni
     ),
     ...(isUnknown ? [] : [...findUnenforcedIsolation(inputs), ...findUnfilteredPods(inputs)]),
   ];
-  if (configuredRange === undefined || configuredRange === range) return warnings;
+  const isAsConfigured =
+    configuredRange === privateRangeKeyword ? isPrivateRange(range) : configuredRange === range;
+  if (configuredRange === undefined || isAsConfigured) return warnings;
   return [
     ...warnings,
     nodeWarning(
