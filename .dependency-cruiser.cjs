@@ -159,7 +159,7 @@ const mayImport = {
     "cli/upgrade",
     "cli/hints",
   ],
-  "cli/install": ["cli/session", "cli/output", "cli/commands"],
+  "cli/install": ["cli/session", "cli/output", "cli/upgrade", "cli/commands"],
   "cli/bootstrap": ["cli/session", "cli/output", "cli/upgrade", "cli/commands", "cli/install"],
   cli: [
     "cli/session",

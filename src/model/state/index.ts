@@ -115,7 +115,6 @@ export {
   defaultAddressRange,
   ipv4ToNumber,
   isInRange,
-  isPrivateRange,
   numberToIpv4,
   parseCidr,
   privateRangeKeyword,
