@@ -196,10 +196,14 @@ export class ActionRunner {
     for (const id of leftovers) await runtime.remove(id, options);
     const network = action.sandbox && (await this.#prepareNetwork(action, signal));
     const request = { ...this.#buildRequest(action), ...(network && { pod: network.pod }) };
+    const onAddressProblem = (problem: string) => {
+      const message = `The container cannot have its cluster address, and uses one that only its node reaches: ${problem}. Check the node with: skein doctor`;
+      this.#options.onIncident?.({ taskId, reason: "NetworkDegraded", message });
+    };
     const containerId = await withTimeout(
       clock,
       { timeoutMs: startTimeoutMs, signal },
-      (deadlineSignal) => run(request, { signal: deadlineSignal }),
+      (deadlineSignal) => run(request, { onAddressProblem, signal: deadlineSignal }),
     );
     this.#engineErrorSinceMs.delete(taskId);
     if (network?.problem && container.role === "main" && restarts === 0) {

@@ -32,6 +32,10 @@ export const containerLabels = {
   borrowsVolume: "skein.borrows-volume",
   /** Set by the runtime: it uses the cluster's DNS resolver. */
   hasNames: "skein.names",
+  /** Set by the runtime: its task's address, which it gets on its interface at each start. */
+  address: "skein.address",
+  /** Set by the runtime, with `address`: the address of the cluster's DNS resolver. */
+  resolver: "skein.resolver",
   /** Its task mounts volumes of another service, by `volumes_from`. */
   hasVolumeSources: "skein.volumes-from",
   /** On a volume: it holds synced files, and its daemon deletes it when it is no longer needed. */

@@ -51,7 +51,7 @@ export type ContainerRequest = {
      * resolver.
      */
     readonly clientDomain: string;
-    /** The fixed address of its task, for `SKEIN_TASK_ADDRESS`. */
+    /** The fixed address of its task, for its interface and `SKEIN_TASK_ADDRESS`. */
     readonly address?: string | undefined;
   };
 };
@@ -119,6 +119,8 @@ export type Container = {
     readonly hostname?: string;
     /** Whether it uses the cluster's DNS resolver. */
     readonly hasNames?: true;
+    /** Its programs see their task's address on the interface, in place of `address`. */
+    readonly hasTaskAddress?: true;
     /** The ports declared by its template or image. A port without a protocol is in both lists. */
     readonly declared: { readonly tcp: readonly number[]; readonly udp: readonly number[] };
   };
@@ -200,6 +202,8 @@ export type ContainerRunOptions = {
    * The container may be created, but is not started, before this resolves. May be called twice.
    */
   readonly mayStart?: () => Promise<unknown>;
+  /** Called if the container has started without its task's address. Gets a sentence fragment. */
+  readonly onAddressProblem?: (problem: string) => void;
   readonly signal: AbortSignal;
 };
 

@@ -7,6 +7,7 @@ export type {
   ContainerLogLine,
   ContainerLogOptions,
   ContainerRequest,
+  ContainerRunOptions,
   ContainerRuntime,
   OomEvent,
   PinImageOptions,

@@ -89,7 +89,7 @@ export const eventReasons = {
     "A process of a task was killed for lack of memory. The message gives the limit.",
   ),
   NetworkDegraded: warning(
-    "A pod cannot bind its cluster address, and uses its address on the node instead.",
+    "A container or pod cannot bind its cluster address, and uses its address on the node instead.",
     "Run the daemon as root on the host, with service discovery and nft or iptables.",
   ),
   HookFailed: warning(

@@ -95,6 +95,7 @@ const networkSchema = z.object({
     .optional(),
   hostname: z.string().max(64).optional(),
   hasNames: z.literal(true).optional(),
+  hasTaskAddress: z.literal(true).optional(),
 });
 
 const failureFields = failureSchema.omit({ message: true }).partial().shape;

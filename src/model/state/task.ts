@@ -129,6 +129,11 @@ export type TaskNetwork = {
   readonly hostname?: string;
   /** The task uses cluster DNS. Containers created before service discovery was enabled do not. */
   readonly hasNames?: true;
+  /**
+   * The container's interface has the address of its slot. Absent for a pod's sandbox, and for a
+   * container created before 0.5.
+   */
+  readonly hasTaskAddress?: true;
 };
 
 /** Limit per protocol. */

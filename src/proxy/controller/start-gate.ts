@@ -1,14 +1,11 @@
 // Delays each container start until the proxy's firewall rules are ready for it.
 
-import type { ContainerRequest, ContainerRuntime } from "../../agent/runtime/index.ts";
-import {
-  type Abortable,
-  Cell,
-  type Clock,
-  type ReadableCell,
-  type TaskId,
-  whenCell,
-} from "../../lib/index.ts";
+import type {
+  ContainerRequest,
+  ContainerRunOptions,
+  ContainerRuntime,
+} from "../../agent/runtime/index.ts";
+import { Cell, type Clock, type ReadableCell, type TaskId, whenCell } from "../../lib/index.ts";
 import {
   type ClusterState,
   type Observations,
@@ -51,8 +48,9 @@ export class StartGate {
   async run(
     runtime: Pick<ContainerRuntime, "run">,
     request: ContainerRequest,
-    { signal }: Abortable,
+    options: ContainerRunOptions,
   ): Promise<string> {
+    const { signal } = options;
     const { state, observations, status } = this.#options;
     const task = state.get().tasks.get(request.taskId);
     if (task === undefined || state.get().addresses === undefined)
@@ -84,7 +82,7 @@ export class StartGate {
       return network && `${network.address} ${network.pid}`;
     };
     const before = networkKeyOf(observations.get());
-    const id = await runtime.run({ ...request, discovery }, { mayStart, signal });
+    const id = await runtime.run({ ...request, discovery }, { ...options, mayStart });
     if (request.networkOf === undefined && request.template.networkMode === undefined) {
       this.#releaseWhen(
         (observed) => (networkKeyOf(observed) ?? before) !== before,

@@ -46,6 +46,8 @@ const taskSchema = z.object({
     .object({
       address: address.optional(),
       pid: z.int().optional(),
+      /** The container's interface has the virtual IP of its slot, and its DNS is set up. */
+      hasTaskAddress: optionalTrue,
       sockets: z
         .array(z.object({ protocol, target: port, address: text, port }))
         .readonly()

@@ -159,11 +159,12 @@ export function createTaskDescriber(
       return reusePrevious(task, before.get(task.id) ?? bare);
     const status = statusOf(observations, task);
     if (status?.network === undefined) return bare;
-    const { tcp, udp, address: real, pid, sockets, hostname } = status.network;
+    const { tcp, udp, address: real, pid, sockets, hostname, hasTaskAddress } = status.network;
     const hasOwnAddress = real !== undefined && !Number.isNaN(ipv4ToNumber(real));
     const here = {
       ...(hasOwnAddress && { address: real }),
       ...(pid && { pid }),
+      ...(hasTaskAddress && { hasTaskAddress }),
       ...(sockets && { sockets }),
     };
     const rank = computeRank(task, status, inputs);

@@ -53,7 +53,7 @@ export function resolveDnsName(
 
 /**
  * Resolves a name for a task. For a service's only replica, its short names resolve to its own
- * container, as in Compose. Programs such as Kafka bind them, and cannot bind a virtual IP.
+ * container, as in Compose. Programs such as Kafka bind them, and cannot bind the service's address.
  */
 export function resolveDnsNameForTask(
   directory: ServiceDirectory,
@@ -62,7 +62,7 @@ export function resolveDnsNameForTask(
   resolver?: string,
 ): LookupResult {
   const found = resolveDnsName(directory, service, question, resolver);
-  const own = task.here?.address;
+  const own = task.here?.hasTaskAddress ? task.address : task.here?.address;
   if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
   const isOwnName =
     directory.byName.has(normalizeDnsName(question)) && found.addresses.join() === service.address;

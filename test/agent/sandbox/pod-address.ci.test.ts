@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { addPodAddress } from "../../../src/agent/runtime/io/docker/sandbox/configure-sandbox.ts";
+import { assignAddress } from "../../../src/agent/runtime/io/docker/address/assign-address.ts";
 import { toolEnvironment } from "../../../src/lib/io/run-tool.ts";
 
 const skip = spawnSync("unshare", ["--net", "true"]).status !== 0 && "needs root";
-const addresses = { pod: "198.18.0.9", bridge: "192.0.2.2" };
+const addresses = { task: "198.18.0.9", bridge: "192.0.2.2" };
 
 const servers = `
   const udp = dgram.createSocket("udp4", (_, from) => udp.send("udp", from.port, from.address));
@@ -36,7 +36,7 @@ async function startNamespace(t: Test) {
 }
 
 for (const [tool, broken] of [
-  ["nft", "iptables"],
+  ["nft", "iptables-restore"],
   ["iptables", "nft"],
 ] as const) {
   t.test(`with ${tool}, TCP and UDP to the bridge address reach the pod's`, { skip }, async (t) => {
@@ -61,10 +61,10 @@ for (const [tool, broken] of [
     // A new namespace inherits these from a hardened host.
     const harden = "cd /proc/sys/net/ipv4/conf/all; echo 1 | tee rp_filter arp_ignore arp_announce";
     for (const each of [host, pod]) each.run("sh", "-ec", harden);
-    await t.rejects(addPodAddress(host.pid, addresses), /Cannot find the address/);
-    await addPodAddress(pod.pid, addresses);
-    await addPodAddress(pod.pid, addresses);
-    t.equal(host.run(process.execPath, "-e", client(addresses.bridge)), addresses.pod);
+    await t.rejects(assignAddress(host.pid, addresses), /Cannot find the address/);
+    await assignAddress(pod.pid, addresses);
+    await assignAddress(pod.pid, addresses);
+    t.equal(host.run(process.execPath, "-e", client(addresses.bridge)), addresses.task);
     for (const each of [host, pod]) each.run("ip", "neighbour", "flush", "all");
     t.equal(pod.run(process.execPath, "-e", client("192.0.2.1")), "192.0.2.1");
     t.same(
@@ -72,7 +72,7 @@ for (const [tool, broken] of [
         .run("ip", "-4", "-o", "address")
         .replaceAll(/ +/g, " ")
         .match(/\w+ inet \S+/g),
-      ["lo inet 127.0.0.1/8", `eth0 inet ${addresses.pod}/32`],
+      ["lo inet 127.0.0.1/8", `eth0 inet ${addresses.task}/32`],
       "a server finds no other address to advertise",
     );
     t.match(pod.run("ip", "route"), /^(?:.* src 198\.18\.0\.9 .*\n){2}$/);

@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
+import { hairpinSourceAddress } from "../../../model/state/network/address-range.ts";
 import {
   authorizeConnection,
   type ConnectionAuthorization,
@@ -312,11 +313,11 @@ export class ConnectionRouter {
     if (hostNetwork === undefined || caller.kind === "outside" || destination.includes(":"))
       return undefined;
     if (caller.kind !== "task") return hostNetwork.resolver;
-    // A sandbox holds its virtual IP, so replies to that address would never leave it.
-    const isOwn =
-      caller.address === task.address &&
-      this.#options.directory.get()?.tasks.get(task.id)?.service.isSandboxed;
-    return isOwn ? hostNetwork.resolver : caller.address;
+    if (caller.address !== task.address) return caller.address;
+    // If the task holds its virtual IP, replies to that address would never leave it.
+    if (task.here?.hasTaskAddress) return hairpinSourceAddress(hostNetwork.resolver);
+    const isSandboxed = this.#options.directory.get()?.tasks.get(task.id)?.service.isSandboxed;
+    return isSandboxed ? hostNetwork.resolver : caller.address;
   }
 
   /** Whether both ends of a flow are unchanged and still allowed to communicate. */

@@ -35,6 +35,7 @@ import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
 import type { FileOwner } from "../../user-remap.ts";
 import { claimDataDirectory, openLivenessSocket } from "../data-location.ts";
+import { TaskAddresses } from "./address/task-addresses.ts";
 import { parseEngineDevices } from "./containers/docker-devices.ts";
 import { DockerForeignContainers } from "./containers/docker-foreign.ts";
 import { OwnedDockerContainers } from "./containers/docker-lifecycle.ts";
@@ -116,6 +117,7 @@ class DockerRuntime implements ContainerRuntime {
   readonly #restartDetector: EngineRestartDetector;
   readonly #images: DockerImages;
   readonly #orphans: DockerOrphans;
+  readonly #addresses: TaskAddresses;
   readonly #starter: DockerStarter;
   readonly #livenessSocket: Disposable;
   readonly #lister: DockerLister;
@@ -143,8 +145,17 @@ class DockerRuntime implements ContainerRuntime {
     this.volumes = new DockerVolumeStore(engine, owner);
     this.foreign = new DockerForeignContainers(engine);
     this.#orphans = new DockerOrphans({ engine, owner, clock, logger });
+    this.#addresses = new TaskAddresses({
+      containers: this.#containers,
+      images: this.#images,
+      directory: dataDir,
+      clock,
+      logger,
+      signal: engine.closedSignal,
+    });
     this.#starter = new DockerStarter({
       engine,
+      addresses: this.#addresses,
       containers: this.#containers,
       images: this.#images,
       volumes: this.volumes,
@@ -166,33 +177,7 @@ class DockerRuntime implements ContainerRuntime {
       restartDetector: this.#restartDetector,
       clock,
     });
-    const networkWatch = this.#watchNetwork(network, options);
-    this.#following = followEvents(engine, {
-      labels,
-      listener: {
-        onConnect: () => {
-          this.dns.set(readEngineDns(engine.socketPath));
-          this.#inspections.setConnected(true);
-          networkWatch.wake();
-          void this.#orphans.report({ signal: this.#closing.signal });
-          this.#notify();
-        },
-        onEvent: (containerId, oomEvent) => {
-          this.#inspections.invalidate(containerId);
-          this.#notify(oomEvent);
-        },
-        onDisconnect: () => {
-          engine.markDisconnected();
-          this.#inspections.setConnected(false);
-          this.#restartDetector.markDisconnected();
-          // Trigger a listing. Otherwise the outage would go unnoticed until the next resync.
-          this.#notify();
-        },
-      },
-      clock: options.clock,
-      logger: options.logger,
-      signal: this.#closing.signal,
-    });
+    this.#following = this.#follow(labels, this.#watchNetwork(network, options), options);
   }
 
   async info({ signal }: Abortable): Promise<RuntimeInfo> {
@@ -218,7 +203,7 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async list(options: Abortable): Promise<readonly Container[]> {
-    return await this.#lister.list(options);
+    return await this.#addresses.list(() => this.#lister.list(options));
   }
 
   async pinImage(image: string, options: PinImageOptions): Promise<string | undefined> {
@@ -359,6 +344,40 @@ class DockerRuntime implements ContainerRuntime {
     this.#engine[Symbol.dispose]();
     this.#livenessSocket[Symbol.dispose]();
     await this.#following;
+  }
+
+  #follow(
+    labels: readonly string[],
+    networkWatch: { wake(): void },
+    options: DockerRuntimeOptions,
+  ): Promise<void> {
+    const engine = this.#engine;
+    return followEvents(engine, {
+      labels,
+      listener: {
+        onConnect: () => {
+          this.dns.set(readEngineDns(engine.socketPath));
+          this.#inspections.setConnected(true);
+          networkWatch.wake();
+          void this.#orphans.report({ signal: this.#closing.signal });
+          this.#notify();
+        },
+        onEvent: (containerId, oomEvent) => {
+          this.#inspections.invalidate(containerId);
+          this.#notify(oomEvent);
+        },
+        onDisconnect: () => {
+          engine.markDisconnected();
+          this.#inspections.setConnected(false);
+          this.#restartDetector.markDisconnected();
+          // Trigger a listing. Otherwise the outage would go unnoticed until the next resync.
+          this.#notify();
+        },
+      },
+      clock: options.clock,
+      logger: options.logger,
+      signal: this.#closing.signal,
+    });
   }
 
   #watchNetwork(network: string, { clock, logger }: DockerRuntimeOptions) {

@@ -1,16 +1,13 @@
 // Makes Docker's embedded DNS address, 127.0.0.11, reach the cluster resolver inside containers.
 
 import { readFile } from "node:fs/promises";
+import { embeddedDnsAddress, hasEmbeddedDns } from "../../../../lib/embedded-dns.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import type { DiscoveryBackend } from "../../discovery-status.ts";
 import type { ServiceDirectory, ServiceTask } from "../../service-directory.ts";
 import { hasProcessExited } from "./identify-source.ts";
 
-/** Docker's DNS server on Compose networks. nginx and HAProxy configurations often hard-code it. */
-const embeddedAddress = "127.0.0.11";
-/** That address as /proc shows it, in either byte order. */
-const embeddedSocket = /^ *\d+: (?:0B00007F|7F00000B):/m;
 const protocols = ["udp", "tcp"];
 const table = "ip skein";
 const retryMs = 60_000;
@@ -40,8 +37,9 @@ export class EmbeddedResolver implements Disposable {
   /** Configures containers in the background, since each takes several subprocesses. */
   update({ containers }: ServiceDirectory): void {
     const entries = [...containers].flatMap(([address, serviceTask]) => {
-      const pid = serviceTask.task.here?.pid;
-      return pid === undefined
+      const { pid, hasTaskAddress } = serviceTask.task.here ?? {};
+      // The runtime installs these rules together with the task's address.
+      return pid === undefined || hasTaskAddress
         ? []
         : [[`${address} ${pid}`, { ...serviceTask, address, pid }] as const];
     });
@@ -82,16 +80,16 @@ async function installRedirect(
   const done = { retryAtMs: Infinity };
   const sockets = () => readFile(`/proc/${pid}/net/udp`, "utf8").catch(() => undefined);
   // On a user-defined network, the engine's resolver is present and forwards to the cluster's.
-  if (embeddedSocket.test((await sockets()) ?? "")) return done;
+  if (hasEmbeddedDns((await sockets()) ?? "")) return done;
   // Packets from 127.0.0.1 could not leave the namespace. The kernel also accepts this route only
   // where `address` exists, so nothing changes if the pid has been reused.
-  const route = `ip route replace local ${embeddedAddress} dev lo src ${address} table local`;
+  const route = `ip route replace local ${embeddedDnsAddress} dev lo src ${address} table local`;
   try {
     await runTool("nsenter", [`--net=/proc/${pid}/ns/net`, "sh", "-c", `${route} && ${rules}`]);
     return done;
   } catch (error) {
     if (hasProcessExited(task) || (await sockets()) === undefined) return done;
-    const problem = `Cannot set up DNS at ${embeddedAddress} in containers such as that of ${service.key}: ${messageOf(error)}. Use the nameserver in their /etc/resolv.conf instead.`;
+    const problem = `Cannot set up DNS at ${embeddedDnsAddress} in containers such as that of ${service.key}: ${messageOf(error)}. Use the nameserver in their /etc/resolv.conf instead.`;
     return { problem, retryAtMs: performance.now() + retryMs };
   }
 }
@@ -105,7 +103,7 @@ export function formatRedirectCommand(
     return protocols
       .map(
         (protocol) =>
-          `OUTPUT -d ${embeddedAddress} -p ${protocol} --dport 53 -j DNAT --to ${resolver}`,
+          `OUTPUT -d ${embeddedDnsAddress} -p ${protocol} --dport 53 -j DNAT --to ${resolver}`,
       )
       .map((rule) => `{ iptables -w -t nat -C ${rule} 2>&- || iptables -w -t nat -I ${rule}; }`)
       .join(" && ");
@@ -134,8 +132,8 @@ function buildStatelessRules(resolver: string): readonly string[] {
       return [
         `add set ${table} ${set} { type inet_service; flags dynamic, timeout; timeout 2m; gc-interval 30s; }`,
         queryRule(resolver, "delete"),
-        `${queryRule(embeddedAddress, "update")} ip daddr set ${resolver}`,
-        `add rule ${table} answered ip saddr ${resolver} ${protocol} sport 53 ${protocol} dport @${set} ip saddr set ${embeddedAddress}`,
+        `${queryRule(embeddedDnsAddress, "update")} ip daddr set ${resolver}`,
+        `add rule ${table} answered ip saddr ${resolver} ${protocol} sport 53 ${protocol} dport @${set} ip saddr set ${embeddedDnsAddress}`,
       ];
     }),
   ];
@@ -146,7 +144,7 @@ function buildNatRules(resolver: string): readonly string[] {
     `add chain ${table} embedded { type nat hook output priority -110; }`,
     ...protocols.map(
       (protocol) =>
-        `add rule ${table} embedded ip daddr ${embeddedAddress} ${protocol} dport 53 dnat to ${resolver}`,
+        `add rule ${table} embedded ip daddr ${embeddedDnsAddress} ${protocol} dport 53 dnat to ${resolver}`,
     ),
   ];
 }

@@ -13,6 +13,7 @@ const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() })
 const inspectionSchema = z.object({
   Id: z.string(),
   Name: z.string().default(""),
+  HostsPath: z.string().default(""),
   State: z.object({
     Status: z.string(),
     Pid: z.number().int().default(0),
@@ -58,6 +59,8 @@ export type InspectedContainer = {
    * own kernel.
    */
   readonly enginePid: number | undefined;
+  /** The file on the host that is its `/etc/hosts`. */
+  readonly hostsPath: string;
   readonly stopSignal: string | undefined;
   readonly tty: boolean;
   readonly mounts: readonly ContainerMount[];
@@ -97,9 +100,15 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
   };
   const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
   const isBeingRemoved = ["removing", "dead"].includes(inspection.State.Status);
-  const hasOwnKernel = /runsc|gvisor|kata/.test(inspection.HostConfig.Runtime);
-  const enginePid = isRunning && !hasOwnKernel ? inspection.State.Pid : undefined;
-  return { container, name, isBeingRemoved, enginePid, stopSignal, tty, mounts };
+  const hasHostProcess = isRunning && !hasOwnKernel(inspection.HostConfig.Runtime);
+  const enginePid = hasHostProcess ? inspection.State.Pid : undefined;
+  const hostsPath = inspection.HostsPath;
+  return { container, name, isBeingRemoved, enginePid, hostsPath, stopSignal, tty, mounts };
+}
+
+/** Whether an OCI runtime hides its containers' processes and network from the host. */
+export function hasOwnKernel(ociRuntime: string): boolean {
+  return /runsc|gvisor|kata/.test(ociRuntime);
 }
 
 /** Engines name anonymous volumes with 64 hex digits. */
@@ -225,6 +234,7 @@ function parseNetwork(inspection: Inspection, labels: Container["labels"]): Cont
     ...(HostConfig.NetworkMode !== "host" && { address }),
     ...(Config.Hostname === Id.slice(0, 12) && { hostname: Config.Hostname }),
     ...(labels[containerLabels.hasNames] !== undefined && { hasNames: true }),
+    ...(labels[containerLabels.address] !== undefined && { hasTaskAddress: true }),
     declared: { tcp: declared("tcp"), udp: declared("udp") },
   };
 }

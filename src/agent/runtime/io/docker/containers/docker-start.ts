@@ -10,19 +10,15 @@ import { RuntimeError } from "../../../errors.ts";
 import { withLauncher } from "../../../launcher.ts";
 import { isSandbox } from "../../../sandbox.ts";
 import type { VolumeStore } from "../../../volume-store.ts";
+import { AddressError, type AddressSetup, type TaskAddresses } from "../address/task-addresses.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing, translateRunError } from "../docker-failures.ts";
 import type { DockerImages } from "../images/docker-images.ts";
 import { startWithClient } from "../streams/docker-attach.ts";
 import { type LogLimits, requiredLogLimits } from "../streams/docker-log-limits.ts";
-import {
-  type AnonymousVolume,
-  deriveAnonymousVolume,
-  listAnonymousTargets,
-  normalizeMountPath,
-  type RetainedVolumes,
-} from "../volumes/anonymous-volumes.ts";
+import type { RetainedVolumes } from "../volumes/anonymous-volumes.ts";
 import { assertMountsSupported } from "../volumes/docker-mounts.ts";
+import { resolveAnonymousVolumes } from "../volumes/resolve-anonymous-volumes.ts";
 import { buildCreateOptions, type DockerNodeSettings } from "./docker-create.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
 import type { DockerOrphans } from "./docker-orphans.ts";
@@ -35,6 +31,7 @@ const nonRetryableCodes = new Set(["port_in_use", "engine_unreachable", "image_n
 export class DockerStarter {
   readonly retainedVolumes: RetainedVolumes;
   readonly #engine: DockerEngine;
+  readonly #addresses: TaskAddresses;
   readonly #containers: OwnedDockerContainers;
   readonly #images: DockerImages;
   readonly #volumes: VolumeStore;
@@ -50,6 +47,7 @@ export class DockerStarter {
 
   constructor(parts: {
     readonly engine: DockerEngine;
+    readonly addresses: TaskAddresses;
     readonly containers: OwnedDockerContainers;
     readonly images: DockerImages;
     readonly volumes: VolumeStore;
@@ -60,6 +58,7 @@ export class DockerStarter {
     readonly logger: Logger;
   }) {
     this.#engine = parts.engine;
+    this.#addresses = parts.addresses;
     this.#containers = parts.containers;
     this.#images = parts.images;
     this.#volumes = parts.volumes;
@@ -91,15 +90,16 @@ export class DockerStarter {
   /** Returns undefined if there is no container to reuse, or it can no longer start. */
   async #restart(
     request: ContainerRequest,
-    { mayStart, signal }: ContainerRunOptions,
+    options: ContainerRunOptions,
   ): Promise<string | undefined> {
+    const { mayStart, signal } = options;
     if (request.reuseId === undefined || request.template.startsAttached !== undefined) return;
     await mayStart?.();
     const existing = await this.#containers.inspect(request.reuseId, { signal });
     // A rename writes to the directory that the engine is deleting, which would make the removal
     // fail.
     if (existing === undefined || existing.isBeingRemoved) return;
-    const { id, state } = existing.container;
+    const { id, state, labels } = existing.container;
     const errorPrefix = `The container ${request.name} cannot be restarted`;
     const container = this.#engine.docker.getContainer(id);
     const rename = async (name: string, from: string) => {
@@ -118,10 +118,10 @@ export class DockerStarter {
     if (state.kind === "running") return id;
     // Check again: the permission may have expired during the requests above.
     await mayStart?.();
+    const waitsForAddress = labels[containerLabels.address] !== undefined;
+    using _starting = waitsForAddress ? this.#addresses.markStarting(id) : undefined;
     try {
-      await this.#engine.call(errorPrefix, (abortSignal) => container.start({ abortSignal }), {
-        signal,
-      });
+      await this.#start(errorPrefix, container, { ...options, waitsForAddress });
       return id;
     } catch (error) {
       signal.throwIfAborted();
@@ -133,27 +133,48 @@ export class DockerStarter {
         { containerId: id, reason: messageOf(failure) },
         "restart failed, recreating the container",
       );
+      if (waitsForAddress) await this.#containers.stop(id, { graceMs: 0, signal });
       await rename(existing.name, request.name);
       return undefined;
     }
   }
 
-  async #startNew(
+  /**
+   * A container that cannot get its task's address is replaced by one with its bridge address. So
+   * is one whose command does not exist, which leaves it to the engine to report that.
+   */
+  async #startNew(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
+    try {
+      const addressSetup = await this.#addresses.prepare(request, options);
+      return await this.#createAndStart(request, addressSetup, options);
+    } catch (error) {
+      if (!(error instanceof AddressError)) throw error;
+      const id = await this.#createAndStart(request, undefined, options);
+      options.onAddressProblem?.(error.message);
+      return id;
+    }
+  }
+
+  async #createAndStart(
     request: ContainerRequest,
-    { mayStart, signal }: ContainerRunOptions,
+    addressSetup: AddressSetup | undefined,
+    options: ContainerRunOptions,
   ): Promise<string> {
+    const { mayStart, signal } = options;
+    const waitsForAddress = addressSetup !== undefined;
     const errorPrefix = `The container ${request.name} cannot be started`;
     let isNameTaken = false;
+    using starting = new DisposableStack();
     try {
-      const created = await this.#create(errorPrefix, request, { signal }).catch(
+      const created = await this.#create(errorPrefix, request, { addressSetup, signal }).catch(
         (error: unknown) => {
           isNameTaken = engineStatusOf(error) === 409;
-          throw error;
+          throw this.#addresses.classifyError(error);
         },
       );
+      if (waitsForAddress) starting.use(this.#addresses.markStarting(created.id));
       await mayStart?.();
-      const start = () =>
-        this.#engine.call(errorPrefix, (abortSignal) => created.start({ abortSignal }), { signal });
+      const start = () => this.#start(errorPrefix, created, { ...options, waitsForAddress });
       if (request.template.startsAttached === undefined) await start();
       else {
         const parts = { id: created.id, request, attachRegistry: this.#attachRegistry };
@@ -162,8 +183,20 @@ export class DockerStarter {
       return created.id;
     } catch (error) {
       if (!isNameTaken) await this.#removeFailed(request);
-      throw translateRunError(request, error);
+      throw error instanceof AddressError ? error : translateRunError(request, error);
     }
+  }
+
+  async #start(
+    errorPrefix: string,
+    container: DockerContainer,
+    options: ContainerRunOptions & { readonly waitsForAddress: boolean },
+  ): Promise<void> {
+    const { signal } = options;
+    const start = () =>
+      this.#engine.call(errorPrefix, (abortSignal) => container.start({ abortSignal }), { signal });
+    if (options.waitsForAddress) await this.#addresses.start(container.id, start, options);
+    else await start();
   }
 
   /**
@@ -173,17 +206,25 @@ export class DockerStarter {
   async #create(
     errorPrefix: string,
     request: ContainerRequest,
-    { signal }: Abortable,
+    { addressSetup, signal }: Abortable & { readonly addressSetup: AddressSetup | undefined },
   ): Promise<DockerContainer> {
     const { image, engine } = request.template;
-    const anonymousVolumes = await this.#resolveAnonymousVolumes(request, signal);
+    const parts = {
+      engine: this.#engine,
+      containers: this.#containers,
+      images: this.#images,
+      retainedVolumes: this.retainedVolumes,
+      settings: this.#settings,
+    };
+    const anonymousVolumes = await resolveAnonymousVolumes(parts, request, { signal });
     const driver = engine?.logging?.driver;
     // Read once: a concurrent start may set the limits while this container is created without
     // them.
     let logLimits = this.#logLimits.get(driver);
     const create = async (abortSignal: AbortSignal) => {
       const extras = { anonymousVolumes, logLimits: logLimits ?? {} };
-      const _body = await this.#buildBody(request, extras, { signal: abortSignal });
+      const body = await this.#buildBody(request, extras, { signal: abortSignal });
+      const _body = addressSetup ? addressSetup(body) : body;
       // Pass the body separately, or the client would also encode it in the query string.
       const options = { _query: { name: request.name }, _body, abortSignal };
       return await this.#engine.docker.createContainer(options);
@@ -224,73 +265,6 @@ export class DockerStarter {
     if (request.pod && request.networkOf)
       body.HostConfig = { ...body.HostConfig, UTSMode: `container:${request.networkOf}` };
     return await preparePodmanMounts(body, this.#volumes, options);
-  }
-
-  /** Resolves the anonymous volumes that the container inherits or passes on to a successor. */
-  async #resolveAnonymousVolumes(
-    request: ContainerRequest,
-    signal: AbortSignal,
-  ): Promise<readonly AnonymousVolume[]> {
-    const { template, volumeOwner, volumesFrom = [], recordedVolumes = {} } = request;
-    if (volumeOwner === undefined) return [];
-    const declared = await this.#images.ensure(template.image, { signal });
-    if (declared.length === 0 && template.mounts.every(({ source }) => source !== undefined)) {
-      return [];
-    }
-    const others = await Promise.all(
-      volumesFrom.map(({ containerId }) => this.#containers.inspect(containerId, { signal })),
-    );
-    const taken = others.flatMap((each) => each?.mounts.map(({ target }) => target) ?? []);
-    const volumes: AnonymousVolume[] = [];
-    for (const target of listAnonymousTargets(template.mounts, { declared, taken })) {
-      const volume = deriveAnonymousVolume(request, target, this.#settings);
-      const existing = await this.retainedVolumes.find(volumeOwner, target);
-      volumes.push({
-        ...volume,
-        name: recordedVolumes[normalizeMountPath(target)] ?? existing ?? volume.name,
-      });
-    }
-    const inUse = await this.#findVolumesInUse(request, volumes, { signal });
-    const busy = Object.values(recordedVolumes).find((name) => inUse.has(name));
-    if (busy !== undefined) {
-      throw new RuntimeError(
-        "invalid_request",
-        `Volume ${busy} is in use by another container. Stop that container first.`,
-      );
-    }
-    return volumes.filter(({ name }) => !inUse.has(name));
-  }
-
-  /**
-   * Finds the volumes that running containers use. Two programs must not unknowingly write to one
-   * volume.
-   */
-  async #findVolumesInUse(
-    { labels }: ContainerRequest,
-    volumes: readonly AnonymousVolume[],
-    { signal }: Abortable,
-  ): Promise<ReadonlySet<string>> {
-    if (volumes.length === 0) return new Set();
-    const filters = {
-      volume: volumes.map(({ name }) => name),
-      // Podman has no state `restarting`, and rejects it.
-      status: [
-        "running",
-        "paused",
-        ...((await this.#engine.isPodman({ signal })) ? [] : ["restarting"]),
-      ],
-    };
-    const users = await this.#engine.call(
-      "Cannot list the containers that use the volumes",
-      (abortSignal) => this.#engine.docker.listContainers({ filters, abortSignal }),
-      { signal },
-    );
-    // Other services with `volumes_from` share them deliberately.
-    const { service, hasVolumeSources } = containerLabels;
-    const conflicting = users.filter(
-      ({ Labels }) => !Labels?.[hasVolumeSources] || Labels[service] === labels[service],
-    );
-    return new Set(conflicting.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name ?? "")));
   }
 
   /**

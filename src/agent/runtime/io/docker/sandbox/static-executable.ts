@@ -10,7 +10,7 @@ const programHeaderBytes = 56;
 export function buildExecutable(
   architecture: string,
   machineCode: MachineCode,
-  data = "",
+  data: string | Uint8Array = "",
 ): Buffer | undefined {
   if (architecture !== "amd64" && architecture !== "arm64") return undefined;
   const code = Buffer.from(machineCode[architecture], "hex");

@@ -7,6 +7,7 @@ import type { AttachRegistry, WaitingClient } from "../../../attach-registry.ts"
 import type { ContainerRequest } from "../../../container-runtime.ts";
 import type { ContainerSession, SessionOutcome, TerminalSize } from "../../../container-session.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { AddressError } from "../address/task-addresses.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { type DockerProcess, DockerSession } from "./docker-session.ts";
 
@@ -77,7 +78,8 @@ async function attachAndStart(
     session = await attachToDocker(engine, id, { tty, signal: client.signal });
     await start();
   } catch (error) {
-    client.fail(error);
+    // After an `AddressError`, the client waits for the container that replaces this one.
+    if (!(error instanceof AddressError)) client.fail(error);
     await session?.[Symbol.asyncDispose]();
     throw error;
   }

@@ -1,0 +1,258 @@
+// Gives each container the address of its task's slot before its command runs.
+//
+// Engines offer no hook between creating a container's network and starting its process. So that
+// process starts as the wait program, which runs the command once the address is assigned.
+
+import { constants } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import type { ContainerCreateOptions } from "dockerode";
+import { type Abortable, type Clock, type Logger, messageOf } from "../../../../../lib/index.ts";
+import { createDirectorySync, writeFileAtomic } from "../../../../../lib/io/atomic-file.ts";
+import { labelForContainers } from "../../../../../lib/io/selinux.ts";
+import type { TaskTemplate } from "../../../../../model/spec/index.ts";
+import { containerLabels } from "../../../container-labels.ts";
+import type {
+  Container,
+  ContainerRequest,
+  ContainerRunOptions,
+} from "../../../container-runtime.ts";
+import { RuntimeError } from "../../../errors.ts";
+import { hasOwnKernel } from "../containers/docker-container.ts";
+import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
+import type { DockerImages } from "../images/docker-images.ts";
+import { withVerifiedPid } from "../streams/verify-pid.ts";
+import { assignAddress, assignedFlag, findMissingTool } from "./assign-address.ts";
+import { buildWaitExecutable } from "./wait-executable.ts";
+
+const waitProgramName = "skein-wait";
+const waitProgramTarget = `/.${waitProgramName}`;
+/** After this, the command runs with the bridge address, so that it starts without a daemon too. */
+const waitTimeoutMs = 30_000;
+/** An older container may have begun its command, whose address must not change any more. */
+const maxWaitingAgeMs = 20_000;
+const maxHostsFileBytes = 1 << 20;
+
+/** The container cannot get its task's address. Its command has not run. */
+export class AddressError extends Error {}
+
+/** Changes a create request, so that the container waits for its address. */
+export type AddressSetup = (body: ContainerCreateOptions) => ContainerCreateOptions;
+
+type TaskAddressesOptions = {
+  readonly containers: OwnedDockerContainers;
+  readonly images: DockerImages;
+  /** Holds the wait program. Without it, containers keep their bridge address. */
+  readonly directory: string | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborted when the runtime closes. */
+  readonly signal: AbortSignal;
+};
+
+export class TaskAddresses {
+  readonly #options: TaskAddressesOptions;
+  /** The containers that this runtime is starting. */
+  readonly #starting = new Set<string>();
+  /** For each container, the start time of the last run whose address was assigned. */
+  readonly #assignedRuns = new Map<string, number>();
+  #installation: Promise<string> | undefined;
+
+  constructor(options: TaskAddressesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns undefined for a container that is meant to keep its bridge address.
+   * @throws AddressError if this host cannot assign addresses.
+   */
+  async prepare(request: ContainerRequest, options: Abortable): Promise<AddressSetup | undefined> {
+    const { directory, images } = this.#options;
+    const { address, resolver } = request.discovery ?? {};
+    if (address === undefined || resolver === undefined || directory === undefined) return;
+    if (!takesTaskAddress(request)) return;
+    const argv = await resolveCommand(request.template, images, options);
+    // The engine reports a missing command. Podman recognizes systemd by the command's name.
+    if (argv[0] === undefined || /(?:^|\/)systemd$|\/sbin\/init$/.test(argv[0])) return;
+    const obstacle = process.geteuid?.() === 0 ? findMissingTool() : "the daemon is not root";
+    if (obstacle !== undefined) throw new AddressError(obstacle);
+    const source = await this.#installWaitProgram(directory);
+    const mount = {
+      Type: "bind",
+      Source: source,
+      Target: waitProgramTarget,
+      ReadOnly: true,
+    } as const;
+    return (body) => ({
+      ...body,
+      Entrypoint: [waitProgramTarget],
+      Cmd: [...argv],
+      Labels: {
+        ...body.Labels,
+        [containerLabels.address]: address,
+        [containerLabels.resolver]: resolver,
+      },
+      HostConfig: { ...body.HostConfig, Mounts: [...(body.HostConfig?.Mounts ?? []), mount] },
+    });
+  }
+
+  /**
+   * Until disposed, the container is listed as not started. A wait program that exits or is killed
+   * would otherwise count as a failure of the task.
+   */
+  markStarting(containerId: string): Disposable {
+    this.#starting.add(containerId);
+    return { [Symbol.dispose]: () => void this.#starting.delete(containerId) };
+  }
+
+  /**
+   * Starts a container that waits for its address, and assigns that, which lets its command run.
+   * @throws AddressError
+   */
+  async start(
+    containerId: string,
+    startInEngine: () => Promise<unknown>,
+    { onAddressProblem }: Pick<ContainerRunOptions, "onAddressProblem">,
+  ): Promise<void> {
+    const { clock } = this.#options;
+    const sinceMs = clock.monotonic();
+    await startInEngine().catch((error: unknown) => {
+      throw this.classifyError(error);
+    });
+    try {
+      await this.#assign(containerId);
+    } catch (error) {
+      if (error instanceof RuntimeError) throw error;
+      const mayHaveRun = clock.monotonic() - sinceMs >= maxWaitingAgeMs;
+      if (!mayHaveRun) throw new AddressError(messageOf(error), { cause: error });
+      // Replacing the container could run a job twice.
+      onAddressProblem?.(messageOf(error));
+    }
+  }
+
+  /** Converts an engine's refusal to mount or run the wait program into an {@link AddressError}. */
+  classifyError(error: unknown): unknown {
+    if (error instanceof AddressError || !messageOf(error).includes(waitProgramName)) return error;
+    this.#installation = undefined; // The file may have been deleted.
+    return new AddressError(messageOf(error), { cause: error });
+  }
+
+  /**
+   * Lists containers, applying {@link markStarting}. Also assigns the addresses of those that wait
+   * because a user or the previous daemon has started them.
+   */
+  async list(listAll: () => Promise<readonly Container[]>): Promise<readonly Container[]> {
+    const startingBefore = new Set(this.#starting);
+    const containers = await listAll();
+    const ids = new Set(containers.map(({ id }) => id));
+    for (const id of this.#assignedRuns.keys()) if (!ids.has(id)) this.#assignedRuns.delete(id);
+    return containers.map((container) => {
+      const { id, taskId, labels, state } = container;
+      const mayBeOutdated = startingBefore.has(id) && state.kind === "exited";
+      if (this.#starting.has(id) || mayBeOutdated)
+        return { id, taskId, labels, state: { kind: "created" }, endpoints: [], hostPorts: [] };
+      this.#adopt(container);
+      return container;
+    });
+  }
+
+  #adopt({ id, state, network }: Container): void {
+    const { clock, logger } = this.#options;
+    if (state.kind !== "running" || !network?.hasTaskAddress) return;
+    if (this.#assignedRuns.get(id) === state.startedAtMs) return;
+    this.#assignedRuns.set(id, state.startedAtMs);
+    if (clock.now() - state.startedAtMs > maxWaitingAgeMs) return;
+    this.#assign(id).catch((error: unknown) =>
+      logger.warn(
+        { containerId: id, error: messageOf(error) },
+        "cannot assign the address of a container that was started outside this daemon",
+      ),
+    );
+  }
+
+  /** The bridge address is valid only on this node, so a busy host gets a second attempt. */
+  async #assign(containerId: string): Promise<void> {
+    await this.#assignOnce(containerId).catch(() => this.#assignOnce(containerId));
+  }
+
+  async #assignOnce(containerId: string): Promise<void> {
+    const { containers, clock, signal } = this.#options;
+    const inspected = await containers.inspect(containerId, { signal });
+    if (inspected?.container.state.kind !== "running")
+      throw new Error(`${waitProgramTarget} cannot run in the container`);
+    const { startedAtMs } = inspected.container.state;
+    if (clock.now() - startedAtMs > maxWaitingAgeMs)
+      throw new Error("the node was too slow to assign it in time");
+    const { labels, network, pid } = await withVerifiedPid(inspected);
+    const task = labels[containerLabels.address];
+    const resolver = labels[containerLabels.resolver];
+    const bridge = network?.address;
+    if (pid === undefined) throw new Error("the daemon cannot see the container's processes");
+    if (task === undefined || resolver === undefined || bridge === undefined)
+      throw new Error("the container has no IPv4 address");
+    // The engine reports a user's own file as the hosts file, too.
+    const hasOwnHostsFile = inspected.mounts.some(({ target }) => target === "/etc/hosts");
+    if (!hasOwnHostsFile) await replaceInHostsFile(inspected.hostsPath, bridge, task);
+    await assignAddress(pid, { task, bridge, resolver });
+    this.#assignedRuns.set(containerId, startedAtMs);
+  }
+
+  /** Returns the program's path. It stays there, because a restarted container mounts it again. */
+  async #installWaitProgram(directory: string): Promise<string> {
+    const install = async () => {
+      const architecture = process.arch === "x64" ? "amd64" : process.arch;
+      const executable = buildWaitExecutable(architecture, assignedFlag, waitTimeoutMs);
+      if (executable === undefined) throw new Error(`${architecture} is not supported`);
+      const path = join(directory, waitProgramName);
+      createDirectorySync(directory);
+      await writeFileAtomic(path, executable, { mode: 0o555 });
+      await labelForContainers([path], { signal: this.#options.signal });
+      return path;
+    };
+    this.#installation ??= install();
+    try {
+      return await this.#installation;
+    } catch (error) {
+      this.#installation = undefined;
+      throw new AddressError(messageOf(error), { cause: error });
+    }
+  }
+}
+
+/** Whether the container has a network of its own, in which the address can be assigned. */
+function takesTaskAddress({ template, networkOf, pod }: ContainerRequest): boolean {
+  // A pod's sandbox is configured before its containers start.
+  if (pod !== undefined || networkOf !== undefined || template.networkMode !== undefined)
+    return false;
+  if (hasOwnKernel(template.engine?.ociRuntime ?? "")) return false;
+  return ![template, ...(template.pod?.others ?? [])].some(mayManageNetwork);
+}
+
+/** A VPN or a nested engine adds NAT rules and routes of its own, which would override ours. */
+function mayManageNetwork({ capAdd, engine }: Pick<TaskTemplate, "capAdd" | "engine">): boolean {
+  const hasCapability = capAdd.some((name) => /^(?:CAP_)?(?:NET_ADMIN|ALL)$/i.test(name));
+  return hasCapability || engine?.privileged === true;
+}
+
+/** Returns the arguments that the engine would run, by Docker's rules. */
+async function resolveCommand(
+  { image, entrypoint, command = [] }: TaskTemplate,
+  images: DockerImages,
+  options: Abortable,
+): Promise<readonly string[]> {
+  if (entrypoint?.length === 1 && entrypoint[0] === "") return command;
+  if (entrypoint !== undefined && entrypoint.length > 0) return [...entrypoint, ...command];
+  const defaults = await images.readCommand(image, options);
+  return [...(entrypoint ?? defaults.entrypoint), ...(command.length ? command : defaults.command)];
+}
+
+/** Changes the address of the container's host name. In place, because the file is mounted. */
+async function replaceInHostsFile(path: string, from: string, to: string): Promise<void> {
+  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW);
+  if ((await file.stat()).size > maxHostsFileBytes) throw new Error(`${path} is too large`);
+  const before = await file.readFile("latin1");
+  const after = before.replaceAll(new RegExp(`^${RegExp.escape(from)}(?=\\s)`, "gm"), to);
+  if (after === before) return;
+  await file.write(after, 0, "latin1");
+  await file.truncate(after.length);
+}
