@@ -21,6 +21,7 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import type { DiscoveryService } from "./discovery-table.ts";
+import { listPeerNames, listPeerReferences } from "./peer-references.ts";
 import { planPublishedRanges } from "./published-ranges.ts";
 
 /** The part of a service's discovery entry that comes from its spec. */
@@ -32,7 +33,8 @@ export function describeServices(state: ClusterState): readonly ServiceDescripti
 }
 
 export function describeService(state: ClusterState, key: ServiceKey): ServiceDescription {
-  const { spec, network, attachments } = findDeclaration(state, key);
+  const declaration = findDeclaration(state, key);
+  const { spec, network, attachments } = declaration;
   const { aliases = [], allow, links, externals } = network;
   const commonAliases = [...aliases, ...listContainerNames(spec)];
   // A service that joins an external network does not repeat that the network is internal.
@@ -46,11 +48,25 @@ export function describeService(state: ClusterState, key: ServiceKey): ServiceDe
     })),
     ...(network === podNetwork && { isSandboxed: true }),
     ...(attachments.every(isInternalNetwork) && { isInternal: true }),
+    ...(isNamedByPeer(state, declaration) && { resolvesToSlot: true }),
     ...(allow && { allow: expandAllowList(state, key, allow) }),
     ...(links && { links: normalizeDnsNames(links) }),
     ...(externals && { externals: normalizeDnsNames(externals) }),
     ...(spec === undefined ? { isRemoved: true } : describeSpec(state, spec)),
   };
+}
+
+function isNamedByPeer(state: ClusterState, declaration: Declaration): boolean {
+  const isOther = (service: Service) => keyOf(service) !== declaration.key;
+  return listPeerFacts(declaration).some((fact) =>
+    providers(state.services).get(fact)?.some(isOther),
+  );
+}
+
+function listPeerFacts({ spec, network, attachments }: Declaration): readonly string[] {
+  if (spec === undefined) return [];
+  const aliases = [network, ...attachments].flatMap((each) => each.aliases ?? []);
+  return listPeerNames(spec, [...aliases, ...listContainerNames(spec)]);
 }
 
 /** A one-off task may reach whatever its origin service may, including that service. */
@@ -71,8 +87,11 @@ export function listDependentServices(
   const changedFacts = new Set<string>();
   for (const key of changed) {
     const [was, is] = [findDeclaration(before, key), findDeclaration(after, key)];
-    for (const fact of listProvidedFacts(was).symmetricDifference(listProvidedFacts(is)))
-      changedFacts.add(fact);
+    // Most changes are those of a task's status.
+    if (was.spec === undefined || was.spec !== is.spec) {
+      for (const fact of listProvidedFacts(was).symmetricDifference(listProvidedFacts(is)))
+        changedFacts.add(fact);
+    }
     // The address that stands for a static one also depends on the service's tasks.
     if ([was, is].some(({ network }) => network.attachments?.some(({ address }) => address)))
       changedFacts.add(facts.staticAddresses(key));
@@ -94,19 +113,18 @@ function listProvidedFacts({ key, spec, attachments }: Declaration): ReadonlySet
   return new Set([
     ...attachments.flatMap((on) => (on.isInternal ? facts.internalNetwork(on.name) : [])),
     ...(origin ? [facts.oneOffOf(serviceKey(splitServiceKey(key).namespace, origin))] : []),
+    ...(spec ? listPeerReferences(spec) : []),
   ]);
 }
 
-function listReadFacts({
-  key,
-  spec,
-  network: { allow },
-  attachments,
-}: Declaration): readonly string[] {
+function listReadFacts(declaration: Declaration): readonly string[] {
+  const { key, spec, network, attachments } = declaration;
+  const { allow } = network;
   const allowed = allow ? [key, ...allow.map((name) => resolveServiceKey(key, name))] : [];
   return [
     ...attachments.flatMap((on) => (on.isExternal ? facts.internalNetwork(on.name) : [])),
     ...allowed.map(facts.oneOffOf),
+    ...listPeerFacts(declaration),
     ...(spec?.template.engine?.dnsServers ? [facts.staticAddresses(key)] : []),
   ];
 }

@@ -86,6 +86,8 @@ export const discoveryServiceSchema = z.object({
   frontend: frontendSchema.optional(),
   /** Its tasks are pods, which have DNS names only through frontends. */
   isSandboxed: optionalTrue,
+  /** Its names resolve to the address of its only slot: see `peer-references.ts`. */
+  resolvesToSlot: optionalTrue,
   /** All of its networks are internal, so it has no egress. */
   isInternal: optionalTrue,
   /** The name no longer resolves, but its remaining tasks may still connect to others. */

@@ -22,7 +22,12 @@ import {
   taskZone,
   ttlSeconds,
 } from "./resolution.ts";
-import { type ServiceDirectory, type ServiceTask, selectBestRanked } from "./service-directory.ts";
+import {
+  resolvedAddressOf,
+  type ServiceDirectory,
+  type ServiceTask,
+  selectBestRanked,
+} from "./service-directory.ts";
 
 /** Frontends may be aliases of each other, even in a loop. */
 const maxAliases = 8;
@@ -65,7 +70,8 @@ export function resolveDnsNameForTask(
   const own = task.here?.hasTaskAddress ? task.address : task.here?.address;
   if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
   const isOwnName =
-    directory.byName.has(normalizeDnsName(question)) && found.addresses.join() === service.address;
+    directory.byName.has(normalizeDnsName(question)) &&
+    found.addresses.join() === resolvedAddressOf(service);
   return isOwnName ? { ...found, addresses: [own] } : found;
 }
 
@@ -183,10 +189,10 @@ class NameLookup {
   /** Resolves a short name. A service name wins over derived names such as `web.1`. */
   #short(name: string, namespace: string | undefined): LookupResult | undefined {
     const services = this.#services(name, namespace);
-    if (services.some((each) => this.#isInClientNamespace(each))) return toAddressResult(services);
+    if (services.some((each) => this.#isInClientNamespace(each))) return toServiceResult(services);
     return (
       this.#external(name, namespace) ??
-      toAddressResult(services) ??
+      toServiceResult(services) ??
       this.#slot(splitLast(name, "."), namespace) ??
       this.#slot(splitLast(name, "-"), namespace) ??
       this.#tasks(name, namespace) ??
@@ -272,7 +278,7 @@ class NameLookup {
     for (const { 0: separator, index } of name.matchAll(/[-_]/g)) {
       const [namespace, rest] = [name.slice(0, index), name.slice(index + 1)];
       const found =
-        (separator === "_" ? toAddressResult(this.#services(rest, namespace)) : undefined) ??
+        (separator === "_" ? toServiceResult(this.#services(rest, namespace)) : undefined) ??
         this.#slot(splitLast(rest, separator), namespace);
       if (found !== undefined) return found;
     }
@@ -284,7 +290,7 @@ class NameLookup {
     const isOn = ({ networks }: DiscoveryService) =>
       networks.some((each) => each.name.toLowerCase() === network);
     if (this.#client === undefined || !isOn(this.#client)) return undefined;
-    return toAddressResult(this.#services(name, undefined).filter(isOn));
+    return toServiceResult(this.#services(name, undefined).filter(isOn));
   }
 
   /** Resolves a task's host name, which clustered applications advertise to their peers. */
@@ -342,6 +348,10 @@ function upstreamsOf(
 function toAddressResult(found: readonly { readonly address: string }[]): LookupResult | undefined {
   if (found.length === 0) return undefined;
   return { kind: "addresses", addresses: found.map(({ address }) => address), ttlSeconds };
+}
+
+function toServiceResult(services: readonly DiscoveryService[]): LookupResult | undefined {
+  return toAddressResult(services.map((service) => ({ address: resolvedAddressOf(service) })));
 }
 
 function prefer<T>(all: readonly T[], isPreferred: (each: T) => boolean): readonly T[] {

@@ -199,6 +199,12 @@ export function listEntries(service: DiscoveryService): readonly DirectoryEntry[
   ];
 }
 
+/** The address to which a service's names resolve. */
+export function resolvedAddressOf({ address, places, resolvesToSlot }: DiscoveryService): string {
+  const [slot, ...others] = places;
+  return resolvesToSlot && slot !== undefined && others.length === 0 ? slot.address : address;
+}
+
 /** Lists the tasks that may receive connections. */
 export function listEligibleTasks({
   tasks,

@@ -310,8 +310,35 @@ t.test(
       "web",
     ]);
     t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
+    cluster.setNetwork("kafka1", { hasTaskAddress: true });
+    t.equal(seenBy("kafka1")("broker"), "kafka.1", "the slot's address, once its interface has it");
   },
 );
+
+t.test("a single replica that a peer names resolves to its slot's address", async (t) => {
+  const redis = (tag: string, ...command: string[]) => ({
+    template: template({ image: `redis:${tag}`, command }),
+  });
+  const cluster = new DiscoveryFixture()
+    .add("primary", ["n1"], { ...redis("7"), network: { aliases: ["store"] } })
+    .add("cache", ["n1"], redis("7", "--bind", "cache"))
+    .add("pool", ["n1", "n2"], redis("7"))
+    .add("app", ["n1"], { template: template({ image: "app", command: ["cache", "primary"] }) })
+    .add("blog/other", ["n1"], redis("7", "cache"))
+    .add("migrate", [], { ...redis("7", "cache"), labels: { "skein.one-off-of": "cache" } });
+  assertResolves(t, cluster, "app", { primary: "primary" });
+
+  cluster.add("replica", ["n2", "n3"], redis("8", "--replicaof", "store:6379", "pool", "app"));
+  assertResolves(t, cluster, "app", {
+    primary: "primary.1",
+    store: "primary.1",
+    "primary.shop": "primary.1",
+    shop_primary: "primary.1",
+    cache: "cache", // Named only by itself, another image, another project and a one-off task.
+    pool: "pool", // It has several replicas.
+    app: "app", // It runs another image.
+  });
+});
 
 t.test("Swarm template names and numbered container names resolve", async (t) => {
   const more = {

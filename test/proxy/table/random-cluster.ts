@@ -291,6 +291,7 @@ class RandomCluster {
       mode: { kind: "replicated", replicas: this.#pick(1, 3) },
       template: template({
         hostname: this.#maybe("{{.Node.Hostname}}-{{.Node.Platform.Architecture}}"),
+        command: this.#maybe(["join", this.#pick(...serviceNames)]),
         engine: this.#maybe({ dnsServers: ["10.5.0.2"] }),
         hostPorts: this.#maybe([{ ...port, mode: "host", published: this.#pick(80, 443) }]) ?? [],
       }),

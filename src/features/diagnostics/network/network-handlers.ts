@@ -28,6 +28,7 @@ import {
   ServiceDirectory,
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
+import { resolvedAddressOf } from "../../../proxy/discovery/service-directory.ts";
 import { discoveryOf, planTable } from "../../../proxy/index.ts";
 
 /** Checks that must run on the nodes of the tasks. */
@@ -118,7 +119,7 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {
     const found = resolveDnsName(directory, service, each);
-    return found.kind === "addresses" && found.addresses.includes(address);
+    return found.kind === "addresses" && found.addresses.includes(resolvedAddressOf(service));
   };
   return {
     address,
