@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
+import type { TestEngine } from "../../../scripts/engines/engines.ts";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
@@ -20,6 +21,9 @@ export function clusterUnavailable(): string | undefined {
 
 type ClusterOptions = {
   readonly skein?: string;
+  readonly engines?: Readonly<Record<number, TestEngine>>;
+  /** The hosts that lack `nft`, and therefore use the iptables backend. */
+  readonly withoutNft?: readonly number[];
   /** Flags for the first daemon. By default it leaves port 80 free. */
   readonly firstDaemon?: readonly string[];
 };
@@ -42,13 +46,14 @@ export class ProbeCluster {
   /** Starts a cluster that is torn down with the test. */
   static async start(
     t: Test,
-    { firstDaemon = ["--http-port=8000"], ...options }: ClusterOptions = {},
+    { firstDaemon = ["--http-port=8000"], withoutNft = [], ...options }: ClusterOptions = {},
   ): Promise<ProbeCluster> {
     const directory = shortDirectory(t);
     const hosts = await TestHosts.start(numbers.length, { ...options, resolvConf });
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const cluster = new ProbeCluster(t, hosts, directory);
     buildProbes(cluster.probes);
+    for (const number of withoutNft) await cluster.hideTool(number, "nft");
     for (const argv of [
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
       [join(cluster.probes, "musl"), "serve", "outside", String(outsidePort)],
@@ -81,6 +86,11 @@ export class ProbeCluster {
   /** Runs a program on a host and returns its output. Throws if it fails. */
   async run(number: number, ...argv: readonly string[]): Promise<string> {
     return requireSuccess(argv, await this.hosts.execAsync(number, argv));
+  }
+
+  /** Makes a program unavailable on a host until its next boot. */
+  async hideTool(number: number, tool: string): Promise<void> {
+    await this.run(number, "sh", "-c", `mount --bind /dev/null "$(which ${tool})"`);
   }
 
   /** Like `run`, for the CLI on the first host. */

@@ -2,6 +2,7 @@
 //
 //   probe resolve NAME...             a line for each: its addresses, or why there are none
 //   probe reverse ADDRESS
+//   probe own                         the addresses that a clustered server could announce
 //   probe serve LABEL PORT...         TCP and UDP; $NAME is the port in that variable
 //   probe call tcp|udp HOST PORT TEXT
 //   probe hold tcp|udp HOST PORT      one socket, and an exchange for each line of its input
@@ -14,6 +15,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
@@ -83,6 +85,35 @@ static int reverse(const char *address) {
   char name[LINE];
   int code = getnameinfo((void *)&at, sizeof at, name, LINE, NULL, 0, NI_NAMEREQD);
   puts(code == 0 ? name : name_error(code));
+  return 0;
+}
+
+static const char *format_address(const struct sockaddr *address) {
+  return inet_ntoa(((const struct sockaddr_in *)address)->sin_addr);
+}
+
+// Prints the IPv4 addresses of the interfaces, that of the host name, and the source of a socket.
+static int own(void) {
+  struct ifaddrs *each = NULL;
+  getifaddrs(&each);
+  printf("{\"interfaces\":\"");
+  for (const char *separator = ""; each; each = each->ifa_next) {
+    if (!each->ifa_addr || each->ifa_addr->sa_family != AF_INET || is(each->ifa_name, "lo")) continue;
+    printf("%s%s", separator, format_address(each->ifa_addr));
+    separator = ",";
+  }
+  char name[LINE];
+  struct addrinfo *found;
+  gethostname(name, LINE);
+  int code = getaddrinfo(name, NULL, &(struct addrinfo){.ai_family = AF_INET}, &found);
+  printf("\",\"hostname\":\"%s", code == 0 ? format_address(found->ai_addr) : name_error(code));
+  // Connecting a UDP socket selects its source, and sends nothing.
+  struct sockaddr_in at = {AF_INET, htons(53), {inet_addr("198.18.0.1")}};
+  int fd = socket(AF_INET, SOCK_DGRAM, 0);
+  connect(fd, (void *)&at, sizeof at);
+  getsockname(fd, (void *)&at, &(socklen_t){sizeof at});
+  close(fd);
+  printf("\",\"source\":\"%s\"}\n", format_address((void *)&at));
   return 0;
 }
 
@@ -206,6 +237,7 @@ static int repeat(char **args) {
 static int run(const char *command, char **args, int count) {
   if (is(command, "resolve")) return resolve(args);
   if (is(command, "reverse") && count == 1) return reverse(args[0]);
+  if (is(command, "own") && count == 0) return own();
   if (is(command, "serve") && count > 0) return serve(args);
   if (is(command, "call") && count == 4) return call(args[0], args[1], args[2], args[3]);
   if (is(command, "hold") && count == 3) return hold(args);
