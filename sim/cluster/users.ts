@@ -1,6 +1,10 @@
 import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import {
+  clusterVersionOf,
+  composeBehaviorMinVersion,
+} from "../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
@@ -85,7 +89,17 @@ export class Users {
 
   #perform(action: UserAction): void {
     if (this.#random.next() < 0.3) this.decide();
-    this.#submit(action, this.#pick(this.#cluster.awake), this.#drawCommand(action));
+    const host = this.#pick(this.#cluster.awake);
+    const command = this.#drawCommand(action);
+    this.#submit(action, host, command && this.#withComposeBehavior(command));
+  }
+
+  /** Every third deploy adds `x-behavior: compose`, once the cluster can store it. */
+  #withComposeBehavior(command: Command): Command {
+    if (command.kind !== "put_services" || this.actionCount % 3 !== 0) return command;
+    if (clusterVersionOf(this.#cluster.committed) < composeBehaviorMinVersion) return command;
+    const specs = command.specs.map((spec) => ({ ...spec, onlyReportsHealth: true as const }));
+    return { ...command, specs };
   }
 
   #submit(action: UserAction, host: SimHost | undefined, command: Command | undefined): void {

@@ -14,6 +14,7 @@ import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerMonitor } from "./container-monitor.ts";
+import { wasDependencyDown } from "./dependency-outage.ts";
 import { withHostResources } from "./limits/host-resources.ts";
 import { LocalTasks } from "./local-tasks.ts";
 import type { NodePlan } from "./node-plan.ts";
@@ -242,7 +243,7 @@ class RunningAgent implements Agent {
   }
 
   #plan(): NodePlan {
-    const { drained, fencedOff, isSettled, clock } = this.#options;
+    const { self, state, observations, drained, fencedOff, isSettled, clock } = this.#options;
     const mayAct = isSettled.get();
     const isSuspending = this.#taskMode.get() === "suspended";
     return planNode({
@@ -253,6 +254,13 @@ class RunningAgent implements Agent {
       // Unhealthy containers are restarted. Ignore health until the agent may act, since they may
       // recover by then.
       healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
+      onlyReportsHealth: ({ service }) =>
+        state.get().services.get(service)?.spec.onlyReportsHealth === true,
+      wasDependencyDown: ({ service }, sinceMs) => {
+        if (observations === undefined) return false;
+        const cluster = { state: state.get(), observations: observations.get(), self };
+        return wasDependencyDown(cluster, service, sinceMs);
+      },
       probeStateOf: this.#monitor.probes.stateOf,
       lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
       terminationMessageOf: (containerId) => this.#monitor.terminationMessages.get(containerId),
@@ -281,7 +289,10 @@ class RunningAgent implements Agent {
       now: this.#options.clock.now(),
       monotonicMs: this.#options.clock.monotonic(),
     });
-    const next = this.#taskMode.get() === "normal" ? reported : reported.map(asUnready);
+    const next =
+      this.#taskMode.get() === "normal"
+        ? reported
+        : reported.map((status) => asUnready(this.#options.state.get(), status));
     if (!sameValue(next, this.#statuses.get())) this.#statuses.set(next);
   }
 

@@ -31,7 +31,7 @@ export type AgentOptions = {
   /** Records completed hooks and reported OOM kills. If absent, a daemon restart forgets them. */
   readonly runCounters?: { readonly hooks: RunCounters; readonly kills: RunCounters };
   readonly onIncident?: (incident: TaskIncident) => void;
-  /** Provides the listening ports of the tasks that this node's tasks replace. */
+  /** Provides the listening ports of replaced tasks, and the status of dependencies. */
   readonly observations?: Pick<ReadableCell<Observations>, "get">;
   /** While false, containers are adopted and reported, but none is started or stopped. */
   readonly isSettled: ReadableCell<boolean>;

@@ -17,6 +17,10 @@ export type NodePlanInput = {
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
   /** Returns undefined for a container without a health check. */
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
+  /** Whether the task's service never restarts a container for its health check. */
+  readonly onlyReportsHealth?: (task: Task) => boolean;
+  /** Whether a dependency of the task's service is down, or came up after a wall-clock time. */
+  readonly wasDependencyDown?: (task: Task, sinceMs: number) => boolean;
   /** Replaces `healthOf` for the containers in a sandbox. */
   readonly probeStateOf?: ProbeLookup;
   /** Returns the last output of a failed container, or an empty string. */

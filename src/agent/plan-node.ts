@@ -9,6 +9,7 @@ import {
   type TaskContainer,
   type TaskTemplate,
 } from "../model/spec/index.ts";
+import { healthTimingOf } from "../model/spec/start-deadline.ts";
 import type { Task } from "../model/state/index.ts";
 import type { NodeAction, NodePlan, NodePlanInput, StopRequest, TaskPlan } from "./node-plan.ts";
 import {
@@ -254,7 +255,7 @@ function updateRecord(
     const end =
       found === undefined
         ? checkAbsentContainer(input, record, each, i < last)
-        : checkPresentContainer(input, record, each, found);
+        : checkPresentContainer(input, { task, record }, each, found);
     if (each.role === "main" && found?.state.kind === "running") {
       record = recordRunning(record, { id: found.id, startedAtMs: found.state.startedAtMs });
     }
@@ -294,23 +295,37 @@ function checkAbsentContainer(
 }
 
 function checkPresentContainer(
-  { healthOf, lastOutputOf }: NodePlanInput,
-  record: TaskRecord,
+  input: NodePlanInput,
+  { task, record }: { readonly task: Task; readonly record: TaskRecord },
   container: TaskContainer,
   { id, state }: Container,
 ): ContainerTermination | undefined {
+  const { healthOf, lastOutputOf } = input;
   if (state.kind === "exited") {
     if (isContainerComplete(container, state)) return undefined;
     return describeExit(record, container, { ...state, lastOutput: lastOutputOf?.(id) ?? "" });
   }
   const health = healthOf(id);
-  const { healthCheck, restart } = container.template;
+  if (health?.health !== "unhealthy" || hasStartGrace(record, health)) return undefined;
+  const isKept = !health.isPermanent && isKeptUnhealthy(input, task, container.template);
+  return isKept ? undefined : describeUnhealthyStop(container.name, health);
+}
+
+/** Whether a container keeps running although its health check fails. */
+function isKeptUnhealthy(
+  input: NodePlanInput,
+  task: Task,
+  template: TaskContainer["template"],
+): boolean {
+  const { healthCheck, restart } = template;
+  if (healthCheck?.keepUnhealthy || input.onlyReportsHealth?.(task)) return true;
   // The image's health check does not apply to an overridden command, as in `skein run -it db sh`.
   // It therefore never stops a container that would not be restarted.
-  const isKept =
-    healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
-  if (health?.health !== "unhealthy" || (isKept && !health.isPermanent)) return undefined;
-  return hasStartGrace(record, health) ? undefined : describeUnhealthyStop(container.name, health);
+  if (healthCheck === undefined && restart.condition === "none") return true;
+  // Once its dependencies are back, the container gets all its retries again.
+  const { retries, intervalMs, timeoutMs } = healthTimingOf(template);
+  const recoveryMs = retries * intervalMs + timeoutMs;
+  return input.wasDependencyDown?.(task, input.now - recoveryMs) === true;
 }
 
 function buildStopAction(

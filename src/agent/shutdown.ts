@@ -1,7 +1,8 @@
 // The agent's part in a host's shutdown: its tasks stop in place, and start again afterwards.
 
 import type { Cell } from "../lib/index.ts";
-import { isServing, type TaskStatus } from "../model/state/index.ts";
+import { type ClusterState, isServing, type TaskStatus } from "../model/state/index.ts";
+import { findUnhealthyTraffic } from "../model/state/unhealthy-traffic.ts";
 import type { NodeAction } from "./node-plan.ts";
 import { containerRunKey } from "./run-counters.ts";
 import type { Container } from "./runtime/index.ts";
@@ -13,8 +14,11 @@ export type TaskMode = "normal" | "unready" | "suspended";
 export type SuspendedRuns = Pick<Cell<readonly string[]>, "get" | "set">;
 
 /** Proxies learn this by gossip, so it needs no quorum. Unhealthy would count as a failure. */
-export function asUnready(status: TaskStatus): TaskStatus {
-  return isServing(status) ? { ...status, health: "starting" } : status;
+export function asUnready(state: ClusterState, status: TaskStatus): TaskStatus {
+  const task = state.tasks.get(status.taskId);
+  const unhealthyTraffic = task && findUnhealthyTraffic(state, task, status);
+  const getsTraffic = isServing(status) || unhealthyTraffic !== undefined;
+  return getsTraffic ? { ...status, health: "starting" } : status;
 }
 
 /** Call this before the actions run: a job that handles SIGTERM exits as if it had succeeded. */

@@ -1,7 +1,12 @@
 // Entry point of the Compose compiler: parses a project's files into service specs.
 
 import { contextNamePattern, contextNameRule } from "../model/spec/service-name.ts";
-import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
+import type {
+  Manifest,
+  ParsedManifest,
+  Position,
+  ServiceSpec,
+} from "../model/spec/service-spec.ts";
 import { createTemplateBudget } from "../model/spec/templates/expand-template.ts";
 import { assembleServices, findAwaitedServices } from "./compile/assemble-services.ts";
 import { checkUnique } from "./compile/check-unique.ts";
@@ -10,6 +15,7 @@ import { type CompiledService, compileService } from "./compile/compile-service.
 import { compileBuilds } from "./compile/container/compile-build.ts";
 import { reportEngineSocket } from "./compile/container/engine-socket.ts";
 import { reportHostPrivileges } from "./compile/container/host-privileges.ts";
+import { type Behavior, withBehavior } from "./compile/deploy/compile-behavior.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
 import { connectServices } from "./compile/network/connect-services.ts";
@@ -112,6 +118,19 @@ export function findServices(
   return new Set(all.filter(({ section }) => matches(section)).map(({ name }) => name));
 }
 
+/** Gives services of these files another behavior than Skein's, unless the files select one. */
+export function applyFallbackBehavior(
+  options: ParseManifestOptions,
+  specs: readonly ServiceSpec[],
+  fallbackOf: (spec: ServiceSpec) => Behavior,
+): readonly ServiceSpec[] {
+  const { top } = openFiles(options, new Diagnostics({ allowIgnored: true })) ?? {};
+  if (top === undefined) return specs;
+  const named = top.named("services", (name) => name);
+  const sections = new Map(named.map(({ name, section }) => [name, section]));
+  return specs.map((spec) => withBehavior(spec, { top, sections }, fallbackOf(spec)));
+}
+
 function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   const { files, readFile, projectPath = "" } = options;
   const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
@@ -210,13 +229,17 @@ function compileProject(
   );
   const assembled = assembleServices(groups, members, { inactive: inactiveNames, diagnostics });
   const sections = new Map(named.map(({ name, section }) => [name, section]));
-  const services = connectServices(assembled, {
+  const connected = connectServices(assembled, {
     top,
     namespace,
     groups,
     sections,
     memberships: addressed,
   });
+  const services = connected.map((service) => ({
+    ...service,
+    spec: withBehavior(service.spec, { top, sections }),
+  }));
   for (const { position, message, hint } of inactive.problems()) {
     diagnostics.problem(position, message, hint);
   }

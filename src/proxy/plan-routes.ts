@@ -31,6 +31,7 @@ import { type EntryPoint, targetOfTask } from "../model/state/network/port-targe
 import { isDownStatus } from "../model/state/observations.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
+import { findUnhealthyTraffic } from "../model/state/unhealthy-traffic.ts";
 import {
   type DiscoveryService,
   findDestination,
@@ -91,7 +92,7 @@ export type ServicePlan = {
 type Candidate = {
   readonly endpoint: Endpoint;
   readonly reachability: NodeAvailability;
-  /** Whether its revision currently receives no traffic. */
+  /** It gets traffic only if no other does, as when its revision currently receives none. */
   readonly isStandby: boolean;
 };
 
@@ -224,13 +225,20 @@ function listCandidates(
 ): readonly Candidate[] {
   if (task.desired !== "running") return [];
   const service = state.services.get(task.service);
-  const isStandby = service !== undefined && !getsTraffic(service, task.revision);
+  const isInactive = service !== undefined && !getsTraffic(service, task.revision);
   const before = previous.get(task.id);
   if (before !== undefined) {
-    return [...before.values()].map((endpoint) => ({ endpoint, reachability: "ended", isStandby }));
+    return [...before.values()].map((endpoint) => ({
+      endpoint,
+      reachability: "ended",
+      isStandby: isInactive,
+    }));
   }
   const status = statusOf(observations, task);
-  if (status === undefined || !isServing(status)) return [];
+  if (status === undefined) return [];
+  const unhealthyTraffic = findUnhealthyTraffic(state, task, status);
+  if (!isServing(status) && unhealthyTraffic === undefined) return [];
+  const isStandby = isInactive || unhealthyTraffic === "fallback";
   if (task.nodeId === self) {
     // A partitioned node still serves its own replicas.
     return status.endpoints.map(({ target, address, port }) => ({

@@ -156,7 +156,8 @@ export function isSkippedByRollout(view: SchedulerView, service: Service, task: 
   if (isTiedToNodes(service) && isNodeFault(view, service, task)) return true;
   const status = view.status(task);
   const { restart, healthCheck } = service.spec.template;
-  const staysDown = restart.condition === "none" || healthCheck?.keepUnhealthy === true;
+  const staysUnhealthy = healthCheck?.keepUnhealthy === true || service.spec.onlyReportsHealth;
+  const staysDown = restart.condition === "none" || staysUnhealthy === true;
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   return (
     staysDown && status !== undefined && isDown(service, status) && ownRestarts(status) < forgiven

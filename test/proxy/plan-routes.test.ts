@@ -139,6 +139,29 @@ const cases: readonly {
     expected: ["a", "b", "c"],
   },
   {
+    name: "includes an unhealthy replica whose check only reports, but no starting one",
+    args: [
+      [
+        { id: "a", node: "n1", health: "unhealthy" },
+        { id: "b", node: "n2", health: "healthy" },
+        { id: "c", node: "n3", health: "starting" },
+      ],
+      { spec: serviceSpec({ ports: [port(8080)], onlyReportsHealth: true }) },
+    ],
+    expected: ["a", "b"],
+  },
+  {
+    name: "prefers healthy replicas during an update, even if the check only reports",
+    args: [
+      [
+        { id: "a", node: "n1", health: "healthy" },
+        { id: "b", node: "n2", health: "unhealthy", revision: 2 },
+      ],
+      { spec: serviceSpec({ ports: [port(8080)], onlyReportsHealth: true }) },
+    ],
+    expected: ["a"],
+  },
+  {
     name: "includes only the revision that has the traffic",
     args: [
       [

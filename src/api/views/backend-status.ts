@@ -33,6 +33,7 @@ import { findDeniedDirection, ingressProxies } from "../../model/state/policies/
 import { resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
 import { findServiceBackend } from "../../model/state/routes/backends.ts";
 import type { RouteTarget } from "../../model/state/routes/route-record.ts";
+import { findUnhealthyTraffic } from "../../model/state/unhealthy-traffic.ts";
 import { listenTimeoutMs, shouldRun, wrongPortTimeoutMs } from "./rollout/replica-failures.ts";
 
 export type Cluster = {
@@ -188,7 +189,9 @@ function diagnoseMembers(cluster: Cluster, backend: Backend): BackendStatus {
   );
   const ready = reachable.flatMap(({ task, port }) => {
     const status = statusOf(observations, task);
-    if (status?.phase !== "running" || !(includesUnready || isServing(status))) return [];
+    if (status?.phase !== "running") return [];
+    const isRouted = isServing(status) || findUnhealthyTraffic(state, task, status) !== undefined;
+    if (!(includesUnready || isRouted)) return [];
     // Without a visible process, a node reports the declared ports. A full list may be cut off.
     const { pid, tcp = [] } = status.network ?? {};
     const isKnown = pid !== undefined && tcp.length < maxListeningPorts;

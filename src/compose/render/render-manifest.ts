@@ -20,15 +20,18 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
   const files = filesToRender(manifest);
   const volumes = new VolumeRenderer(namespace, services, files.secrets);
   const networks = new NetworkRenderer(namespace, services);
+  // A single service keeps the key itself, so that its part of the file is complete.
+  const hasProjectBehavior =
+    services.length > 1 && services.every(({ onlyReportsHealth }) => onlyReportsHealth);
+  const file = { volumes, networks, files, containerNames, hasProjectBehavior };
   return {
     "x-namespace": namespace,
     ...omitEmpty({ "x-context": manifest.context }),
+    ...(hasProjectBehavior && { "x-behavior": "compose" }),
     ...escapeAll(extensions),
     services: Object.fromEntries(
       services
-        .flatMap((spec) =>
-          renderServices(spec, services, { volumes, networks, files, containerNames }),
-        )
+        .flatMap((spec) => renderServices(spec, services, file))
         .map(([name, keys]) => [name, escapeAll({ ...keys, ...renderBuild(manifest, name) })]),
     ),
     ...escapeAll(networks.renderTopLevel()),

@@ -31,6 +31,8 @@ export function renderServices(
   file: ServiceRenderContext & {
     readonly networks: NetworkRenderer;
     readonly containerNames: Manifest["containerNames"];
+    /** The file has `x-behavior: compose` at the top level. */
+    readonly hasProjectBehavior: boolean;
   },
 ): readonly Entry[] {
   const context = { ...file, names: assignContainerNames(spec, file.containerNames) };
@@ -41,6 +43,7 @@ export function renderServices(
   const { pod, ...template } = spec.template;
   const own = {
     ...renderService({ ...spec, template }, context),
+    ...(spec.onlyReportsHealth && !file.hasProjectBehavior && { "x-behavior": "compose" }),
     ...omitEmpty({ container_name: context.names.get(pod?.main ?? "") }),
     ...explicitPodKey(spec, template),
     ...context.networks.renderService(spec),
@@ -162,6 +165,7 @@ function renderContainer(
     context,
   );
   const isLongRunning = role === "companion" && template.restart.condition === "any";
+  const restartsByDefault = !(isJobMode(spec.mode) || spec.onlyReportsHealth);
   return {
     ...keys,
     ...omitEmpty({
@@ -169,7 +173,7 @@ function renderContainer(
       network_mode: spec.template.networkMode,
     }),
     ...explicitPodKey(spec, template),
-    ...(isLongRunning && isJobMode(spec.mode) && { restart: "always" }),
+    ...(isLongRunning && !restartsByDefault && { restart: "always" }),
   };
 }
 

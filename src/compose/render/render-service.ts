@@ -66,7 +66,7 @@ export function renderService(spec: ServiceSpec, context: ServiceRenderContext):
     ...renderHooks(template),
     stop_signal: template.stopSignal,
     stop_grace_period: omitDefault(template.stopGracePeriodMs, 10_000, durationLiteral),
-    restart: isJobMode(spec.mode) ? undefined : renderRestartKey(template.restart),
+    restart: isJobMode(spec.mode) ? undefined : renderRestartKey(spec),
     "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
       path,
@@ -114,9 +114,11 @@ function renderDeploy(spec: ServiceSpec): Keys {
 type Restart = ServiceSpec["template"]["restart"];
 
 /** Renders `restart`, if that key can express the policy. */
-function renderRestartKey(restart: Restart): string | undefined {
-  const { condition, maxAttempts } = restart;
-  if (!isPlain(restart) || condition === "any") return undefined;
+function renderRestartKey({ template, onlyReportsHealth }: ServiceSpec): string | undefined {
+  const { condition, maxAttempts } = template.restart;
+  if (!isPlain(template.restart)) return undefined;
+  // With `x-behavior: compose`, this is not the default.
+  if (condition === "any") return onlyReportsHealth ? "always" : undefined;
   if (condition === "none") return "no";
   return maxAttempts === undefined ? "on-failure" : `on-failure:${maxAttempts}`;
 }

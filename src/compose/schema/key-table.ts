@@ -53,6 +53,7 @@ import {
 import { attachmentKeys, networkKeys, xNetworkKeys } from "./network-keys.ts";
 import { rollbackKeys, xUpdateKeys } from "./rollout-keys.ts";
 import {
+  behaviorChoices,
   bindKeys,
   daemonHealthcheckKeys,
   dependsOnKeys,
@@ -122,6 +123,11 @@ const topKeys: SectionSchema = {
     text,
     "prod",
     "The name or id of the target cluster. In any other cluster, commands that read the file change nothing.",
+  ),
+  "x-behavior": supported(
+    choice(behaviorChoices),
+    "compose",
+    "With `compose`, a service without `restart` is not restarted, and [a failing health check only reports](../how-to/update-a-service.md#keep-composes-behavior). Default `skein`, but `compose` for a migrated project.",
   ),
   "x-ingress-from": supported(
     choice(["traefik"]),

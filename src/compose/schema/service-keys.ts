@@ -29,6 +29,8 @@ import {
 import { serviceNetworkKeys } from "./network-keys.ts";
 import { unsupportedServiceKeys } from "./unsupported-keys.ts";
 
+export const behaviorChoices = ["skein", "compose"] as const;
+
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;
 export const appProtocols = ["auto", "http", "tcp"] as const;
@@ -185,6 +187,11 @@ const supportedServiceKeys: SectionSchema = {
     section("x-update"),
     "{strategy: blue-green}",
     "The rollout strategy, in addition to `deploy.update_config`.",
+  ),
+  "x-behavior": supported(
+    choice(behaviorChoices),
+    "compose",
+    "Overrides the top-level `x-behavior` for this service, or its whole pod.",
   ),
   "x-priority": supported(
     integer(-maxPriority, maxPriority),

@@ -1,6 +1,12 @@
 import type { TakeoverPlan, TakeoverSteps } from "../../api/contract/storage/takeover.ts";
+import type { Behavior } from "../../compose/compile/deploy/compile-behavior.ts";
 import { isTakenOver } from "../../model/spec/compose-origin.ts";
-import { runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
+import { containersOf, runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
+import {
+  clusterVersionOf,
+  composeBehaviorMinVersion,
+} from "../../model/state/fsm/cluster-version.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 import {
   findLocation,
   findUnmetConstraint,
@@ -44,6 +50,9 @@ export function planTakeover(survey: TakeoverSurvey): TakeoverPlan {
     steps: { isFromCompose, adoptions, aliases, containers },
     directories,
     takenOver: takenOver.map(({ name }) => name),
+    behaviors: Object.fromEntries(
+      takenOver.map((spec) => [spec.name, chooseBehavior(state, spec)]),
+    ),
     warnings: [
       ...new Set([
         ...volumes.warnings,
@@ -52,6 +61,20 @@ export function planTakeover(survey: TakeoverSurvey): TakeoverPlan {
       ]),
     ],
   };
+}
+
+/**
+ * A deployed service keeps the behavior that it has, since another would replace its containers.
+ * Earlier releases gave a migrated service `on-failure`, and cannot store Compose's behavior.
+ */
+function chooseBehavior(state: ClusterState, spec: ServiceSpec): Behavior {
+  if (clusterVersionOf(state) < composeBehaviorMinVersion) return "on-failure";
+  const deployed = state.services.get(serviceKeyOf(spec))?.spec;
+  if (deployed === undefined || deployed.onlyReportsHealth) return "compose";
+  const mayExit = containersOf(deployed.template).some(
+    ({ role, template }) => role !== "init" && template.restart.condition === "on-failure",
+  );
+  return mayExit ? "on-failure" : "skein";
 }
 
 /** Dependents come first, as with `compose stop`. */

@@ -323,6 +323,7 @@ export const specRules: FieldRules<ServiceSpec> = {
     },
   },
   rollback: rolloutRules,
+  ...allow("onlyReportsHealth"),
   failover: allow("afterMs", "reconnect", "isFenced"),
   balance: allow(
     "strategy",

@@ -493,6 +493,11 @@ export const serviceSpecSchema = z.strictObject({
   volumes: z.record(text, volumeSettings).optional(),
   /** Bind mount sources that must exist and are never created. */
   requiredPaths: optionalTexts,
+  /**
+   * An unhealthy container is neither restarted nor loses its traffic, as under Compose. Changing
+   * this restarts nothing. From cluster version 9.
+   */
+  onlyReportsHealth: optionalTrue,
   /** Checked only while a revision has no tasks. Changing them restarts nothing. */
   dependsOn: z.array(dependencySpec).optional(),
   /**

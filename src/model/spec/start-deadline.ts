@@ -15,11 +15,17 @@ export function startDeadlineMs(
 ): number {
   const monitorMs = Math.max(spec?.update.monitorMs ?? 0, spec?.rollback?.monitorMs ?? 0);
   if (checked === undefined) return baseMs + monitorMs;
+  const { startPeriodMs, retries, intervalMs, timeoutMs } = healthTimingOf(checked);
+  return baseMs + monitorMs + startPeriodMs + (retries + 1) * (intervalMs + timeoutMs);
+}
+
+/** The timing of a container's health check, whether the file or the image defines it. */
+export function healthTimingOf(checked: Pick<TaskTemplate, "healthCheck" | "imageHealthTiming">) {
   const {
     startPeriodMs = imageHealthCheck.startPeriodMs,
     retries = imageHealthCheck.retries,
     intervalMs = imageHealthCheck.intervalMs,
     timeoutMs = imageHealthCheck.timeoutMs,
   } = checked.healthCheck ?? checked.imageHealthTiming ?? {};
-  return baseMs + monitorMs + startPeriodMs + (retries + 1) * (intervalMs + timeoutMs);
+  return { startPeriodMs, retries, intervalMs, timeoutMs };
 }

@@ -26,6 +26,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import { resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
+import { findUnhealthyTraffic } from "../../model/state/unhealthy-traffic.ts";
 import { describeService, normalizeDnsName } from "./describe-services.ts";
 import {
   type DiscoveryService,
@@ -193,9 +194,10 @@ const healthRanks = { none: 0, healthy: 0, starting: ranks.starting, unhealthy: 
 
 function computeRank(
   task: Task,
-  { phase, health, isInStartGrace }: TaskStatus,
+  status: TaskStatus,
   { state, observations, self }: DiscoveryInputs,
 ): number | undefined {
+  const { phase } = status;
   const service = state.services.get(task.service);
   // A partitioned node still serves its own replicas.
   const reachability =
@@ -209,9 +211,16 @@ function computeRank(
   if (phase !== "running" && phase !== "starting" && !hasSandbox) return undefined;
   return (
     reachabilityRanks[reachability] +
-    healthRanks[phase === "running" && !isInStartGrace ? health : "starting"] +
+    computeHealthRank(state, task, status) +
     (getsTraffic(service, task.revision) ? 0 : ranks.standby)
   );
+}
+
+function computeHealthRank(state: ClusterState, task: Task, status: TaskStatus): number {
+  if (status.phase !== "running" || status.isInStartGrace) return ranks.starting;
+  const unhealthyTraffic = findUnhealthyTraffic(state, task, status);
+  if (unhealthyTraffic === undefined) return healthRanks[status.health];
+  return unhealthyTraffic === "full" ? healthRanks.healthy : ranks.starting;
 }
 
 function isPod(state: ClusterState, task: Task): boolean {

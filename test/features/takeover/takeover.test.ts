@@ -16,6 +16,7 @@ import {
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
+import { composeBehaviorMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command, type Observations } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
@@ -204,20 +205,42 @@ t.test("another writer of the same storage needs a decision, once", async (t) =>
   t.strictSame(stopped, []);
 });
 
-t.test("after a takeover, exit status 0 causes no restart unless a policy is set", async (t) => {
+const withPolicies = {
+  ...withVolume,
+  b: { restart: "always" },
+  c: { deploy: { restart_policy: { delay: "1s" } } },
+};
+
+t.test("a project that is taken over gets Compose's behavior, and keeps it", async (t) => {
   const engines = { n1: leftVolume as Partial<Inventory> };
-  const { up, down } = setUp(t, engines);
-  const services = {
-    ...withVolume,
-    b: { restart: "always" },
-    c: { deploy: { restart_policy: { delay: "1s" } } },
-  };
-  const expected = ["on-failure", "any", "any"];
-  t.strictSame((await up(services)).restarts, expected);
+  const { up, down } = setUp(t, engines, composeBehaviorMinVersion);
+  const first = await up(withPolicies);
+  t.strictSame(first.restarts, ["none", "any", "any"]);
+  t.strictSame(
+    first.specs.map(({ onlyReportsHealth }) => onlyReportsHealth),
+    [true, true, true],
+  );
   engines.n1 = {};
-  t.strictSame((await up(services)).restarts, expected);
+  t.strictSame((await up(withPolicies)).specs, first.specs, "in the next deploy");
   await down();
-  t.strictSame((await up(services)).restarts, expected);
+  t.strictSame((await up(withPolicies)).specs, first.specs, "after down");
+});
+
+t.test("the file's own x-behavior applies to a project that is taken over", async (t) => {
+  const { up } = setUp(t, { n1: leftVolume as Partial<Inventory> }, composeBehaviorMinVersion);
+  const chosen = await up({ ...withVolume, b: { "x-behavior": "skein" } });
+  t.strictSame(chosen.restarts, ["none", "any"]);
+  t.equal(chosen.specs[1]?.onlyReportsHealth, undefined);
+  t.strictSame((await up({ ...withVolume, b: {} })).specs, chosen.specs, "as its export has it");
+});
+
+t.test("services that were taken over before an upgrade do not change after it", async (t) => {
+  const { up, submit } = setUp(t, { n1: leftVolume as Partial<Inventory> }, 8);
+  const before = await up(withPolicies);
+  t.strictSame(before.restarts, ["on-failure", "any", "any"]);
+  t.notOk(before.specs.some(({ onlyReportsHealth }) => onlyReportsHealth));
+  await submit({ kind: "raise_rules", rules: composeBehaviorMinVersion });
+  t.strictSame((await up(withPolicies)).specs, before.specs);
 });
 
 t.test("leftovers of Compose do not change a deployed service", async (t) => {

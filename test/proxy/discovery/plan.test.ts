@@ -58,6 +58,15 @@ t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
   t.equal(targetIds(cluster, "web.5"), "web5", "an unhealthy task is reachable by slot");
 });
 
+t.test("an unhealthy task keeps its name if its check only reports", async (t) => {
+  const cluster = new DiscoveryFixture().add("web", ["n1", "n1"], { onlyReportsHealth: true });
+  t.equal(targetIds(cluster.setStatus("web1", { health: "unhealthy" }), "web"), "web1 web2");
+  cluster.setStatus("web1", { health: "unhealthy", isInStartGrace: true });
+  t.equal(targetIds(cluster, "web"), "web2", "one that is still starting is the last resort");
+  cluster.setStatus("web2", { health: "unhealthy", reason: "hook_failed" });
+  t.equal(targetIds(cluster, "web"), "web1", "a failed hook is no health check");
+});
+
 t.test("a standby revision gets a rank penalty", async (t) => {
   const cluster = new DiscoveryFixture().add("web");
   const key = serviceKey("shop", "web");

@@ -78,8 +78,10 @@ const planSchema = z.object({
       isLocal: z.boolean(),
     }),
   ),
-  /** The services that get Compose's restart default. */
+  /** The services that come from Compose. */
   takenOver: z.array(name),
+  /** Their behavior, unless the files select one. Before 0.5, all got `on-failure`. */
+  behaviors: z.record(name, z.enum(["skein", "compose", "on-failure"])).optional(),
   warnings: z.array(z.string()),
 });
 

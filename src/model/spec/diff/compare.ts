@@ -146,6 +146,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);
+  set("failing health check", spec.onlyReportsHealth && "only reports");
   addVolumeFields(fields, spec);
   set("paths that must exist", spec.requiredPaths);
   each(

@@ -11,6 +11,7 @@ const settingNames: PartNames = {
   "A `network_mode` of `host` or `none`": ["networkMode"],
   "`volumes_from` outside a pod": ["volumeSources"],
   "A volume with `x-copies`, `x-snapshots` or `x-backup`": ["replication", "backup"],
+  "`x-behavior: compose`": ["onlyReportsHealth"],
   "`access_log`": ["logsAccess"],
   "`x-balance.locality`": ["balance.locality"],
   "`x-copies.size`": ["replication.sizeBytes", "policy.sizeBytes"],

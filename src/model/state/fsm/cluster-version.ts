@@ -89,6 +89,8 @@ export const terminationLogMinVersion = 8;
 export const probeRedirectsMinVersion = 8;
 /** A task records why it was stopped as a code with fields. */
 export const stopCodesMinVersion = 9;
+/** Migrated services get `x-behavior: compose`. */
+export const composeBehaviorMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

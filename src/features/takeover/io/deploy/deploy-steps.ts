@@ -5,10 +5,11 @@ import { resolve } from "node:path";
 import { probePath } from "../../../../agent/runtime/io/path-probe.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { TakeoverPlan, TakeoverSteps } from "../../../../api/contract/storage/takeover.ts";
+import { applyFallbackBehavior } from "../../../../compose/parse-manifest.ts";
 import { codeOf } from "../../../../lib/index.ts";
+import { markTakenOver } from "../../../../model/spec/compose-origin.ts";
 import { isLocalMount, type Manifest } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
-import { withComposeDefaults } from "../../restart-default.ts";
 import { isMountedBy, withDirectories } from "../../with-directories.ts";
 import { inspectLocalPaths, type PathChoices } from "./local-paths.ts";
 
@@ -47,11 +48,26 @@ export async function prepareTakeover(
   if (options.isDryRun)
     for (const each of containers) context.note(`would stop ${describeContainer(each)}\n`);
   else await requireConsent(containers, options);
-  const services = withComposeDefaults(manifest.services, plan.takenOver, options.files).map(
-    (spec) => withDirectories(spec, plan.directories),
+  const services = withComposeBehavior(manifest.services, plan, options.files).map((spec) =>
+    withDirectories(spec, plan.directories),
   );
   const hasSteps = [steps.adoptions, steps.aliases, containers].some(({ length }) => length > 0);
   return { manifest: { ...manifest, services }, ...(hasSteps && { steps }) };
+}
+
+/** Marks the services that come from Compose, and gives them the behavior that the plan names. */
+function withComposeBehavior(
+  services: Manifest["services"],
+  { takenOver, behaviors = {} }: TakeoverPlan,
+  files: TakeoverOptions["files"],
+): Manifest["services"] {
+  if (takenOver.length === 0) return services;
+  const marked = services.map((spec) =>
+    takenOver.includes(spec.name) ? markTakenOver(spec) : spec,
+  );
+  return applyFallbackBehavior(files, marked, ({ name }) =>
+    takenOver.includes(name) ? (behaviors[name] ?? "on-failure") : "skein",
+  );
 }
 
 /**
