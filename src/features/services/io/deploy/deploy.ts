@@ -5,6 +5,7 @@ import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api
 import { isJobMode, type Manifest, type ServiceSpec } from "../../../../model/spec/index.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
+import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
 
@@ -41,10 +42,11 @@ export async function deploy(
 ): Promise<DeployResult> {
   const { client, signal, note } = context;
   const { namespace } = manifest;
-  const { isDryRun, files, pull, removeOrphans, queue = true, recreate = [] } = options;
+  const { isDryRun, files, pull, removeOrphans, queue = true } = options;
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
+  const recreate = [...(options.recreate ?? []), ...(await findFailedServices(context, services))];
   const preparedAtMs = context.now();
   const deployed =
     removeOrphans || recreate.length > 0
