@@ -8,7 +8,6 @@ import {
   desiredReplicas,
   findLocation,
   namedStorageWithoutClaims,
-  nodeName,
   type Service,
   type StorageMount,
   serviceKeyOf,
@@ -38,8 +37,7 @@ export function unspreadStoreNotices(facts: Facts, specs: readonly ServiceSpec[]
     for (const { spec } of members) checked.add(serviceKeyOf(spec));
     if (members.length < 2) continue;
     const nodes = new Set(findNodes(facts, members));
-    const [node] = nodes;
-    if (nodes.size === 1 && node !== undefined) notices.push(describe(facts.state, members, node));
+    if (nodes.size === 1 && !nodes.has(undefined)) notices.push(describe(facts.state, members));
   }
   return notices;
 }
@@ -83,9 +81,10 @@ function findNodes(facts: Facts, members: readonly Service[]): readonly (NodeId 
   return unplaced.length === 0 ? known : [...known, ...predictNodes(facts, unplaced)];
 }
 
-function describe(state: ClusterState, members: readonly Service[], node: NodeId): string {
+/** The node is not named: a prediction may differ in it, and the warning would be printed twice. */
+function describe(state: ClusterState, members: readonly Service[]): string {
   const names = list.format(members.map(({ spec }) => serviceKeyOf(spec)));
-  const problem = `${names} look like members of one store, and all are on the node ${nodeName(state, node)}: if it fails, they all stop.`;
+  const problem = `${names} look like members of one store, and all are on one node: if it fails, they all stop.`;
   const optOut = "If that is intended, give them `x-placement: {strategy: pack}`.";
   return `${problem} ${suggestRemedy(state, members)} ${optOut}`;
 }
@@ -101,6 +100,10 @@ function suggestRemedy(state: ClusterState, members: readonly Service[]): string
   }
   if (members.some(({ spec }) => spec.placement.constraints.length > 0)) {
     return "Check that their placement constraints allow other nodes.";
+  }
+  const data = members.flatMap(({ spec }) => memberStorage(spec));
+  if (data.some(({ kind }) => kind === "path")) {
+    return "Data never moves by itself. To move a member, stop it, copy its directory, and run: `skein volume adopt PATH --from NODE --node NODE`.";
   }
   return "Data never moves by itself. To move a member: `skein volume copy VOLUME --to NODE`.";
 }

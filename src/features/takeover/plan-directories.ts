@@ -173,7 +173,11 @@ function planGroup(project: TakeoverProject, group: Group): Partial<Directories>
   const isNeeded = mustStay || sharers.length > 0 || (isData && project.isFromCompose);
   if (obstacle !== undefined)
     return isNeeded ? { warnings: [`${root.path} is copied, not used in place: ${obstacle}`] } : {};
-  return isNeeded || (isData && group.users.every(hasOneTask) && !clientHost.remapsUsers)
+  const suitsInPlace = isData && group.users.every(hasOneTask) && !clientHost.remapsUsers;
+  // In place, the folders would bind all members of a store to this node. Files there never move.
+  const hasFiles = findStorage(clientHost, root.source)?.isEmpty === false;
+  const isSpread = root.isMemberData === true && !hasFiles && state.nodes.size > 1;
+  return isNeeded || (suitsInPlace && !isSpread)
     ? useInPlace(project, group, clientHost, root.source)
     : {};
 }

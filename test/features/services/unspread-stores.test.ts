@@ -141,7 +141,7 @@ t.test("existing members stay with their data, and a new one avoids them", async
   t.equal(nodesOf("s1", "s2", "s3"), "n1 n1 n1");
   const changed = () => ({ user: "store" });
   t.strictSame(up(members(changed)), [
-    "shop/s1, shop/s2 and shop/s3 look like members of one store, and all are on the node n1: if it fails, they all stop. Data never moves by itself. To move a member: `skein volume copy VOLUME --to NODE`. If that is intended, give them `x-placement: {strategy: pack}`.",
+    "shop/s1, shop/s2 and shop/s3 look like members of one store, and all are on one node: if it fails, they all stop. Data never moves by itself. To move a member: `skein volume copy VOLUME --to NODE`. If that is intended, give them `x-placement: {strategy: pack}`.",
   ]);
   t.equal(nodesOf("s1", "s2", "s3"), "n1 n1 n1", "an update moves nothing");
   t.strictSame(up(members(changed, 4)), []);

@@ -205,6 +205,21 @@ t.test("another writer of the same storage needs a decision, once", async (t) =>
   t.strictSame(stopped, []);
 });
 
+t.test("new folders of a store's members are synced, so that they can be spread", async (t) => {
+  const members = (keys: object) => ({
+    a: { ...keys, volumes: ["./a:/data"] },
+    b: { ...keys, volumes: ["./b:/data"] },
+  });
+  t.equal((await setUp(t).up(members({}))).sources, "./a ./b");
+  const built = members({ image: undefined, build: "." });
+  t.equal((await setUp(t).up(built)).sources, "./a ./b", "with the same build");
+  const packed = members({ "x-placement": { strategy: "pack" } });
+  t.equal((await setUp(t).up(packed)).sources, "HERE/a HERE/b", "but not with pack");
+  const { up, folder } = setUp(t);
+  writeFiles(folder, { "a/table": "1" });
+  t.equal((await up(members({}))).sources, "HERE/a ./b", "existing data stays in place");
+});
+
 const withPolicies = {
   ...withVolume,
   b: { restart: "always" },

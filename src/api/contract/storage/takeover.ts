@@ -22,6 +22,8 @@ const takeoverPathSchema = z.object({
   content: z.enum(["untracked", "tracked", "file"]),
   /** False if it is over the limit of file sync, or unreadable. */
   canSync: z.boolean(),
+  /** It holds the data of one member of a store. */
+  isMemberData: z.boolean().optional(),
   /** Overrides the automatic decision, and an earlier one. */
   choice: z.enum(["in-place", "sync"]).optional(),
 });

@@ -52,7 +52,7 @@ export function memberStorage(spec: ServiceSpec): readonly StorageMount[] {
 }
 
 /** Replicas spread by themselves, and pods have anti-affinity. `pack` asks for few nodes. */
-function mayBeMember(spec: ServiceSpec): boolean {
+export function mayBeMember(spec: ServiceSpec): boolean {
   const isSingle = spec.mode.kind === "replicated" && slotCount(spec) === 1;
   return isSingle && spec.template.sandbox === undefined && spec.placement.strategy !== "pack";
 }

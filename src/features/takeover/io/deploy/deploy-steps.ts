@@ -12,6 +12,7 @@ import { isLocalMount, type Manifest } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
 import { isMountedBy, withDirectories } from "../../with-directories.ts";
 import { inspectLocalPaths, type PathChoices } from "./local-paths.ts";
+import { findMemberPaths } from "./member-paths.ts";
 
 type Containers = TakeoverSteps["containers"];
 
@@ -109,20 +110,23 @@ export async function takeOver<Result>(
 /** Undefined if the daemon is too old. */
 async function requestPlan(
   context: DeployContext,
-  { namespace, services }: Manifest,
+  manifest: Manifest,
   options: TakeoverOptions,
 ): Promise<TakeoverPlan | undefined> {
+  const { namespace, services } = manifest;
   const { client, signal, workingDirectory } = context;
   const folder = resolve(workingDirectory, options.files.projectPath ?? ".");
   const found = await probePath(folder, { signal });
   const isReadable = found !== undefined && found !== "denied";
   const project = isReadable ? realpathSync(folder) : folder;
   const mayBeOnNode = isReadable && !client.transport?.isTunnelled;
+  const paths = await inspectLocalPaths(context, services, { ...options, project });
+  const memberPaths = findMemberPaths(manifest);
   const body = {
     services: [...services],
     only: options.only?.map(({ name }) => name),
     directory: mayBeOnNode ? { path: project, shareId: found.shareId } : undefined,
-    paths: await inspectLocalPaths(context, services, { ...options, project }),
+    paths: paths.map((local) => ({ ...local, isMemberData: memberPaths.has(local.path) })),
     isFromCompose: options.takeOver ?? false,
   };
   try {
