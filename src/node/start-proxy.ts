@@ -26,6 +26,7 @@ export async function startNodeProxy(
     command: proxyCommand(mainPath, paths.proxySocket, settings.proxyDirectIo),
     logPath: paths.proxyLog,
     configuration: proxyConfiguration(context, credentials),
+    plansHotRestart: true,
     logger: logger.child({ part: "proxy" }),
     clock,
   });

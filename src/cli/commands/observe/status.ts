@@ -124,7 +124,7 @@ function oldProxyRows({ oldProxies = [] }: StatusView, nowMs: number): DetailRow
     ...oldProxies.map((proxy) => ["old proxy", formatOldProxy(proxy, nowMs)] as const),
     [
       "",
-      `Each ends with its last connection. To end it now: skein node close-old-proxies ${first.node}`,
+      `They end by themselves. To close those of one node now: skein node close-old-proxies ${first.node}`,
     ],
   ];
 }

@@ -31,8 +31,12 @@ export async function upgradeProxy(
   if (program !== undefined) {
     const old = await control.request({ kind: "oldProxies" }, { signal }).catch(ignoreRefused);
     if (old !== undefined && old.proxies.length >= oldProxiesMax) return "deferred";
-    await control.request({ kind: "handOver", command }, { signal });
-    await waitUntilReplaced();
+    try {
+      await control.request({ kind: "handOver", command }, { signal });
+      await waitUntilReplaced();
+    } finally {
+      proxy.endHotRestart();
+    }
     return "handed_over";
   }
   if (context.verification === undefined) return "kept";

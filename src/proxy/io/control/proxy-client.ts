@@ -83,6 +83,7 @@ export class ProxyClient implements AsyncDisposable {
   #previous: IndexedTable | undefined;
   /** As of the last `listOldProxies`. */
   #oldProxyCount = 0;
+  #isHotRestartPending: boolean;
   #done: Promise<void> = Promise.resolve();
 
   /**
@@ -115,6 +116,7 @@ export class ProxyClient implements AsyncDisposable {
   private constructor(options: ProxyClientOptions) {
     this.#options = options;
     this.#configuration = options.configuration;
+    this.#isHotRestartPending = options.plansHotRestart === true;
     const { signal } = this.#stopping;
     this.#health = new ProxyHealth(options);
     this.#sessions = new ProxySessions(options, {
@@ -152,6 +154,8 @@ export class ProxyClient implements AsyncDisposable {
     if (this.#oldProxyCount >= oldProxiesMax && (isOtherProgram || revision < proxyRevision))
       return [oldProxyLimitWarning];
     if (revision >= proxyRevision) return [];
+    // The remedy would close the connections that the hot restart is about to keep.
+    if (this.#isHotRestartPending && program !== undefined) return [];
     const limitation =
       revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
     const hostRoutes = [...(this.#tables.newest?.hostRoutes.values() ?? [])].flat();
@@ -165,6 +169,11 @@ export class ProxyClient implements AsyncDisposable {
         command: formatStopProxyCommand(this.#options.socketPath),
       }),
     ];
+  }
+
+  /** Reports that the planned hot restart was tried. A proxy that is still outdated stays so. */
+  endHotRestart(): void {
+    this.#isHotRestartPending = false;
   }
 
   /** The node warning while the proxy is hung or cannot be started. */

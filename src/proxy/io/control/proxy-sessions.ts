@@ -30,6 +30,8 @@ export type ProxyClientOptions = {
   /** The file for the process's output. Defaults to one beside the socket. */
   readonly logPath?: string;
   readonly configuration: ProxyConfiguration;
+  /** The owner will hot-restart an outdated proxy, and then call `endHotRestart`. */
+  readonly plansHotRestart?: boolean;
   readonly logger: Logger;
   readonly clock: Clock;
 };

@@ -1,14 +1,22 @@
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { mock } from "node:test";
 import t, { type Test } from "tap";
+import { root } from "../../../../scripts/run.ts";
+import { upgradeProxy } from "../../../../src/features/upgrade/io/upgrade-proxy.ts";
 import { nodeId, silentLogger, taskId, whenCell } from "../../../../src/lib/index.ts";
 import { readProcessIdentity } from "../../../../src/lib/io/process-identity.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
+import { oldProxiesMax } from "../../../../src/model/state/old-proxies.ts";
+import type { NodeContext } from "../../../../src/node/context.ts";
 import type { RoutePlan } from "../../../../src/proxy/index.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { drainTimeoutMs } from "../../../../src/proxy/io/limits.ts";
 import { absorbErrors } from "../../../../src/proxy/io/sockets/connect-tcp.ts";
 import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
+import { matchWhole } from "../../../match-whole.ts";
+import { checkOutRelease, releases } from "../../../released/release.ts";
 import {
   configuration,
   freePort,
@@ -24,18 +32,26 @@ import {
 import { echo, startEcho } from "../../fixtures/mesh-pair.ts";
 
 const options = { signal: AbortSignal.timeout(300_000) };
+const proxyMain = join(import.meta.dirname, "../../fixtures/proxy-main.ts");
+const daemonMain = join(root, "src/main.mjs");
 
 /** Starts the proxy process of n1, which publishes an echo server and offers it to other nodes. */
-async function startNode(t: Test) {
+async function startNode(t: Test, firstMain = proxyMain) {
   const socketPath = join(shortDirectory(t), "proxy.sock");
-  const main = join(import.meta.dirname, "../../fixtures/proxy-main.ts");
-  const command = [process.execPath, main, socketPath];
+  const command = [process.execPath, proxyMain, socketPath];
   const settings = await configuration("n1");
-  const attach = () =>
-    startProxyClient({ socketPath, command, configuration: settings, logger: silentLogger, clock });
+  const attach = (main = proxyMain) =>
+    startProxyClient({
+      socketPath,
+      command: [process.execPath, main, socketPath],
+      configuration: settings,
+      plansHotRestart: true,
+      logger: silentLogger,
+      clock,
+    });
   const [echoPort, port] = [await startEcho(t), await freePort()];
   const node = {
-    proxy: await attach(),
+    proxy: await attach(firstMain),
     port,
     edgePort: settings.edgePort,
     async route(overrides: Partial<RoutePlan> = {}) {
@@ -51,9 +67,15 @@ async function startNode(t: Test) {
       await whenCell(node.proxy.pid, (now) => now !== pid, options);
       return pid;
     },
-    async restartDaemon() {
+    async restartDaemon(main?: string) {
       await node.proxy.detach();
-      node.proxy = await attach();
+      node.proxy = await attach(main);
+    },
+    /** What a daemon that runs `daemonMain` does after its start. */
+    upgradeProxy() {
+      const paths = { proxySocket: socketPath };
+      const context = { ...options, mainPath: daemonMain, paths, proxy: node.proxy, settings: {} };
+      return upgradeProxy(context as NodeContext);
     },
     listPids: async () => (await node.proxy.listOldProxies(options)).map(({ pid }) => pid),
   };
@@ -144,4 +166,68 @@ t.test("an old proxy closes its connections from and to a node that is removed",
   await node.route({ publishedPorts, removedNodes: [nodeId("n2")] });
   await Promise.all([closed(inbound), closed(outbound)]);
   t.equal(await echo(unrelated, "still"), "still");
+});
+
+t.test(
+  "an old proxy drains a port that is no longer published, and keeps the others",
+  async (t) => {
+    const { engine, route } = await startProxyHarness(t);
+    const endpoints = [local("a", await startEcho(t))];
+    const [keptPort, removedPort] = [await freePort(), await freePort()];
+    const publishedPorts = [keptPort, removedPort].map((port) => published(port, endpoints, "tcp"));
+    await route({ publishedPorts });
+    const [kept, removed] = [
+      await openConnection(t, keptPort),
+      await openConnection(t, removedPort),
+    ];
+    const ports = engine.restrictions?.ports.filter((key) => !key.endsWith(`${removedPort}`)) ?? [];
+    await engine.close({ isReplaced: true, hasHandedOver: true });
+    t.equal(engine.restrictions, undefined, "it no longer restricts its own predecessors");
+
+    mock.timers.enable({ apis: ["setTimeout"] });
+    engine.restrict({ silentNodes: [], ports });
+    mock.timers.tick(drainTimeoutMs);
+    mock.timers.reset();
+    await closed(removed);
+    t.equal(await echo(kept, "still"), "still");
+  },
+);
+
+t.test("at the limit of old proxies, a daemon keeps its proxy until one ends", async (t) => {
+  const node = await startNode(t);
+  const held: Socket[] = [];
+  for (let count = 0; count < oldProxiesMax; count += 1) {
+    held.push(await openConnection(t, node.port));
+    await node.hotRestart();
+  }
+  await node.restartDaemon(daemonMain);
+  t.equal(await node.upgradeProxy(), "deferred");
+  t.equal((await node.listPids()).length, oldProxiesMax);
+  matchWhole(t, node.proxy.warnings(), [{ reason: "proxy_old", message: /close-old-proxies/ }]);
+  for (const socket of held) t.equal(await echo(socket, "open"), "open");
+
+  held[0]?.end();
+  await until(async () => (await node.listPids()).length < oldProxiesMax, "an old proxy ends");
+  t.equal(await node.upgradeProxy(), "handed_over");
+  t.strictSame(node.proxy.warnings(), []);
+});
+
+const { commit } = releases["0.4"];
+const program04 = checkOutRelease(shortDirectory(t), commit);
+const skip = program04 === undefined && `this checkout does not have commit ${commit}`;
+
+t.test("a proxy of 0.4 raises no warning, and is listed with its deadline", { skip }, async (t) => {
+  const node = await startNode(
+    t,
+    join(String(program04), "../../test/proxy/fixtures/proxy-main.ts"),
+  );
+  const socket = await openConnection(t, node.port);
+  const pid = node.proxy.pid.get();
+  t.strictSame(node.proxy.warnings(), [], "nobody is told to stop it before its hot restart");
+  t.equal(await node.upgradeProxy(), "handed_over");
+  matchWhole(t, await node.proxy.listOldProxies(options), [{ pid, closesAtMs: Number }]);
+  t.equal(await echo(socket, "open"), "open");
+
+  await node.proxy.closeOldProxies(options);
+  await Promise.all([closed(socket), exited(pid)]);
 });
