@@ -451,6 +451,13 @@ const files: readonly {
     ],
   },
   {
+    name: "an image ID",
+    text: `services: {a: {image: 'sha256:${"a".repeat(64)}'}}`,
+    expected: [
+      "c.yaml:1:23: `image` is an image ID, which is valid only in the engine that has it; give the image a tag, and use that name",
+    ],
+  },
+  {
     name: "invalid service names",
     text: `services: {_web: {image: a}, -: {image: a}, ${"a".repeat(64)}: {image: a}, a/b: {image: a}}`,
     expected: [

@@ -224,6 +224,8 @@ function checkName(name: string, position: Position, diagnostics: Diagnostics): 
   );
 }
 
+const imageIdPattern = /^(?:sha256:[a-f0-9]+|[a-f0-9]{64})$/;
+
 function compileImage(
   service: { readonly name: string; readonly position: Position; readonly section: Section },
   { namespace, diagnostics }: ServiceContext,
@@ -244,6 +246,10 @@ function compileImage(
     const hint =
       suggestion && `write \`${suggestion}\`: image names must be lower case, except for the tag`;
     section.reject("image", "the name of an image such as `example/web:1.2`", hint);
+  } else if (imageIdPattern.test(image)) {
+    const message = "`image` is an image ID, which is valid only in the engine that has it";
+    const hint = "give the image a tag, and use that name";
+    diagnostics.problem(section.positionOf("image"), message, hint);
   }
   return image;
 }
