@@ -2,7 +2,9 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
+import { serviceNamesOf } from "../session/sidecars.ts";
 import { suggestParentProject } from "./default-files.ts";
+import type { ManifestFlags } from "./manifest-files.ts";
 
 /** Lists the services that a command without names acts on: the project's, never the cluster's. */
 export async function listProjectServices(
@@ -29,11 +31,15 @@ export async function listProjectServices(
 export async function selectControllableServices(
   session: Session,
   action: "restart" | "stop" | "start",
+  flags: ManifestFlags,
 ): Promise<readonly ServiceView[]> {
   const { namespace, all } = await listProjectServices(session, action);
+  const declared = await listServicesOfNamedFiles(session, flags);
   const chosen: ServiceView[] = [];
   for (const service of all) {
     const key = `${namespace}/${service.name}`;
+    // Several files may share a namespace.
+    if (declared && !serviceNamesOf(service).some((name) => declared.includes(name))) continue;
     if (action === "stop" && service.spec.schedule !== undefined) {
       session.note(
         `notice: the schedule of ${key} is unchanged. To suspend it: skein cron suspend ${key}\n`,
@@ -47,6 +53,17 @@ export async function selectControllableServices(
     "not_found",
     `Namespace "${namespace}" has nothing to ${action}. See: skein ls`,
   );
+}
+
+/** The services of the files that `-f` names, in all profiles. Undefined without Compose files. */
+async function listServicesOfNamedFiles(
+  session: Session,
+  flags: ManifestFlags,
+): Promise<readonly string[] | undefined> {
+  if (flags.file === undefined) return undefined;
+  const { readProjectOutline } = await import("./manifest-files.ts");
+  const outline = await readProjectOutline({ ...session, note: () => undefined }, flags);
+  return outline?.services.length ? outline.services : undefined;
 }
 
 /**

@@ -52,7 +52,7 @@ t.test("x-context is enforced even by commands that do not need the file", async
   await t.rejects(down(session, { namespace: "shop" }), refusal);
   await t.rejects(plan(session, { kill: ["n1"] }), refusal);
   await t.rejects(
-    selectControllableServices({ ...session, project: async () => "shop" }, "stop"),
+    selectControllableServices({ ...session, project: async () => "shop" }, "stop", {}),
     refusal,
   );
 });

@@ -196,6 +196,12 @@ t.test("stop without names stops the project, and fails outside one", async (t) 
   await t.rejects(stop(cluster().session), { code: "usage" });
 });
 
+t.test("stop with -f leaves the services of other files running", async (t) => {
+  const stop = (session: Session) =>
+    controlServices(session, "stop", [], { detach: true, file: ["compose.yaml"] });
+  t.equal(await recordChanges(stop), "stop web; stop db; stop debug");
+});
+
 t.test("pull exits with 10 and suggests --pull always for a newer image", async (t) => {
   const output: unknown[] = [];
   const { session } = cluster({

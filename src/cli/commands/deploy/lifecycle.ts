@@ -8,6 +8,7 @@ import { formatKeyHolderNotice } from "../../output/key-holder-notice.ts";
 import { formatStrandedData } from "../../output/stranded-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
 import { dependsOn, groupInStopOrder, withDependencies } from "../../project/dependencies.ts";
+import type { ManifestFlags } from "../../project/manifest-files.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
@@ -86,11 +87,11 @@ export async function controlServices(
   session: Session,
   action: "restart" | "stop" | "start",
   names: readonly string[],
-  { detach, ...flags }: QueueFlags & YesFlag & { readonly detach?: boolean },
+  { detach, ...flags }: QueueFlags & YesFlag & ManifestFlags & { readonly detach?: boolean },
 ): Promise<void> {
   const named =
     names.length === 0
-      ? await selectControllableServices(session, action)
+      ? await selectControllableServices(session, action, flags)
       : await resolveServices(session, names, action);
   // A start would wait in vain for a stopped dependency, so it starts those too.
   const related = action === "start" ? await withDeployedDependencies(session, named) : named;
