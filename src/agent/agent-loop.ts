@@ -11,6 +11,7 @@ import {
   type Watchable,
 } from "../lib/index.ts";
 import { sameValue, type TaskStatus } from "../model/state/index.ts";
+import { runsAtMostOnce } from "../model/state/migrations.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerMonitor } from "./container-monitor.ts";
@@ -267,6 +268,11 @@ class RunningAgent implements Agent {
       isDrained: (task) => isSuspending || drained(task),
       isSuspending,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
+      runsAtMostOnce: (task) => {
+        const state = this.#options.state.get();
+        const spec = state.services.get(task.service)?.spec;
+        return spec !== undefined && runsAtMostOnce(spec, { state });
+      },
       busy: this.#listing.changing,
       now: clock.now(),
       monotonicMs: clock.monotonic(),

@@ -266,6 +266,8 @@ function updateRecord(
   const [first] = ends.toSorted((a, b) => a.atMs - b.atMs);
   if (first === undefined) return record;
   const { end } = first;
+  if (input.runsAtMostOnce?.(task))
+    return recordTermination(record, template, end, input.monotonicMs);
   // An interruption ends a service task that has no restart policy. A job still has work to do, so
   // it restarts, as does a task that Skein itself has stopped for a shutdown.
   const wasSuspended = present

@@ -32,6 +32,8 @@ export function lintManifest(
   };
   diagnostics.notices().forEach(report);
   for (const service of compiled.services) {
+    // A hook repeats the settings of its service, which is checked itself.
+    if (service.spec.hook !== undefined) continue;
     const { section, position } = service;
     const warn: Warn = (key, message, hint) =>
       report({ position: section.has(key) ? section.positionOf(key) : position, message, hint });

@@ -10,6 +10,7 @@ import type {
 import { createTemplateBudget } from "../model/spec/templates/expand-template.ts";
 import { assembleServices, findAwaitedServices } from "./compile/assemble-services.ts";
 import { checkUnique } from "./compile/check-unique.ts";
+import { addHookJobs, readHookSteps } from "./compile/compile-hook-jobs.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
 import { type CompiledService, compileService } from "./compile/compile-service.ts";
 import { compileBuilds } from "./compile/container/compile-build.ts";
@@ -198,9 +199,9 @@ function compileProject(
   const networks = compileNetworks(top, active, { namespace, inactive });
   const memberships = compileMemberships(groups, active, networks);
   const awaited = findAwaitedServices(groups, active);
-  const compile = (service: (typeof related)[number]) => {
+  const contextOf = (service: (typeof related)[number]) => {
     const isAwaited = awaited.has(service.name);
-    const context = {
+    return {
       namespace,
       volumes,
       isAwaited,
@@ -213,8 +214,12 @@ function compileProject(
       diagnostics: service.diagnostics,
       environment: service.environment,
     };
-    return compileService(service, context);
   };
+  const compile = (service: (typeof related)[number]) =>
+    compileService(service, contextOf(service));
+  const hookSteps = new Map(
+    related.map((service) => [service.name, readHookSteps(service, contextOf(service))]),
+  );
   // Services of inactive profiles are only validated.
   for (const service of related) if (service.diagnostics === inactive) compile(service);
   const project = { ...options, ...declaredFiles };
@@ -252,7 +257,7 @@ function compileProject(
   return {
     namespace,
     ...readContext(top),
-    services,
+    services: addHookJobs(services, { hookSteps, groups, budget }),
     ...declaredFiles,
     ...(builds.length > 0 && { builds }),
     ...containerNamesInPods(groups, sections),

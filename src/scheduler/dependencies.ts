@@ -2,6 +2,11 @@ import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
 import { isScaledToZero, type JobRun, type Service, type Task } from "../model/state/index.ts";
+import {
+  findDeployedRevision,
+  findRequiredJobRevision,
+  hasSucceededSince,
+} from "../model/state/migrations.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { hasServedBeforeIdle } from "./scale-to-zero.ts";
@@ -18,13 +23,33 @@ export function findUnmetDependency(
 ): UnmetDependency | undefined {
   const { dependsOn = [] } = service.spec;
   if (dependsOn.length === 0) return undefined;
-  const isStarted = draft.allTasksOf(key).some((task) => isUpToDate(service, task.revision));
+  const isStarted = draft.allTasksOf(key).some((task) => isCurrentRevision(service, task));
   if (isStarted || hasServedBeforeIdle(service)) return undefined;
-  for (const each of dependsOn) {
+  for (const each of [...dependsOn, ...listIndirectJobs(draft, service)]) {
     const unmet = checkDependency(draft, service, each);
     if (unmet !== undefined) return unmet;
   }
   return undefined;
+}
+
+/**
+ * Lists the jobs that the jobs of a service wait for in turn. An unchanged job does not run again,
+ * so its earlier success says nothing about a changed job before it.
+ */
+function listIndirectJobs(draft: PlanDraft, service: Service): readonly DependencySpec[] {
+  const isJob = ({ condition }: DependencySpec) => condition === "completed";
+  const direct = service.spec.dependsOn?.filter(isJob) ?? [];
+  const found = new Map(direct.map((each) => [each.service, each]));
+  // The loop also visits the entries that it adds.
+  for (const each of found.values()) {
+    const job = draft.view.service(dependencyKey(service, each));
+    if (job === undefined || isSwitchedOff(job.spec)) continue;
+    for (const next of job.spec.dependsOn?.filter(isJob) ?? []) {
+      // A job that was removed after it had run does not hold back indirect dependents.
+      if (!found.has(next.service)) found.set(next.service, { ...next, isRequired: false });
+    }
+  }
+  return [...found.values()].slice(direct.length);
 }
 
 /**
@@ -62,15 +87,27 @@ function checkDependency(
   }
   if (isSwitchedOff(other.spec)) return undefined;
   const run = newestRun(other);
-  if (run?.state === "succeeded") return undefined;
   if (dependency.condition === "completed") {
+    if (run?.state === "active") return unmet(` (run ${run.number})`);
+    const required = findRequiredJobRevision(service, other);
+    const hasMigrated = required === undefined || hasSucceededSince(other, required);
+    if (run?.state === "succeeded") {
+      // The success of an older migration has not prepared the data for this version.
+      if (hasMigrated || !isRedeployed(other)) return undefined;
+      return unmet(
+        `: it was rolled back, but this version was deployed with its revision ${required}, which has not succeeded`,
+      );
+    }
+    // The failure of a later migration does not keep an earlier version from starting again.
+    const hasFailed = run !== undefined || waitsForFailedJob(draft, other);
+    if (hasFailed && hasMigrated && isRedeployed(service)) return undefined;
     if (run === undefined) return unmet("");
-    if (run.state === "active") return unmet(` (run ${run.number})`);
     return unmet(
       `: ${describeRunEnd(run)}`,
       run.state === "failed" ? { failedRun: run.number } : {},
     );
   }
+  if (run?.state === "succeeded") return undefined;
   // It has served before, and the first connection wakes it.
   if (isScaledToZero(other)) return undefined;
   const tasks = draft
@@ -82,18 +119,31 @@ function checkDependency(
   return isMet ? undefined : unmet(formatProgress(draft, tasks));
 }
 
+function waitsForFailedJob(draft: PlanDraft, job: Service): boolean {
+  return [...(job.spec.dependsOn ?? []), ...listIndirectJobs(draft, job)].some((each) => {
+    const other = draft.view.service(dependencyKey(job, each));
+    return other !== undefined && newestRun(other)?.state === "failed";
+  });
+}
+
+/** Whether the current revision is a rollback or a restart. */
+function isRedeployed(service: Service): boolean {
+  return findDeployedRevision(service, service.revision) !== service.revision;
+}
+
 /** The latest run of the job's current revision. An older revision's success does not count. */
 function newestRun(service: Service): JobRun | undefined {
   if (!isJobMode(service.spec.mode)) return undefined;
-  return service.runs?.findLast((run) => isCurrentRun(service, run));
+  return service.runs?.findLast((run) => isCurrentRevision(service, run));
 }
 
 /**
- * Whether a run belongs to the current revision. An unscheduled job runs for every revision, even
- * an equivalent one.
+ * Whether a run or task belongs to the current revision. An unscheduled job runs for every
+ * revision, even an equivalent one.
  */
-export function isCurrentRun(service: Service, { revision }: JobRun): boolean {
-  return service.spec.schedule === undefined
+export function isCurrentRevision(service: Service, { revision }: JobRun | Task): boolean {
+  const { mode, schedule } = service.spec;
+  return isJobMode(mode) && schedule === undefined
     ? revision === service.revision
     : isUpToDate(service, revision);
 }

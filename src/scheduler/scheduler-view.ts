@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { countIndex, filterIndex } from "../lib/map-index.ts";
 import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
-import { hasStableNames, runsAtMostOnce } from "../model/spec/pods/pod-update.ts";
+import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -22,6 +22,7 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../model/state/index.ts";
+import { runsAtMostOnce } from "../model/state/migrations.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { isDownStatus } from "../model/state/observations.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
@@ -30,7 +31,7 @@ import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { ReadSet } from "./read-set.ts";
 import { type NodeTraits, type SchedulingReport, traitsOf } from "./scheduling-report.ts";
 
-/** Giving up a pod that cannot run again fails its job, so its node gets time to return. */
+/** Giving up a task that cannot run again fails its job, so its node gets time to return. */
 const unrepeatableWaitMs = 300_000;
 
 export type SchedulerSettings = {
@@ -264,7 +265,7 @@ export class SchedulerView {
     const spec = this.service(task.service)?.spec;
     // Only the operator can tell that such a pod is gone, and not just unreachable.
     if (spec && hasStableNames(spec)) return undefined;
-    if (spec && runsAtMostOnce(spec)) return node.lostAtMs + unrepeatableWaitMs;
+    if (spec && runsAtMostOnce(spec, this)) return node.lostAtMs + unrepeatableWaitMs;
     const failover = spec?.failover;
     // A node without its engine cannot enforce the lease, so only the engine can confirm the stop.
     if (failover?.isFenced === true && node.status === "alive") return undefined;

@@ -1,7 +1,8 @@
 import t from "tap";
 import { RuntimeError } from "../../src/agent/runtime/errors.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
-import { task } from "../builders.ts";
+import { maxClusterVersion } from "../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { AgentHarness, only } from "./harness.ts";
 
 const never = { condition: "none", delayMs: 0, windowMs: 0 } as const;
@@ -52,6 +53,26 @@ t.test("a container interrupted by an engine restart or a reboot", async (t) => 
 
   t.test("fails without a restart if its service has no restart policy", async (t) => {
     await using harness = new AgentHarness({ template: { restart: never } });
+    const agent = await harness.start();
+    harness.host.reboot({ exitCode: 0 });
+    await harness.clock.advance(60_000);
+    t.equal(harness.running.length, 0);
+    t.match(only(agent.statuses.get()), { phase: "failed", restarts: 0, interruptions: 1 });
+  });
+
+  t.test("fails without a restart if it is a migration", async (t) => {
+    await using harness = new AgentHarness({ tasks: [] });
+    const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+    const dependsOn = [
+      { service: "web", condition: "completed", isRequired: true, restart: false } as const,
+    ];
+    const specs = [
+      serviceSpec({ mode, template: template({ restart: never }) }),
+      serviceSpec({ name: "app", dependsOn }),
+    ];
+    const cluster = { ...clusterOf("n1"), rules: maxClusterVersion };
+    harness.state.set(applyAll([{ kind: "put_services", specs, nowMs: 0 }], cluster));
+    harness.setTasks(task({ run: 1 }));
     const agent = await harness.start();
     harness.host.reboot({ exitCode: 0 });
     await harness.clock.advance(60_000);

@@ -13,7 +13,7 @@ t.test("Keys that protect data or access are rejected even with allowIgnored", a
     ["an unsupported mount type", "volumes: [{type: cluster, source: a, target: /a}]"],
     ["the network of a VPN's container", "network_mode: container:vpn"],
     ["another isolation", "isolation: hyperv"],
-    ["a pre_start hook", "pre_start: [{command: ./prepare.sh}]"],
+    ["a pre_start hook per replica", "pre_start: [{command: ./prepare.sh, per_replica: true}]"],
   ];
   for (const [why, lines, rest] of cases) {
     t.test(why, async (t) => {

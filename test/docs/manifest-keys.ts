@@ -37,6 +37,8 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["hsts", "`hsts` of a route"],
   ["healthcheck", "`healthcheck`"],
   ["x-healthcheck", "`x-healthcheck`"],
+  ["pre_start", "Entries of `pre_start`"],
+  ["x-pre_deploy", "`x-pre_deploy`"],
   ["hook", "Entries of `post_start` and `pre_stop`"],
   ["depends_on", "Entries of `depends_on`"],
   ["deploy", "`deploy`"],

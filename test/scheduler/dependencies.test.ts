@@ -9,12 +9,7 @@ import { updateStrategies } from "./update-strategies.ts";
 
 const db = serviceKey("shop", "db");
 const two: ServiceSpec["mode"] = { kind: "replicated", replicas: 2 };
-const jobMode: ServiceSpec["mode"] = {
-  kind: "replicated-job",
-  completions: 1,
-  parallelism: 1,
-  retries: 0,
-};
+const jobMode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
 
 function dependingOn(condition: DependencySpec["condition"], part: Partial<DependencySpec> = {}) {
   return { dependsOn: [{ service: "db", condition, isRequired: true, restart: false, ...part }] };
@@ -178,7 +173,8 @@ t.test("an update waits for dependencies while the old revision serves", async (
       shop.put({ mode: two, update, ...dependingOn("completed") });
       shop.run(60_000);
       t.equal(shop.serving().length, 2);
-      putDb(shop, "work:2", { mode: jobMode });
+      // With a retry, the job starts again when its node is lost.
+      putDb(shop, "work:2", { mode: { ...jobMode, retries: 1 } });
       shop.put({
         mode: two,
         update,

@@ -1,10 +1,10 @@
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
-import { containersOf, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
+import { containersOf, isHookOf, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 
 /**
  * Selects the named services of a manifest, or all without names. A container's name selects its
- * pod.
+ * pod. The hooks of the selected services follow them.
  *
  * @throws CliError `not_found`
  */
@@ -32,7 +32,8 @@ export function selectServices(
       reason: suggestion === undefined ? undefined : "has_suggestion",
     });
   });
-  return [...new Set(found)];
+  const hooks = services.filter((job) => found.some((spec) => isHookOf(job, spec)));
+  return [...new Set([...found, ...hooks])];
 }
 
 function namesOf({ name, template }: ServiceSpec): readonly string[] {

@@ -14,6 +14,7 @@ import type {
 } from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
 import { Section } from "../load/section.ts";
+import { modes } from "../schema/deploy-keys.ts";
 import { excerpt } from "../schema/tree.ts";
 import { checkTemplates } from "./check-templates.ts";
 import { compileArgv } from "./container/compile-argv.ts";
@@ -140,7 +141,29 @@ export function compileService(
   };
   context.budget.spendJson(spec, position);
   checkTemplates(spec, section, context.templateBudget);
+  reportSecretReferences(section, template.environment, context.declaredFiles);
   return { spec, ports, rules, section, position };
+}
+
+/**
+ * uncloud replaces `secret://NAME` in a variable with that secret's value. Passed on unchanged, the
+ * reference itself would become the password.
+ */
+export function reportSecretReferences(
+  section: Section,
+  environment: TaskTemplate["environment"],
+  declaredFiles: DeclaredFiles | undefined,
+): void {
+  for (const [name, value] of Object.entries(environment)) {
+    if (!value.startsWith("secret://")) continue;
+    const secret = declaredFiles?.secrets.find(({ key }) => value === `secret://${key}`);
+    if (secret === undefined) continue;
+    section.diagnostics.unsupported(
+      section.pairs("environment").get(name)?.position ?? section.position,
+      `uncloud's \`secret://\` in the variable \`${excerpt(name)}\` is not supported yet`,
+      `mount it with \`secrets\` and read \`/run/secrets/${excerpt(secret.key)}\`, or write \`\${VARIABLE}\``,
+    );
+  }
 }
 
 /** A job has its own retry count. Other services are restarted on their node. */
@@ -154,7 +177,8 @@ function compileRestarts(
 ): { readonly restart: TaskTemplate["restart"]; readonly retries: number } {
   const policy = compileRestart(section, deploy);
   if (kind === "replicated-job" || kind === "global-job") {
-    return compileJobRestart(section, deploy, { policy, diagnostics });
+    const isImplied = deploy?.choice("mode", modes) !== kind && !section.has("x-schedule");
+    return compileJobRestart(section, deploy, { policy, isImplied, diagnostics });
   }
   if (section.has("x-job") && readReplicas(section) !== 0) {
     const message = "`x-job` is for jobs only";
@@ -231,14 +255,19 @@ function compileImage(
   { namespace, diagnostics }: ServiceContext,
 ): string {
   const { name, position, section } = service;
-  const image = section.text("image");
   if (!section.has("image")) {
     if (section.has("build")) return builtImageName(namespace, name);
     const message = `the service \`${excerpt(name)}\` has no \`image\``;
     diagnostics.problem(position, message, "name the image to run");
     return "";
   }
-  if (image === undefined) return "";
+  return readImage(section) ?? "";
+}
+
+/** Reads and checks the `image` of a service or hook. */
+export function readImage(section: Section): string | undefined {
+  const image = section.text("image");
+  if (image === undefined) return undefined;
   // For the process runtime, the image is the path of a program or directory on the host.
   const isPath = image.startsWith("/") && image.length <= maxPathLength;
   if (!isPath && !isImageName(image)) {

@@ -2,6 +2,7 @@ import { Document, visit } from "yaml";
 import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { Json, Manifest } from "../../model/spec/service-spec.ts";
 import { filesToRender, renderFiles } from "./render-files.ts";
+import { renderHookJobs } from "./render-hook-jobs.ts";
 import { VolumeRenderer } from "./render-mounts.ts";
 import { NetworkRenderer } from "./render-networks.ts";
 import { renderServices } from "./render-pod.ts";
@@ -16,8 +17,9 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
  * for `docker-compose` 1.29: newer settings use `x-` keys. Defaults are omitted.
  */
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
-  const { namespace, services, containerNames, extensions = {} } = manifest;
-  const files = filesToRender(manifest);
+  const { namespace, containerNames, extensions = {} } = manifest;
+  const { services, hooks } = renderHookJobs(manifest.services);
+  const files = filesToRender({ ...manifest, services });
   const volumes = new VolumeRenderer(namespace, services, files.secrets);
   const networks = new NetworkRenderer(namespace, services);
   // A single service keeps the key itself, so that its part of the file is complete.
@@ -32,7 +34,10 @@ export function renderManifest(manifest: RenderedManifest): Readonly<Record<stri
     services: Object.fromEntries(
       services
         .flatMap((spec) => renderServices(spec, services, file))
-        .map(([name, keys]) => [name, escapeAll({ ...keys, ...renderBuild(manifest, name) })]),
+        .map(([name, keys]) => [
+          name,
+          escapeAll({ ...keys, ...hooks.get(name), ...renderBuild(manifest, name) }),
+        ]),
     ),
     ...escapeAll(networks.renderTopLevel()),
     ...escapeAll(volumes.renderTopLevel()),

@@ -4,6 +4,7 @@ import { maxOwnerId } from "../../model/spec/storage/stored-value-spec.ts";
 import {
   choice,
   integer,
+  neverIgnored,
   noEffect,
   pairs,
   path,
@@ -63,4 +64,7 @@ export const secretKeys: SectionSchema = {
   ...sourceKeys,
   driver: noEffect("An external secret store. Skein stores secrets itself."),
   driver_opts: noEffect("Options of the driver."),
+  "x-command": neverIgnored(
+    "uncloud's command that prints the value. Put its output in a variable, and name that in `environment`.",
+  ),
 };

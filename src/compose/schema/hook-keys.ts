@@ -1,10 +1,13 @@
-// Key schema of the `post_start` and `pre_stop` lifecycle hooks.
+// Key schema of the lifecycle hooks: `pre_start`, `x-pre_deploy`, `post_start` and `pre_stop`.
 
 import {
   boolean,
   command,
+  duration,
+  neverIgnored,
   pairs,
   type SectionSchema,
+  section,
   supported,
   text,
   type ValueType,
@@ -13,6 +16,16 @@ import {
 const hooks: ValueType = { kind: "items", section: "hook", shape: "{command: …}" };
 
 export const serviceHookKeys: SectionSchema = {
+  pre_start: supported(
+    { kind: "items", section: "pre_start", shape: "{command: …}" },
+    "[{command: ./migrate.sh}]",
+    "Steps that [run once, in order](../how-to/run-jobs.md#migrate-before-each-update), before a deploy starts new containers of the service. Each is a job with the service's variables, mounts, secrets and networks.",
+  ),
+  "x-pre_deploy": supported(
+    section("x-pre_deploy"),
+    "{command: ./migrate.sh}",
+    "uncloud's syntax for one such step. It also keeps the service's `entrypoint`, privileges and devices, and gets `UNCLOUD_HOOK_PRE_DEPLOY=true`.",
+  ),
   post_start: supported(
     hooks,
     "[{command: ./warm-up.sh}]",
@@ -34,5 +47,48 @@ export const hookKeys: SectionSchema = {
     pairs,
     "{MODE: quick}",
     "Environment variables in addition to the container's.",
+  ),
+};
+
+const stepEnvironment = supported(
+  pairs,
+  "{MODE: quick}",
+  "Environment variables that extend or override the service's.",
+);
+
+export const preStartKeys: SectionSchema = {
+  command: supported(
+    command,
+    "./migrate.sh --all",
+    "Replaces the image's command. The service's `command` and `entrypoint` do not apply.",
+  ),
+  image: supported(text, "example/tools:1", "The image to run. Default: the service's."),
+  user: supported(
+    text,
+    "root",
+    "The user to run it as. Default: the service's, or with `image` that image's.",
+  ),
+  privileged: supported(boolean, "true", "Runs it as a privileged container. Default false."),
+  working_dir: supported(text, "/srv", "The working directory. Default: the service's."),
+  environment: stepEnvironment,
+  per_replica: neverIgnored(
+    "Runs the step for each replica. Use an init container: a service with the same `x-pod`, whose completion this one waits for.",
+    { defaults: [false] },
+  ),
+};
+
+export const preDeployKeys: SectionSchema = {
+  command: supported(command, "./migrate.sh --all", "Replaces the service's command. Required."),
+  user: supported(text, "root", "The user to run it as. Default: the service's."),
+  privileged: supported(
+    boolean,
+    "true",
+    "Runs it as a privileged container. Default: as the service.",
+  ),
+  environment: stepEnvironment,
+  timeout: supported(
+    duration(1),
+    "30m",
+    "How long it may run before it is stopped and fails. Default 5m.",
   ),
 };

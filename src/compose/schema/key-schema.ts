@@ -43,6 +43,8 @@ export type SectionName =
   | "generic_resource"
   | "discrete_resource"
   | "hook"
+  | "pre_start"
+  | "x-pre_deploy"
   | "placement"
   | "preference"
   | "x-placement"

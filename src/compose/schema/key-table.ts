@@ -31,7 +31,7 @@ import {
   genericResourceKeys,
 } from "./device-request-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
-import { hookKeys } from "./hook-keys.ts";
+import { hookKeys, preDeployKeys, preStartKeys } from "./hook-keys.ts";
 import {
   forwardAuthKeys,
   hstsKeys,
@@ -237,6 +237,8 @@ export const keyTable: Readonly<Record<SectionName, SectionSchema>> = withExtens
   generic_resource: genericResourceKeys,
   discrete_resource: discreteResourceKeys,
   hook: hookKeys,
+  pre_start: preStartKeys,
+  "x-pre_deploy": preDeployKeys,
   placement: placementKeys,
   preference: preferenceKeys,
   "x-placement": xPlacementKeys,

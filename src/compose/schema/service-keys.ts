@@ -436,7 +436,7 @@ export const dependsOnKeys: SectionSchema = {
   condition: supported(
     choice(dependencyConditions),
     "service_healthy",
-    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which turns that service into a job unless its mode is `global`.",
+    "`service_started` (the default), `service_healthy`, or `service_completed_successfully`, which turns that service into a job unless its mode is `global`. Without `restart`, such a job is not retried.",
   ),
   restart: supported(
     boolean,

@@ -35,8 +35,6 @@ const notYetKeys: Readonly<Record<string, string>> = {
 /** Ignoring these could lose data or allow unauthorized access. */
 const protectiveKeys: Readonly<Record<string, string>> = {
   driver_opts: "Options of a driver.",
-  pre_start:
-    "Commands to run before the start. Use an init container in the same pod, with `depends_on`.",
   "x-caddy": "Caddy settings for uncloud.",
 };
 

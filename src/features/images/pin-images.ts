@@ -4,6 +4,7 @@ import { serviceKey } from "../../lib/index.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import {
   containersOf,
+  findHookContainer,
   isPinned,
   neverPulls,
   oneOffOrigin,
@@ -66,11 +67,7 @@ export async function withPinnedImages(
     specs.map(async (spec) => {
       const { template } = spec;
       const before = services.get(serviceKeyOf(spec))?.spec.template;
-      const image = await resolveImage(
-        spec,
-        template,
-        before?.image ?? findOriginImage(spec, services),
-      );
+      const image = await resolveImage(spec, template, findRunningImage(spec, services));
       const { pod } = template;
       if (pod === undefined) return { ...spec, template: { ...template, image } };
       const others = await Promise.all(
@@ -84,13 +81,19 @@ export async function withPinnedImages(
   );
 }
 
-/** A one-off job uses the same pin as the service that it was created from. */
-function findOriginImage(
+/** The deployed image whose pin the main container keeps if its tag is unchanged. */
+function findRunningImage(
   spec: ServiceSpec,
   services: ClusterState["services"],
 ): string | undefined {
   const name = oneOffOrigin(spec);
   const origin = name === undefined ? undefined : services.get(serviceKey(spec.namespace, name));
+  // A hook must get the same pin as its service, also after only the service was rolled back.
+  if (spec.hook !== undefined && !spec.hook.hasOwnImage)
+    return origin && findHookContainer(spec, origin.spec)?.template.image;
+  const own = services.get(serviceKeyOf(spec))?.spec.template.image;
+  if (own !== undefined) return own;
+  // A one-off job uses the same pin as the service that it was created from.
   return (origin ? containersOf(origin.spec.template) : [])
     .map(({ template }) => template.image)
     .find((image) => withoutPin(image) === spec.template.image);

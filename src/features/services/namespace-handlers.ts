@@ -27,11 +27,13 @@ import {
   expandVolumeName,
   type NamespaceQuota,
   nodeName,
+  serviceKeyOf,
   servicesIn,
   statusOf,
   tasksOf,
   volumeLocationNodes,
 } from "../../model/state/index.ts";
+import { findHooks } from "../../model/state/migrations.ts";
 import { namespacesWithObjects, recordsOf } from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -90,13 +92,18 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       if (!state.services.has(key) && !isExpiredJob(state, key)) {
         throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
-      const preconditions = versionPrecondition({ [key]: request.query.version });
-      return await remove(
-        deps,
-        { kind: "remove_services", services: [key], ...preconditions },
-        [key],
-        request,
-      );
+      const spec = state.services.get(key)?.spec;
+      const hooks = spec === undefined ? [] : findHooks(state.services, spec);
+      const services = [key, ...hooks.map((hook) => serviceKeyOf(hook.spec))];
+      const { version } = request.query;
+      // A precondition has to name every service of the command.
+      const hookVersions = hooks.map((hook) => [serviceKeyOf(hook.spec), hook.version] as const);
+      const preconditions = versionPrecondition({
+        [key]: version,
+        ...(version !== undefined && Object.fromEntries(hookVersions)),
+      });
+      const command: Command = { kind: "remove_services", services, ...preconditions };
+      return await remove(deps, command, services, request);
     },
   },
   removeServices: {

@@ -3,8 +3,13 @@
 import { rejectionError } from "../../api/contract/problem.ts";
 import type { SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
-import { serviceKey } from "../../lib/index.ts";
-import { coversPort, type ServiceSpec, unmountedSecretsOf } from "../../model/spec/index.ts";
+import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import {
+  awaitedJobsOf,
+  coversPort,
+  type ServiceSpec,
+  unmountedSecretsOf,
+} from "../../model/spec/index.ts";
 import { toRetiredSpec } from "../../model/state/admission/admit.ts";
 import {
   apply,
@@ -15,18 +20,43 @@ import {
   serviceKeyOf,
   storageMinVersion,
 } from "../../model/state/index.ts";
+import { findHooks } from "../../model/state/migrations.ts";
 
 type Put = Extract<Command, { readonly kind: "put_services" }>;
 
-/** Returns the services that a request removes, if they exist and are not also submitted. */
+/**
+ * Returns the services that a request removes, if they exist and are not also submitted. That
+ * includes the hooks that no service waits for afterwards.
+ */
 export function findServicesToRemove(
-  { services, remove = [] }: RouteRequest<"applyServices">["body"],
+  { services, remove = [], versions }: RouteRequest<"applyServices">["body"],
   state: ClusterState,
 ): readonly ServiceSpec[] {
   const keys = new Set(remove.map(({ namespace, name }) => serviceKey(namespace, name)));
+  // A client with preconditions, such as a Git source, removes only what it has seen.
+  if (versions === undefined) {
+    for (const key of listDroppedHooks(state, services, keys)) keys.add(key);
+  }
   return [...keys.difference(new Set(services.map(serviceKeyOf)))].flatMap(
     (key) => state.services.get(key)?.spec ?? [],
   );
+}
+
+function listDroppedHooks(
+  { services }: ClusterState,
+  submitted: readonly ServiceSpec[],
+  removed: ReadonlySet<ServiceKey>,
+): readonly ServiceKey[] {
+  const successors = new Map(submitted.map((spec) => [serviceKeyOf(spec), spec]));
+  return [...removed, ...successors.keys()].flatMap((key) => {
+    const before = services.get(key)?.spec;
+    if (before === undefined) return [];
+    const successor = successors.get(key);
+    const kept = successor === undefined ? [] : awaitedJobsOf(successor);
+    return findHooks(services, before)
+      .filter(({ spec }) => !kept.includes(spec.name))
+      .map(({ spec }) => serviceKeyOf(spec));
+  });
 }
 
 /**

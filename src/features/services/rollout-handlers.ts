@@ -13,10 +13,10 @@ import {
 } from "../../api/server/rbac/checks.ts";
 import { diffReplicas, diffRollback, diffService } from "../../api/views/changes.ts";
 import { historyView } from "../../api/views/history-view.ts";
-import { buildPromotedSpec } from "../../api/views/promotion.ts";
+import { buildPromotedHooks, buildPromotedSpec } from "../../api/views/promotion.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
-import { type Command, pinValueVersions } from "../../model/state/index.ts";
+import { type Command, pinValueVersions, serviceKeyOf } from "../../model/state/index.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -165,16 +165,20 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         throw new ApiError("conflict", `${summary} Run the command again.`);
       }
       const target = facts().state.services.get(serviceKey(to, params.name));
-      const promoted = buildPromotedSpec(source, target, { namespace: to, isWhole });
-      refuseSharedDirectory(facts().state, params.namespace, promoted);
-      const spec = pinValueVersions(
-        facts().state,
-        withUndeclaredProtection(facts().state, promoted),
+      const { state } = facts();
+      const options = { namespace: to, isWhole };
+      const promoted = buildPromotedSpec(source, target, options);
+      refuseSharedDirectory(state, params.namespace, promoted);
+      const hooks = buildPromotedHooks(state.services, { source, promoted }, options);
+      const specs = [withUndeclaredProtection(state, promoted), ...hooks].map((spec) =>
+        pinValueVersions(state, spec),
       );
-      const changes = [diffService(target, spec)];
-      const { image } = spec.template;
+      const changes = specs.map((spec) =>
+        diffService(state.services.get(serviceKeyOf(spec)), spec),
+      );
+      const { image } = promoted.template;
       const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
-      const command: Command = { kind: "put_services", specs: [spec], nowMs: clock.now() };
+      const command: Command = { kind: "put_services", specs, nowMs: clock.now() };
       const verdicts = dryRun ? await previewVerdicts(deps, [command], request) : {};
       if (dryRun) checkCommand(facts().state, command);
       if (dryRun || changes.every(({ action }) => action === "none")) {

@@ -304,6 +304,7 @@ export const specRules: FieldRules<ServiceSpec> = {
     ...allow("min", "max", "cpuPercent", "concurrency"),
     ...allow("windowMs", "cooldownMs", "idleMs", "holdMs"),
   },
+  hook: allow("key", "container", "hasOwnImage", "timeoutMs"),
   schedule: allow("cron", "timezone", "overlap", "isSuspended"),
   batch: {
     ...allow("backoffLimit", "deadlineMs", "ttlMs", "startingDeadlineMs"),

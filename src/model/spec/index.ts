@@ -64,7 +64,13 @@ export {
   validatePort,
 } from "./network/port-claims.ts";
 export { replaceAddresses, soleSubnet } from "./network/replace-addresses.ts";
-export { buildOneOffSpec, oneOffOrigin } from "./one-off.ts";
+export {
+  buildOneOffSpec,
+  findHookContainer,
+  isHookOf,
+  oneOffMode,
+  oneOffOrigin,
+} from "./one-off.ts";
 export {
   containerImages,
   containersOf,
@@ -77,6 +83,7 @@ export {
 } from "./pod.ts";
 export { splitShellWords } from "./scalars.ts";
 export {
+  awaitedJobsOf,
   defaultRollback,
   findProxyBypass,
   formatTmpfsOptions,

@@ -8,6 +8,14 @@ import { buildTemplateContext } from "./templates/template-context.ts";
 /** Names the service, in the same namespace, that a one-off job was derived from. */
 const originLabel = "skein.one-off-of";
 
+/** One task, which is not retried. */
+export const oneOffMode = {
+  kind: "replicated-job",
+  completions: 1,
+  parallelism: 1,
+  retries: 0,
+} as const;
+
 export function oneOffOrigin({ labels }: ServiceSpec): string | undefined {
   return labels[originLabel];
 }
@@ -37,7 +45,7 @@ export function buildOneOffSpec(
     namespace,
     name,
     labels: { ...labels, [originLabel]: service.name },
-    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
+    mode: oneOffMode,
     template: {
       ...toOneOffTemplate(container.template),
       mounts,
@@ -97,4 +105,23 @@ function collectMounts(pod: TaskTemplate, { template }: TaskContainer): readonly
   );
   const byTarget = new Map([...shared, ...template.mounts].map((mount) => [mount.target, mount]));
   return [...byTarget.values()].sort((left, right) => (left.target < right.target ? -1 : 1));
+}
+
+/** Whether a job is a `pre_start` or `x-pre_deploy` hook of a service. */
+export function isHookOf(job: ServiceSpec, service: ServiceSpec): boolean {
+  return (
+    job.hook !== undefined &&
+    job.namespace === service.namespace &&
+    oneOffOrigin(job) === service.name
+  );
+}
+
+/** The container of a service from which one of its hooks was derived. */
+export function findHookContainer(
+  job: ServiceSpec,
+  service: ServiceSpec,
+): TaskContainer | undefined {
+  const containers = containersOf(service.template);
+  const named = containers.find(({ name }) => name === job.hook?.container);
+  return named ?? containers.find(({ role }) => role === "main");
 }

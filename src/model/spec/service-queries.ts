@@ -18,6 +18,11 @@ export function isJobMode(mode: ServiceSpec["mode"]): mode is JobMode {
   return mode.kind === "replicated-job" || mode.kind === "global-job";
 }
 
+/** The names of the jobs that must complete before a new revision of the service starts. */
+export function awaitedJobsOf({ dependsOn = [] }: ServiceSpec): readonly string[] {
+  return dependsOn.filter(({ condition }) => condition === "completed").map((on) => on.service);
+}
+
 /** The Kubernetes kind that a service was compiled from, or as which it appears. */
 export function workloadKindOf({ owner, mode, schedule }: ServiceSpec): string {
   if (owner !== undefined) return owner.kind;

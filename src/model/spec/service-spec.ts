@@ -427,6 +427,18 @@ const scheduleSpec = z.strictObject({
   isSuspended: flag,
 });
 
+/** Marks a job as a hook of the service that `oneOffOrigin` names, which waits for it. */
+const deployHookSpec = z.strictObject({
+  /** The Compose key that declares it. */
+  key: z.enum(["pre_start", "x-pre_deploy"]),
+  /** The container that declares it, if the service is a pod. */
+  container: optionalText,
+  /** Otherwise it runs the image of that container. */
+  hasOwnImage: optionalTrue,
+  /** The run fails once its task has been running for this long. */
+  timeoutMs: optionalPositive,
+});
+
 export const serviceSpecSchema = z.strictObject({
   namespace: text,
   name: text,
@@ -456,6 +468,7 @@ export const serviceSpecSchema = z.strictObject({
   /** When a job runs. Without a schedule, it runs once after each template change. */
   schedule: scheduleSpec.optional(),
   batch: batchSpec.optional(),
+  hook: deployHookSpec.optional(),
   /** A user stopped the service. It has no tasks until it is started or deployed again. */
   isStopped: optionalTrue,
   /** Removes the job shortly after its run ends, even if the client has disconnected. */

@@ -41,7 +41,10 @@ export type JobRun = {
   readonly message: string;
   /** Recorded at the end, since a run outlives its tasks. Absent if none were recorded. */
   readonly counts?: RunCounts;
-  /** In a batch job, the outcomes so far. They still count when their tasks are deleted. */
+  /**
+   * In a batch job, the outcomes so far. They still count when their tasks are deleted. Another job
+   * that runs at most once counts only its interrupted tasks here.
+   */
   readonly attempts?: { readonly succeededSlots: readonly number[]; readonly failed: number };
   readonly cause?: RunFailureCause;
   /**
@@ -55,7 +58,7 @@ export type JobRun = {
   readonly isDismissed?: true;
 };
 
-/** Why the run of a batch job failed. */
+/** The limit that the failed run of a batch job or hook has exceeded. */
 export type RunFailureCause = "backoff_limit" | "deadline";
 
 /** The scheduler's decision to start, end or delete a run. */

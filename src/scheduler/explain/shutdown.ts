@@ -1,7 +1,6 @@
 // What a node that shuts down has to wait for, and what waits for its return.
 
 import type { NodeId } from "../../lib/index.ts";
-import { isRepeatableJob } from "../../model/spec/pods/pod-update.ts";
 import {
   type ClusterState,
   isFinal,
@@ -9,6 +8,7 @@ import {
   type Task,
   tasksOnNode,
 } from "../../model/state/index.ts";
+import { isRepeatableJob } from "../../model/state/migrations.ts";
 import { isInService, isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { isFailing } from "../failures.ts";
 import type { Plan, PlanInput } from "../plan.ts";
@@ -26,7 +26,7 @@ export function listTasksWorthWaitingFor(input: Input, node: NodeId): readonly T
     const spec = view.service(task.service)?.spec;
     const status = view.status(task);
     if (spec === undefined || status === undefined || task.desired !== "running") return false;
-    if (task.run !== undefined) return !isRepeatableJob(spec);
+    if (task.run !== undefined) return !isRepeatableJob(spec, input);
     return spec.mode.kind === "replicated" && isServing(status);
   });
 }

@@ -2,7 +2,7 @@ import type { ServiceKey } from "../../lib/index.ts";
 import { lastDueMs, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
-import { findUnmetDependency, isCurrentRun } from "../dependencies.ts";
+import { findUnmetDependency, isCurrentRevision } from "../dependencies.ts";
 import { explainDependency } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 
@@ -17,7 +17,7 @@ export function startDueRuns(
   service: Service,
 ): readonly JobRun[] {
   const runs = service.runs ?? [];
-  const isNew = !runs.some((run) => isCurrentRun(service, run));
+  const isNew = !runs.some((run) => isCurrentRevision(service, run));
   const unmet = isNew ? findUnmetDependency(draft, key, service) : undefined;
   if (unmet !== undefined) {
     draft.explain(explainDependency({ service: key, slot: 1 }, unmet));

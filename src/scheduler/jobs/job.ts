@@ -1,10 +1,10 @@
 // Plans jobs: starts attempts, retries failures with backoff, and ends runs.
 
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import { durationLiteral } from "../../lib/units.ts";
 import { uncodedFailure } from "../../model/reasons/failure.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
-import { isRepeatableJob } from "../../model/spec/pods/pod-update.ts";
 import { atRevision } from "../../model/state/at-revision.ts";
 import {
   countResults,
@@ -14,9 +14,10 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
+import { isRepeatableJob, runsAtMostOnce } from "../../model/state/migrations.ts";
 import { isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
 import { recordRunFailure, resultFailureOf } from "../../model/state/stored-reasons.ts";
-import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
+import { explainBackoff, explainUnplaceable, explainWaitingForStop } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
@@ -59,14 +60,16 @@ export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mod
   const { batch, schedule, removedAtEnd } = service.spec;
   recordResults(draft, key);
   if (draft.isFullOfFailures) return;
-  // A batch run's counts include these results only once they are committed.
-  if (batch && draft.changedServices.has(key)) return;
+  // A run's counts include these results and interruptions only once they are committed.
+  if (draft.changedServices.has(key) && (batch || runsAtMostOnce(service.spec, draft.view))) return;
   const runs = startDueRuns(draft, key, service);
   for (const run of runs) {
     if (draft.isFull) return;
     if (run.state !== "active") continue;
     const input = { key, service, mode, run };
+    if (endOverdueHook(draft, input)) continue;
     if (batch) advanceBatchRun(draft, input, batch);
+    else if (runsAtMostOnce(service.spec, draft.view)) advanceMigration(draft, input);
     else advanceRun(draft, input);
   }
   dropOldRuns(draft, key, runs, batch ? Infinity : keptRuns);
@@ -106,8 +109,8 @@ function recordResult(draft: PlanDraft, task: Task): void {
   const status = view.status(task);
   const node = view.node(task.nodeId);
   const spec = view.service(task.service)?.spec;
-  // A drain waits for a pod that cannot run again elsewhere.
-  const isRepeatable = !spec || isRepeatableJob(spec);
+  // A drain waits for a task that cannot run again elsewhere.
+  const isRepeatable = !spec || isRepeatableJob(spec, view);
   if (rescheduleFailedStart(draft, task)) return;
   if (status !== undefined && isFinal(status)) {
     draft.finish(task, status);
@@ -153,6 +156,45 @@ function advanceBatchRun(draft: PlanDraft, input: RunInput, batch: BatchSpec): v
       run: { ...run, revision },
     });
   }
+}
+
+/** Fails the run of a hook that exceeds its timeout. Placing it and pulling its image do not count. */
+function endOverdueHook(draft: PlanDraft, input: RunInput): boolean {
+  const { key, service, run } = input;
+  const timeoutMs = service.spec.hook?.timeoutMs;
+  if (timeoutMs === undefined) return false;
+  const task = draft.activeTasks(key).find((each) => each.run === run.number);
+  const status = task && draft.view.status(task);
+  if (status?.phase !== "running") return false;
+  // The clock of the task's node may be behind.
+  const deadlineMs = Math.max(status.sinceMs, run.startedAtMs) + timeoutMs;
+  if (!draft.view.hasPassed(deadlineMs)) {
+    draft.wakeAt(deadlineMs);
+    return false;
+  }
+  const message = `it exceeded its timeout of ${durationLiteral(timeoutMs)}`;
+  endRun(draft, input, "failed", { cause: "deadline", message });
+  return true;
+}
+
+/** Advances a run whose work must neither be repeated nor overlap with that of another run. */
+function advanceMigration(draft: PlanDraft, input: RunInput): void {
+  const { key, run } = input;
+  if ((run.attempts?.failed ?? 0) > 0) {
+    const message =
+      "its task was stopped or lost with its node, and may have done part of its work";
+    endRun(draft, input, "failed", { message });
+    return;
+  }
+  const { view } = draft;
+  const predecessor = draft
+    .tasksOf(key)
+    // A recreated service reuses the run numbers of the removed one, whose tasks have `held`.
+    .filter((task) => task.run !== run.number || task.held !== undefined)
+    .find((task) => view.isAlive(task.nodeId) && view.mayStillRun(task));
+  if (predecessor === undefined) advanceRun(draft, input);
+  else
+    draft.explain(explainWaitingForStop({ service: key, slot: 1 }, view.nodeNameOf(predecessor)));
 }
 
 function advanceRun(draft: PlanDraft, input: RunInput): void {

@@ -197,7 +197,7 @@ t.test("rollback asks before going further back after an automatic rollback", as
   await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
 });
 
-t.test("rollback of a migration warns about the rollout that it unblocks", async (t) => {
+t.test("rollback of a migration warns about the rollout that waits for it", async (t) => {
   const dependsOn = [{ service: "migrate" }];
   const listServices = (updated: number) => [
     serviceView({ name: "migrate" }),

@@ -103,6 +103,8 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   discrete_resource: (values) =>
     manifests.generic_resource({ discrete_resource_spec: { kind: "gpu", value: 1, ...values } }),
   hook: (values) => service({ pre_stop: [{ command: "true", ...values }] }),
+  pre_start: (values) => service({ pre_start: [{ command: "true", ...values }] }),
+  "x-pre_deploy": (values) => service({ "x-pre_deploy": { command: "true", ...values } }),
   placement: (values) => service({ deploy: { placement: values } }),
   preference: (values) =>
     service({

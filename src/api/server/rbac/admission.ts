@@ -7,7 +7,7 @@ import { checkPrivileges, type Denial } from "../../../model/state/admission/pol
 import type { Ownable } from "../../../model/state/admission/tenant.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { rejectionError } from "../../contract/problem.ts";
-import { buildPromotedSpec } from "../../views/promotion.ts";
+import { buildPromotedHooks, buildPromotedSpec } from "../../views/promotion.ts";
 import type { RouteRequest } from "../handler.ts";
 import { ForbiddenError, type TokenScope } from "./scope.ts";
 
@@ -42,7 +42,11 @@ export function checkPromotion(
   const { services } = scope.facts.state;
   const source = services.get(serviceKey(params.namespace, params.name));
   const target = services.get(serviceKey(to, params.name));
-  if (source) checkSpec(scope, buildPromotedSpec(source, target, { namespace: to, isWhole }));
+  if (source === undefined) return;
+  const options = { namespace: to, isWhole };
+  const promoted = buildPromotedSpec(source, target, options);
+  const hooks = buildPromotedHooks(services, { source, promoted }, options);
+  for (const spec of [promoted, ...hooks]) checkSpec(scope, spec);
 }
 
 /** Authorizes an exec session, which gives the caller every privilege of the container. */

@@ -4,7 +4,7 @@ import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contra
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
-import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
+import { isHookOf, oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { groupInStopOrder } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
@@ -156,9 +156,14 @@ async function findFileTargets(
   const { otherFolder } = await announceDeployTarget(session, files, manifest);
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
-  const oneOffs = all.filter(({ spec }) => specs.some(({ name }) => name === oneOffOrigin(spec)));
   const removeOrphans = removesOrphans(options, files.environment);
-  const orphans = [...oneOffs, ...(removeOrphans ? findOrphans(all, files) : [])];
+  const undeclared = removeOrphans ? findOrphans(all, files) : [];
+  const isSelected = (name: string | undefined) => specs.some((each) => each.name === name);
+  const oneOffs = all.filter(
+    ({ name, spec }) => isSelected(oneOffOrigin(spec)) && !isSelected(name),
+  );
+  const hooks = all.filter((job) => undeclared.some(({ spec }) => isHookOf(job.spec, spec)));
+  const orphans = [...oneOffs, ...undeclared, ...hooks];
   if (names.length === 0 && !removeOrphans) {
     const others = all
       .filter(({ spec }) => !spec.isStopped && isManifestService(spec))

@@ -2,6 +2,7 @@
 
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
+import { isHookOf } from "../../../model/spec/index.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { formatKeyHolderNotice } from "../../output/key-holder-notice.ts";
@@ -274,7 +275,9 @@ export async function remove(
   });
   if (found === undefined) return;
   await confirmDestructive(session, flags, "removes", () => found.map(describeAffectedService));
-  await forEachAllowingQueued(found, async ({ namespace, name }) => {
+  // The cluster removes a hook together with its service.
+  const services = found.filter((job) => !found.some(({ spec }) => isHookOf(job.spec, spec)));
+  await forEachAllowingQueued(services, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
       query: toQueueQuery(flags),

@@ -37,7 +37,7 @@ export async function config(session: Session, flags: ConfigFlags): Promise<void
   const manifest = readManifest(session, flags, await loadManifestFiles(session, flags));
   if (flags.quiet) return;
   if (flags.services || flags.images) {
-    const { services } = manifest;
+    const services = manifest.services.filter(({ hook }) => !flags.services || hook === undefined);
     const names = services.map(({ name, template }) => (flags.services ? name : template.image));
     const lines = [...new Set(names)];
     session.print(

@@ -66,7 +66,8 @@ export async function promote(
   if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
   if (detach) return;
   const { changes } = applied;
-  await followRollout(session, new Set([name]), { namespace: to, isUpdate: true, changes });
+  const withHooks = new Set(changes.map((each) => each.name));
+  await followRollout(session, withHooks, { namespace: to, isUpdate: true, changes });
 }
 
 /** Replaces the usual remedy for an address conflict, which would remove the source service. */

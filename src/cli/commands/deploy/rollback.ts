@@ -1,6 +1,7 @@
 import type { RevisionView, ServiceView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { awaitedJobsOf } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
@@ -35,7 +36,8 @@ export async function rollBack(
     if (unlessUndone) return;
     await confirm(session, { question: "Roll back further?" });
   }
-  await confirmWaitingDependents(session, service);
+  // The cluster refuses to roll back a hook.
+  if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
   const params = { namespace, name };
   const { signal } = session;
   const body = await chooseRevision(session, params, to);
@@ -75,8 +77,8 @@ async function chooseRevision(
 }
 
 /**
- * Asks for confirmation if another rollout waits for this service. The old migration would satisfy
- * the new application, which would then start on unmigrated data.
+ * Asks for confirmation if another rollout waits for this service. That rollout stays blocked by an
+ * older job, but continues with an older long-running service.
  */
 async function confirmWaitingDependents(
   session: Session,
@@ -92,8 +94,11 @@ async function confirmWaitingDependents(
   );
   for (const other of waiting) {
     const key = `${namespace}/${other.name}`;
+    const outcome = awaitedJobsOf(other.spec).includes(name)
+      ? `does not start after the previous ${name} has run again`
+      : `continues once the previous ${name} is ready`;
     session.note(
-      `warning: the update of ${key} waits for ${name}, and continues once the previous ${name} is ready. To roll that back first: skein rollback ${key}\n`,
+      `warning: the update of ${key} waits for ${name}, and ${outcome}. To roll that back first: skein rollback ${key}\n`,
     );
   }
   if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });

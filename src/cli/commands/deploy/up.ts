@@ -2,7 +2,7 @@
 
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
-import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
+import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
@@ -153,6 +153,11 @@ function applyScaleFlags(manifest: Manifest, pairs: readonly string[]): Manifest
   const scaled = new Map<ServiceSpec, ServiceSpec>();
   for (const { name, replicas } of pairs.map(parseScaleArgument)) {
     for (const spec of selectServices(manifest, [name])) {
+      // Hooks run once for any number of replicas, and not at all for none.
+      if (spec.hook !== undefined && replicas > 0) {
+        scaled.set(spec, { ...spec, mode: oneOffMode });
+        continue;
+      }
       const isJobOff = spec.mode.kind === "replicated-job" && replicas === 0;
       if ((spec.mode.kind !== "replicated" && !isJobOff) || spec.autoscale !== undefined) {
         throw new CliError(

@@ -10,6 +10,7 @@ import { prepareServices } from "../../../features/services/io/deploy/prepare.ts
 import {
   buildOneOffSpec,
   containersOf,
+  isHookOf,
   type Manifest,
   runsPerNode,
   type ServiceSpec,
@@ -85,7 +86,7 @@ export async function once(
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = resolveDependencies(
     manifest,
-    options.deps === false ? undefined : target,
+    options.deps === false ? undefined : withoutHooks(manifest, target),
     deployed,
   );
   const name =
@@ -120,6 +121,13 @@ export async function once(
   const afterFailure = () => noteFailingDependencies(session, namespace, needs);
   const settings = { ...streams, detach, rm, submit, dependencies, afterFailure };
   await launchOneOff(session, { namespace, name }, settings);
+}
+
+/** As in Compose, a one-off command neither runs the hooks of its service nor waits for them. */
+function withoutHooks({ services }: Manifest, target: ServiceSpec): ServiceSpec {
+  const hooks = new Set(services.filter((job) => isHookOf(job, target)).map(({ name }) => name));
+  const dependsOn = target.dependsOn?.filter(({ service }) => !hooks.has(service));
+  return { ...target, dependsOn };
 }
 
 type Dependencies = ReturnType<typeof resolveDependencies>;

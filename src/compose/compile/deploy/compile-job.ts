@@ -8,7 +8,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { overlapPolicies } from "../../schema/deploy-keys.ts";
 
-/** Number of retries if the manifest sets none. */
+/** Number of retries of a job that the manifest declares or allows to restart, if it sets none. */
 export const defaultRetries = 3;
 /** Limited because the state keeps every task of a run as long as the run. */
 const maxCompletions = 1_000;
@@ -99,14 +99,20 @@ export function compileJobMode(
 /**
  * Compiles a job's restart policy. Its tasks are never restarted in place: the leader creates a new
  * task for each retry, so that retries can move to another node and all are counted.
+ * `isImplied` means that only another service's `depends_on` makes it a job.
  */
 export function compileJobRestart(
   service: Section,
   deploy: Section | undefined,
   {
     policy,
+    isImplied,
     diagnostics,
-  }: { readonly policy: TaskTemplate["restart"]; readonly diagnostics: Diagnostics },
+  }: {
+    readonly policy: TaskTemplate["restart"];
+    readonly isImplied: boolean;
+    readonly diagnostics: Diagnostics;
+  },
 ): { readonly restart: TaskTemplate["restart"]; readonly retries: number } {
   const chosen = deploy?.child("restart_policy");
   const isExplicit = chosen?.has("condition") ?? service.has("restart");
@@ -118,6 +124,8 @@ export function compileJobRestart(
     );
   }
   const isNever = isExplicit && policy.condition === "none";
-  const retries = isNever ? 0 : (policy.maxAttempts ?? defaultRetries);
+  // Compose runs such a service once, and a migration that failed halfway may not be repeatable.
+  const runsOnce = isImplied && chosen === undefined && !service.has("restart");
+  const retries = isNever || runsOnce ? 0 : (policy.maxAttempts ?? defaultRetries);
   return { restart: { condition: "none", delayMs: policy.delayMs, windowMs: 0 }, retries };
 }

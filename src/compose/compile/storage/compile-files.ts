@@ -46,7 +46,9 @@ function compileFile(
     ...readSources(section, kind, options.included),
     ...(isExternal ? [external] : []),
   ];
-  if (sources.length !== 1) {
+  // `x-command` is a source too, and has been reported as unsupported.
+  const hasCommand = kind === "secret" && section.entries.has("x-command");
+  if (sources.length > 1 || (sources.length === 0 && !hasCommand)) {
     const words = kind === "config" ? "`file`, `environment`, `content`" : "`file`, `environment`";
     section.diagnostics.problem(
       section.position,

@@ -4,6 +4,7 @@ import { type DeployContext, DeployError } from "../../../api/client/deploy-cont
 import { ApiError } from "../../../api/contract/problem.ts";
 import { serviceKey } from "../../../lib/index.ts";
 import {
+  awaitedJobsOf,
   containersOf,
   isJobMode,
   mountsOf,
@@ -43,6 +44,7 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
     definition: { digest },
   }));
   progress.declare(declared);
+  redeployRolledBackJobs(progress, project, declared);
   const only = declared.filter((each) => progress.needsWrite(each)).map(({ name }) => name);
   if (only.length > 0) await updateServices(sync, project, only);
   for (const { spec } of project.services)
@@ -51,6 +53,24 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
     sync,
     declared.filter(({ name }) => !only.includes(name)),
   );
+}
+
+/** A changed service must not start after an older migration than the one in the repository. */
+function redeployRolledBackJobs(
+  progress: SyncProgress,
+  project: RenderedCompose,
+  declared: readonly Desired[],
+): void {
+  const changed = new Set(
+    declared.filter((each) => progress.needsWrite(each)).map(({ name }) => name),
+  );
+  const awaited = project.services
+    .filter(({ spec }) => changed.has(spec.name))
+    .flatMap(({ spec }) => awaitedJobsOf(spec));
+  for (const name of awaited) {
+    const job = { kind: composeKind, name };
+    if (progress.findDrift(job) === "rolled_back") progress.invalidate(job);
+  }
 }
 
 /** An upgrade replaces no container, so a service is sealed with its next change. */

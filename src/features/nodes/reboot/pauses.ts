@@ -5,7 +5,6 @@ import { explainPinnedStorage } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, hasCompleted, isServingNow } from "../../../api/views/service-views.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
-import { isRepeatableJob } from "../../../model/spec/pods/pod-update.ts";
 import {
   type ClusterState,
   describeData,
@@ -15,6 +14,7 @@ import {
   tasksOf,
   tasksOnNode,
 } from "../../../model/state/index.ts";
+import { isRepeatableJob } from "../../../model/state/migrations.ts";
 import { listAvailableCandidates } from "../../../model/state/network/address-holders.ts";
 import { groupsOfTask } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
@@ -64,7 +64,7 @@ export function listInterruptedJobs(state: ClusterState, node: NodeId): RebootPl
   );
   return [...new Set(unfinished.map(({ service }) => service))].flatMap((service) => {
     const spec = state.services.get(service)?.spec;
-    return spec ? { service, isRepeatable: isRepeatableJob(spec) } : [];
+    return spec ? { service, isRepeatable: isRepeatableJob(spec, { state }) } : [];
   });
 }
 

@@ -120,6 +120,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("stopped", spec.isStopped);
   set("schedule", spec.schedule);
   set("job", spec.batch);
+  set("hook", spec.hook);
   each(fields, "service label", Object.entries(spec.labels));
   each(
     fields,

@@ -38,13 +38,3 @@ export function hasStableNames({ template: { sandbox } }: ServiceSpec): boolean 
 export function isExemptFromUpdate({ update: { pods } }: ServiceSpec, slot: number): boolean {
   return pods?.kind === "on-delete" || slot <= (pods?.partition ?? 0);
 }
-
-/** Whether a job's pods must not be repeated, even if the cluster itself interrupts them. */
-export function runsAtMostOnce({ batch }: ServiceSpec): boolean {
-  return batch?.backoffLimit === 0;
-}
-
-/** Whether a job's task starts again when its node drains or shuts down. */
-export function isRepeatableJob(spec: ServiceSpec): boolean {
-  return !hasStableNames(spec) && !runsAtMostOnce(spec);
-}

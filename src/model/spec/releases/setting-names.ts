@@ -21,6 +21,7 @@ const settingNames: PartNames = {
   "Counting ephemeral storage and huge pages": ["countedResources"],
   "A probe that follows redirects": ["lifecycle.followsRedirects"],
   "The path or policy of a termination message": ["lifecycle.terminationLog"],
+  "`pre_start` or `x-pre_deploy`": ["hook"],
 };
 
 export function findPartName(part: UnknownPart, names = settingNames): string | undefined {

@@ -3,11 +3,11 @@
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
 import { editMap, type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
-import { runsAtMostOnce } from "../../spec/pods/pod-update.ts";
 import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
+import { runsAtMostOnce } from "../migrations.ts";
 import type { Task } from "../task.ts";
 import { alertsMinVersion, clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 
@@ -73,13 +73,12 @@ export function deleteRun(
   return accepted({ ...state, services: withEntry(state.services, key, { ...next, runs }) });
 }
 
-/** Adds the outcome of a batch job's task to its run. */
+/** Adds the outcome of a task to its run. */
 export function withAttemptCounted(
   service: Service,
   task: Task,
   outcome: TaskResult["outcome"],
 ): Service {
-  if (service.spec.batch === undefined) return service;
   const runs = (service.runs ?? []).map((run) => {
     if (run.number !== task.run || run.state !== "active") return run;
     const { succeededSlots = [], failed = 0 } = run.attempts ?? {};
@@ -94,13 +93,14 @@ export function withAttemptCounted(
 
 /** Counts the interrupted tasks as failed if their jobs must not repeat them. */
 export function countInterruptions(
-  before: ClusterState["services"],
+  state: ClusterState,
   tasks: readonly Task[],
 ): ClusterState["services"] {
-  const services = editMap(before);
+  const services = editMap(state.services);
   for (const task of tasks) {
     const service = services.get(task.service);
-    if (service && runsAtMostOnce(service.spec) && task.desired === "running" && !task.result)
+    const isUnfinished = task.desired === "running" && task.result === undefined;
+    if (service && isUnfinished && runsAtMostOnce(service.spec, { state }))
       services.set(task.service, withAttemptCounted(service, task, "failed"));
   }
   return services.finish();

@@ -272,7 +272,7 @@ function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterS
   const removedNodes = new Set([...removed].slice(-maxRemovedNodes));
   const volumeHomes = removeLegacyLocations(state.volumeHomes, nodeIds);
   const services = countInterruptions(
-    state.services,
+    state,
     [...new Set(nodeIds)].flatMap((node) => tasksOnNode(state, node)),
   );
   return withoutStorageOn(

@@ -1,7 +1,7 @@
 // Maintains a service's revision history and applies rollbacks.
 
 import { withEntry } from "../../../lib/persistent-map.ts";
-import { isJobMode, type TaskTemplate } from "../../spec/index.ts";
+import { isJobMode, oneOffOrigin, type TaskTemplate } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterState,
@@ -37,6 +37,11 @@ export function rollBackService(
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const conflict = checkExpectedVersion(state, key, expected);
   if (conflict !== undefined) return rejected(state, "conflict", conflict);
+  if (service.spec.hook !== undefined) {
+    const owner = `${service.spec.namespace}/${oneOffOrigin(service.spec)}`;
+    const message = `${key} is a hook of ${owner}, and its earlier version would undo nothing. Roll back the service: skein rollback ${owner}`;
+    return rejected(state, "invalid", message);
+  }
   const target = revision ?? rollbackTargets(service)[0];
   const template = target === undefined ? undefined : service.templates.get(target);
   if (target === undefined || template === undefined) {

@@ -14,7 +14,9 @@ export function controlService(
   const service = state.services.get(key);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
-  if (isJobMode(service.spec.mode)) {
+  // Unlike a triggered run, the new revision of a hook waits for the hooks before it.
+  const rerunsHook = action === "restart" && service.spec.hook !== undefined;
+  if (isJobMode(service.spec.mode) && !rerunsHook) {
     return rejected(
       state,
       "invalid",

@@ -13,6 +13,7 @@ import {
 } from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
+import { findHooks } from "../migrations.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
 import { noteReplacedTargets } from "../network/port-targets.ts";
 import {
@@ -66,7 +67,7 @@ export function putServices(
     if (changed !== undefined) return rejected(state, "conflict", changed);
     draft.set(key, next);
   }
-  const services = draft.finish();
+  const services = rerunHooks(state, draft.finish(), { specs, nowMs });
   const unavailable = checkPortsAllocated(allocated) ?? checkFrontendPorts(state, allocated);
   if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
@@ -76,6 +77,35 @@ export function putServices(
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...removal.state, services });
+}
+
+/**
+ * As in Compose, the hooks of a service run again when a deploy replaces its containers, even if
+ * they have not changed themselves. A new revision of a job starts a new run.
+ */
+function rerunHooks(
+  before: ClusterState,
+  after: ClusterState["services"],
+  { specs, nowMs }: Pick<CommandOf<"put_services">, "specs" | "nowMs">,
+): ClusterState["services"] {
+  const isUpdated = (spec: ServiceSpec) => {
+    const old = before.services.get(serviceKeyOf(spec));
+    return old !== undefined && old.revision !== after.get(serviceKeyOf(spec))?.revision;
+  };
+  const services = editMap(after);
+  const record = { index: before.index, atMs: nowMs, cause: "submitted" } as const;
+  for (const spec of specs.filter(isUpdated)) {
+    const hooks = findHooks(after, spec);
+    // A new revision would interrupt the running hook. The service waits for it anyway.
+    if (hooks.some(({ runs }) => runs?.at(-1)?.state === "active")) continue;
+    for (const hook of hooks) {
+      const hasRun = hook.runs?.some(({ revision }) => revision === hook.revision);
+      if (!hasRun) continue;
+      const next = addRevision(markOutgoingRevision(before, hook), hook.spec.template, record);
+      services.set(serviceKeyOf(hook.spec), { ...next, updatedAtMs: nowMs });
+    }
+  }
+  return services.finish();
 }
 
 /** A service that an API object owns is replaced only through that object, and no other is. */

@@ -7,6 +7,7 @@ import {
   rejected,
 } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { runsAtMostOnce } from "../migrations.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkEviction } from "../scheduling/budgets.ts";
 import { checkLastReplica } from "../scheduling/last-replica.ts";
@@ -58,7 +59,10 @@ function requestStop(
     return collectGarbage(markDeleted(state, { ...owner, namespace }, nowMs));
   const leavesVolumes = state.storage?.has(task.service) === true;
   const stop = recordStop(state, { code: ready ? "evicted" : "deleted" }, { leavesVolumes });
-  const counted = task.result ? service : withAttemptCounted(service, task, "failed");
+  const countsAttempts =
+    service.spec.batch !== undefined || runsAtMostOnce(service.spec, { state });
+  const counted =
+    countsAttempts && !task.result ? withAttemptCounted(service, task, "failed") : service;
   return {
     ...state,
     // The new version rejects a plan in flight, which counts on this task.

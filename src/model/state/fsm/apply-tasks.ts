@@ -45,7 +45,7 @@ export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">
   const interrupted = command.stop
     .filter(isInterruption)
     .flatMap(({ id }) => state.tasks.get(id) ?? []);
-  const services = editMap(countInterruptions(state.services, interrupted));
+  const services = editMap(countInterruptions(state, interrupted));
   for (const { id, result } of command.results ?? []) {
     const task = tasks.get(id);
     // The first result is final.

@@ -91,6 +91,8 @@ export const probeRedirectsMinVersion = 8;
 export const stopCodesMinVersion = 9;
 /** Migrated services get `x-behavior: compose`. */
 export const composeBehaviorMinVersion = 9;
+/** A job without retries that a service awaits fails when it is interrupted. */
+export const migrationsMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

@@ -4,6 +4,7 @@ import { serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
 import { fingerprint } from "../../../../src/model/state/automation/source-fingerprints.ts";
 import { serviceSpec, template } from "../../../builders.ts";
+import { parseValid } from "../../../compose/parse.ts";
 import { SyncedCluster } from "./synced-cluster.ts";
 
 type Options = Parameters<SyncedCluster["sync"]>[1];
@@ -94,4 +95,25 @@ t.test("two sources share neither a service, nor a secret, nor a synced folder",
   await t.rejects(sync(db, [updated]), /service\/web is managed by the source shop/);
   await t.rejects(sync(db, [service("db", { values })]), /secret shop_key .* by the source shop/);
   await t.rejects(sync(db, [service("db", { mounts })]), /mounts the same relative path/);
+});
+
+t.test("a changed service brings back the migration that was rolled back", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  const key = serviceKey("shop", "migrate");
+  const project = (webImage: string, jobImage: string) =>
+    parseValid(`
+name: shop
+services:
+  migrate: {image: "${jobImage}"}
+  web: {image: "${webImage}", depends_on: {migrate: {condition: service_completed_successfully}}}
+`).services;
+  const jobImage = () => cluster.state.services.get(key)?.spec.template.image;
+  await sync(shop, project("web:1", "migrate:1"));
+  await sync(shop, project("web:2", "migrate:2"));
+  cluster.submit({ kind: "roll_back_service", service: key, revision: 1, nowMs: 0 });
+  await sync(shop, project("web:2", "migrate:2"));
+  t.equal(jobImage(), "migrate:1", "the rollback lasts while nothing changes");
+  await sync(shop, project("web:3", "migrate:2"));
+  t.equal(jobImage(), "migrate:2");
 });

@@ -2,12 +2,18 @@
 
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { AppliedChanges, RouteResponse, ServiceView } from "../../../../api/contract/index.ts";
-import { isJobMode, type Manifest, type ServiceSpec } from "../../../../model/spec/index.ts";
+import {
+  awaitedJobsOf,
+  isJobMode,
+  type Manifest,
+  type ServiceSpec,
+} from "../../../../model/spec/index.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
+import { findFailedJobs, rerunFailedJobs } from "./rerun-failed-jobs.ts";
 
 type Changes = AppliedChanges["changes"];
 
@@ -48,8 +54,9 @@ export async function deploy(
   await checkExternalVolumes(context, services);
   const recreate = [...(options.recreate ?? []), ...(await findFailedServices(context, services))];
   const preparedAtMs = context.now();
+  const hasMigrations = services.some((spec) => awaitedJobsOf(spec).length > 0);
   const deployed =
-    removeOrphans || recreate.length > 0
+    removeOrphans || recreate.length > 0 || hasMigrations
       ? await client.call("listServices", { query: { namespace }, signal })
       : [];
   const orphans = removeOrphans ? findOrphans(deployed, files) : [];
@@ -69,35 +76,39 @@ export async function deploy(
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
   const before = deployed.filter(({ name }) => recreate.includes(name));
   const changes = await restartUnchanged(context, applied.changes, { before, isDryRun });
+  await rerunFailedJobs(context, findFailedJobs(deployed, services), { changes, isDryRun });
   return { submitted: services, applied: { ...applied, changes }, removed, preparedAtMs };
 }
 
 /**
  * Restarts the services in `before`, unless their changes already replace their containers. Jobs
- * are not run again.
+ * are not run again, except for hooks.
  */
 export async function restartUnchanged(
   { client, signal, note }: DeployContext,
   changes: Changes,
   { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },
 ): Promise<Changes> {
-  const all: Changes = [];
-  for (const change of changes) {
+  const restarted = new Map<Changes[number], Changes[number]>();
+  const findOld = ({ name }: Changes[number]) => before.find((each) => each.name === name);
+  // Each hook depends on those before it, and a service on all of them, so this is their start order.
+  const countDependencies = (change: Changes[number]) =>
+    findOld(change)?.spec.dependsOn?.length ?? 0;
+  for (const change of changes.toSorted((a, b) => countDependencies(a) - countDependencies(b))) {
     const { namespace, name } = change;
-    const old = before.find((each) => each.name === name);
-    if (old?.job?.schedule === null && change.action === "none")
+    const old = findOld(change);
+    const isPlainJob = old !== undefined && isJobMode(old.spec.mode) && old.spec.hook === undefined;
+    if (isPlainJob && old.job?.schedule === null && change.action === "none")
       note(
         `notice: ${name} is a job and is not run again. To run it: skein job run ${namespace}/${name}\n`,
       );
     if (
       old === undefined ||
       old.spec.isStopped ||
-      isJobMode(old.spec.mode) ||
+      isPlainJob ||
       (change.revision ?? 0) > old.revision
-    ) {
-      all.push(change);
+    )
       continue;
-    }
     const request = {
       params: { namespace, name },
       query: { queue: "false" },
@@ -105,12 +116,12 @@ export async function restartUnchanged(
       signal,
     } as const;
     const restart = isDryRun ? undefined : await client.call("steerService", request);
-    all.push({
+    restarted.set(change, {
       ...change,
       ...restart?.changes[0],
       action: "update",
       details: [...change.details, "new containers"],
     });
   }
-  return all;
+  return changes.map((change) => restarted.get(change) ?? change);
 }

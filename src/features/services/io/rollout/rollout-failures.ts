@@ -16,6 +16,9 @@ import { ServiceError } from "./errors.ts";
 import { formatUnreadyTask } from "./format-progress.ts";
 
 const maxReasons = 3;
+const maxOutputLines = 10;
+const maxOutputLineLength = 500;
+const outputTimeoutMs = 5_000;
 
 /** Selects the events that belong to the rollout being followed. */
 export type FailureFilter = {
@@ -145,10 +148,12 @@ function pendingError(
 }
 
 async function failedRunError(
-  { client, signal }: RolloutContext,
-  { namespace, name, spec }: ServiceView,
+  context: RolloutContext,
+  service: ServiceView,
   run: RunView,
 ): Promise<ServiceError> {
+  const { client, signal } = context;
+  const { namespace, name, spec } = service;
   // The tasks only refine the message, so a failure to list them is ignored.
   const tasks = await client
     .call("listTasks", { query: { namespace, service: name }, signal })
@@ -162,7 +167,38 @@ async function failedRunError(
   const again = spec.removedAtEnd
     ? ""
     : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
-  return new ServiceError(name, "failed", summary + again);
+  // Whoever follows a one-off command has seen its output.
+  const isShown = spec.removedAtEnd === true || spec.template.startsAttached === true;
+  const output = hasNoLogs || isShown ? [] : await readLastOutput(context, service, run);
+  // The run's message has room for a short output.
+  const isQuoted = output.every((line) => run.message.includes(line.trim()));
+  const quoted = isQuoted ? "" : output.map((line) => `\n  | ${line}`).join("");
+  return new ServiceError(name, "failed", summary + quoted + again);
+}
+
+/** The last lines of a run. They only refine the message, so it may end up with fewer or none. */
+async function readLastOutput(
+  { client, signal }: RolloutContext,
+  { namespace, name }: ServiceView,
+  run: RunView,
+): Promise<readonly string[]> {
+  const lines: string[] = [];
+  const query = {
+    object: `${namespace}/${name}`,
+    follow: "false",
+    tail: maxOutputLines,
+    // The container of a run that has timed out is removed.
+    removedSince: run.startedAt,
+  } as const;
+  try {
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(outputTimeoutMs)]);
+    for await (const entry of client.stream("logs", { query, signal: limited })) {
+      if (entry.run === run.number && entry.stream !== "missing") lines.push(entry.text.trimEnd());
+    }
+  } catch {
+    signal.throwIfAborted();
+  }
+  return lines.slice(-maxOutputLines).map((line) => line.slice(0, maxOutputLineLength));
 }
 
 function crashLoopError(service: ServiceView, tasks: readonly TaskView[]): ServiceError {

@@ -1,0 +1,77 @@
+// Rules for migrations: the jobs that a new version of a service waits for.
+// See docs/design/scheduling.md#migrations.
+
+import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { groupIndex } from "../../lib/map-index.ts";
+import { isHookOf } from "../spec/one-off.ts";
+import { hasStableNames } from "../spec/pods/pod-update.ts";
+import { awaitedJobsOf } from "../spec/service-queries.ts";
+import type { ServiceSpec } from "../spec/service-spec.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "./cluster-state.ts";
+import { clusterVersionOf, migrationsMinVersion } from "./fsm/cluster-version.ts";
+
+/** `state` is read only if the spec alone cannot answer, because the scheduler tracks its reads. */
+type StateSource = { readonly state: Pick<ClusterState, "services" | "rules"> };
+
+const dependentsByJob = groupIndex(
+  ({ spec }: Service) => awaitedJobsOf(spec).map((name) => serviceKey(spec.namespace, name)),
+  (a, b) => (a.spec.name < b.spec.name ? -1 : 1),
+);
+
+/**
+ * Whether a job's tasks must not be repeated, even if the cluster itself interrupts them. That
+ * holds for a Kubernetes Job without retries, and for a job without retries that a service awaits.
+ */
+export function runsAtMostOnce(spec: ServiceSpec, source: StateSource): boolean {
+  const { batch, mode, schedule } = spec;
+  if (batch !== undefined) return batch.backoffLimit === 0;
+  if (mode.kind !== "replicated-job" || mode.retries > 0 || schedule !== undefined) return false;
+  const { state } = source;
+  if (clusterVersionOf(state) < migrationsMinVersion) return false;
+  return dependentsByJob(state.services).has(serviceKeyOf(spec));
+}
+
+/** The deployed `pre_start` and `x-pre_deploy` jobs that a spec waits for. */
+export function findHooks(
+  services: ReadonlyMap<ServiceKey, Service>,
+  spec: ServiceSpec,
+): readonly Service[] {
+  return awaitedJobsOf(spec)
+    .flatMap((name) => services.get(serviceKey(spec.namespace, name)) ?? [])
+    .filter((job) => isHookOf(job.spec, spec));
+}
+
+/** Whether a job's task starts again when its node drains or shuts down. */
+export function isRepeatableJob(spec: ServiceSpec, source: StateSource): boolean {
+  return !hasStableNames(spec) && !runsAtMostOnce(spec, source);
+}
+
+/**
+ * Returns the revision of `job` that was current when the template of `dependent` was deployed.
+ * That template may rely on the job's work. Undefined if the template is older than the job's history.
+ */
+export function findRequiredJobRevision(dependent: Service, job: Service): number | undefined {
+  const deployed = findDeployedRevision(dependent, dependent.revision);
+  const deployedAtIndex = dependent.revisions?.find(({ revision }) => revision === deployed)?.index;
+  if (deployedAtIndex === undefined) return undefined;
+  const current = job.revisions?.findLast(({ index }) => index <= deployedAtIndex);
+  return current && findDeployedRevision(job, current.revision);
+}
+
+/** Whether a job has succeeded with the template of `revision`, or with one deployed later. */
+export function hasSucceededSince(job: Service, revision: number): boolean {
+  return (job.runs ?? []).some(
+    (run) => run.state === "succeeded" && findDeployedRevision(job, run.revision) >= revision,
+  );
+}
+
+/** Follows rollbacks and restarts back to the revision with which a user deployed a template. */
+export function findDeployedRevision({ revisions = [] }: Service, revision: number): number {
+  let found = revision;
+  for (const record of revisions.toReversed()) {
+    if (record.revision !== found || record.cause === "submitted") continue;
+    // A restart has no source: it repeats the revision before it.
+    found = record.source ?? record.revision - 1;
+  }
+  return found;
+}
