@@ -1,5 +1,6 @@
 // Storage-related penalties for ranking nodes.
 
+import type { NodeId } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
 import {
   type ClusterState,
@@ -73,19 +74,27 @@ export function distanceFromProject(
   if (slotCount(spec) > 1 || spec.placement.preferences?.length) return () => 0;
   if (pinningVolumes(spec, slot).length === 0 || peers.declared.size > 0) return () => 0;
   const singles = singlesWithVolumes(state.services).get(spec.namespace) ?? [];
-  const located = singles
-    .flatMap((other) => pinningVolumes(other.spec, 1))
-    .filter((mount) => usages.locationOf(mount) !== undefined);
+  const memberVolumes = memberVolumesByNamespace
+    .getOrInsertComputed(state.services, () => new Map())
+    .getOrInsertComputed(spec.namespace, () => listMemberVolumes(state, singles));
+  const ofMembers = new Set<NodeId>();
+  const ofOthers = new Set<NodeId>();
+  for (const mount of singles.flatMap((other) => pinningVolumes(other.spec, 1))) {
+    const node = usages.locationOf(mount);
+    if (node !== undefined) (memberVolumes.has(mount.name) ? ofMembers : ofOthers).add(node);
+  }
   // Members are on many nodes, so following them would scatter the other volumes too.
-  const ofMembers = listMemberStorage(state, singles);
-  const ofOthers = located.filter(({ name }) => !ofMembers.has(name));
-  const followed = ofOthers.length > 0 ? ofOthers : located;
-  const nodes = new Set(followed.map((mount) => usages.locationOf(mount)));
+  const nodes = ofOthers.size > 0 ? ofOthers : ofMembers;
   return ({ node }) => Number(!nodes.has(node.id));
 }
 
+const memberVolumesByNamespace = new WeakMap<
+  ClusterState["services"],
+  Map<string, ReadonlySet<string>>
+>();
+
 /** The names of the volumes of all stores in a namespace. */
-function listMemberStorage(state: ClusterState, singles: readonly Service[]): ReadonlySet<string> {
+function listMemberVolumes(state: ClusterState, singles: readonly Service[]): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { spec } of singles) {
     // A member that was found as a peer has no further peers, which keeps large stores cheap.

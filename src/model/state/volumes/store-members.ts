@@ -40,8 +40,15 @@ export function isDeclaredData({ kind, isRoaming }: StorageMount): boolean {
   return kind !== "image" && !isRoaming;
 }
 
+/** Cached, because placing one member looks at the storage of all others. */
+const storageBySpec = new WeakMap<ServiceSpec, readonly StorageMount[]>();
+
 /** The storage that may hold a member's data. Members often differ in their configuration files. */
 export function memberStorage(spec: ServiceSpec): readonly StorageMount[] {
+  return storageBySpec.getOrInsertComputed(spec, listMemberStorage);
+}
+
+function listMemberStorage(spec: ServiceSpec): readonly StorageMount[] {
   if (!mayBeMember(spec)) return [];
   const written = storageWithoutClaims(spec, spec.template, 1).filter((mount) => {
     const isConfigFile = mount.isRoaming && mount.spec?.delivery?.isFile === true;
