@@ -43,6 +43,17 @@ t.test("a service's digest changes with its own inputs only", options, async (t)
   t.strictSame(readdirSync(directory), [], "no checkout is left");
 });
 
+t.test("x-behavior in an override file changes a source's services", options, async (t) => {
+  const { render } = await startRendering(t);
+  const before = await render(project({}));
+  const after = await render({ "app/compose.override.yaml": "x-behavior: compose" });
+  t.match(after.services[0]?.spec, {
+    onlyReportsHealth: true,
+    template: { restart: { condition: "none" } },
+  });
+  t.not(after.digests[0], before.digests[0], "so the next sync deploys it");
+});
+
 t.test("variables come from the source and .env, never from the daemon", options, async (t) => {
   const { render } = await startRendering(t);
   process.env["CANARY"] = "of-the-node";
