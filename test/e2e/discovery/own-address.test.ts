@@ -108,6 +108,13 @@ t.test("a container's own address", { skip, timeout }, async (t) => {
     t.match(output, /"interfaces":"(198\.18\.[\d.]+)","hostname":"\1","source":"\1"/);
   });
 
+  await t.test("is given to a container that inherits another's mounts", async (t) => {
+    const source = peerService({ "x-pod": "source", volumes: ["/data"] }, [3]);
+    const heir = peerService({ volumes_from: ["source"] }, [3]);
+    await cluster.up("shared", { services: { source, heir } });
+    await checkStarts(t, cluster, "shared/heir", 3);
+  });
+
   await t.test("is not written to a user's hosts file, nor given to a router", async (t) => {
     const file = join(cluster.directory, "hosts");
     const content = Array.from({ length: 20 }, (_, i) => `172.17.0.${i}\tbox\n`).join("");
