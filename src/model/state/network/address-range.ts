@@ -14,15 +14,6 @@ export function apiAddress(range: string): string {
   return numberToIpv4(parseCidr(range).first + apiOffset);
 }
 
-/**
- * The source of a connection that the proxy leads back to its client. That container holds its own
- * address, so replies to it would never leave. This is the range's first address, which no task has.
- */
-export function hairpinSourceAddress(resolver: string): string {
-  const address = ipv4ToNumber(resolver);
-  return numberToIpv4(address - (address % reservedAddresses));
-}
-
 const prefixLengths = { min: 8, max: 22 };
 
 /** `size` consecutive IPv4 addresses from `first`, as numbers. */

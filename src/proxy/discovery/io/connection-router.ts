@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
-import { hairpinSourceAddress } from "../../../model/state/network/address-range.ts";
+import { hairpinSourceAddress } from "../../../model/spec/network/hairpin-address.ts";
 import {
   authorizeConnection,
   type ConnectionAuthorization,

@@ -1,12 +1,12 @@
 // Puts a task's address on the interface of a container's network namespace.
 
 import { open, readFile } from "node:fs/promises";
+import { BlockList } from "node:net";
 import { embeddedDnsAddress, hasEmbeddedDns } from "../../../../../lib/embedded-dns.ts";
 import { CodedError, shellQuote } from "../../../../../lib/index.ts";
 import { findProgram } from "../../../../../lib/io/find-program.ts";
 import { runTool } from "../../../../../lib/io/run-tool.ts";
-import { isInRange, numberToIpv4 } from "../../../../../model/state/index.ts";
-import { hairpinSourceAddress } from "../../../../../model/state/network/address-range.ts";
+import { hairpinSourceAddress } from "../../../../../model/spec/network/hairpin-address.ts";
 
 const table = "ip skein_pod";
 
@@ -88,7 +88,7 @@ async function inspectNamespace(pid: number, bridge: string) {
   const read = (name: string) => readFile(`/proc/${pid}/net/${name}`, "latin1");
   const [routeTable, trie, udp] = await Promise.all([read("route"), read("fib_trie"), read("udp")]);
   const routes = routeTable.trim().split("\n").slice(1).map(parseRoute);
-  const link = routes.find((route) => route.gateway === 0 && isInRange(route, bridge));
+  const link = routes.find((route) => leadsDirectlyTo(route, bridge));
   const isLocal = new RegExp(`-- ${RegExp.escape(bridge)}\\n +/32 host LOCAL`).test(trie);
   if (link === undefined || !isLocal)
     throw new Error(`Cannot find the address ${bridge} in the container's network.`);
@@ -99,22 +99,36 @@ async function inspectNamespace(pid: number, bridge: string) {
   };
 }
 
+type Route = {
+  readonly device: string;
+  readonly destination: string;
+  readonly prefixLength: number;
+  readonly gateway: string | undefined;
+  readonly metric: number;
+};
+
 /** Parses a line of `/proc/net/route`, whose addresses are little-endian hexadecimal. */
-function parseRoute(line: string) {
-  const [device = "", destination, gateway, , , , metric, mask] = line.split(/\s+/);
-  const parseAddress = (hex = "") => Buffer.from(hex, "hex").readUInt32LE();
+function parseRoute(line: string): Route {
+  const [device = "", destination = "", gateway = "", , , , metric, mask = ""] = line.split(/\s+/);
+  const parseAddress = (hex: string) => Buffer.from(hex, "hex").reverse().join(".");
   return {
     device,
-    first: parseAddress(destination),
-    size: 2 ** 32 - parseAddress(mask),
-    gateway: parseAddress(gateway),
-    metric,
+    destination: parseAddress(destination),
+    prefixLength: Math.clz32(~Buffer.from(mask, "hex").readUInt32LE()),
+    gateway: gateway === "00000000" ? undefined : parseAddress(gateway),
+    metric: Number(metric),
   };
 }
 
-function formatRoute({ device, first, size, gateway, metric }: ReturnType<typeof parseRoute>) {
-  const via = gateway === 0 ? "" : ` via ${numberToIpv4(gateway)}`;
-  return `${numberToIpv4(first)}/${32 - Math.log2(size)}${via} dev ${device} metric ${metric}`;
+function leadsDirectlyTo({ destination, prefixLength, gateway }: Route, address: string): boolean {
+  const subnet = new BlockList();
+  subnet.addSubnet(destination, prefixLength);
+  return gateway === undefined && subnet.check(address);
+}
+
+function formatRoute({ device, destination, prefixLength, gateway, metric }: Route): string {
+  const via = gateway === undefined ? "" : ` via ${gateway}`;
+  return `${destination}/${prefixLength}${via} dev ${device} metric ${metric}`;
 }
 
 /**
