@@ -278,7 +278,7 @@ export function readImage(section: Section): string | undefined {
   } else if (imageIdPattern.test(image)) {
     const message = "`image` is an image ID, which is valid only in the engine that has it";
     const hint = "give the image a tag, and use that name";
-    diagnostics.problem(section.positionOf("image"), message, hint);
+    section.diagnostics.problem(section.positionOf("image"), message, hint);
   }
   return image;
 }
