@@ -33,7 +33,8 @@ export async function rerunFailedJobs(
     const change = changes.find((each) => each.name === name);
     const isLeftOut = change === undefined;
     if (isLeftOut || (change.revision ?? revision) > revision) continue;
-    if (!isDryRun) await client.call("triggerJob", { params: { namespace, name }, signal });
+    if (!isDryRun)
+      await client.call("triggerJob", { params: { namespace, name }, body: {}, signal });
     note(`${name} has failed before, and ${isDryRun ? "would run" : "runs"} again\n`);
   }
 }
