@@ -125,7 +125,8 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       "site web:/www/index.html/a": [1, /not a directory/],
       "site web:/dev/shm": [2, /\/dev is an in-memory filesystem/],
       "pod:/scratch/a .": [2, /\/scratch is an in-memory filesystem/],
-      "site pod:/": [1, /read-only/],
+      // Docker 20.10 reports this as its own failure, and later versions as an invalid request.
+      "site pod:/": [/^[12]$/, /read-only/],
       "plain:/etc/hosts .": [2, /plain process, which uses the file system of its host/],
       "web:/a bare:/a": [2, /must be a path in a task/],
     };
