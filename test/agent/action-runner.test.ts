@@ -6,6 +6,7 @@ import { type ContainerRuntime, MemoryHost, MemoryRuntime } from "../../src/agen
 import { CodedError, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { emptyClusterState } from "../../src/model/state/index.ts";
 import { task, template } from "../builders.ts";
+import { matchWhole } from "../match-whole.ts";
 import { WatchedClock } from "./watched-clock.ts";
 
 type Step = "pull" | "run" | "stop" | "remove";
@@ -16,6 +17,7 @@ const main = { name: "", role: "main", template: template(), startsAfterHealthy:
 function createRunner(
   takesMs: Partial<Record<Step, number>> = {},
   fails: Partial<Record<Step, string>> = {},
+  addressProblem?: string,
 ) {
   const clock = new WatchedClock();
   const calls: unknown[][] = [];
@@ -35,8 +37,13 @@ function createRunner(
   runtime.ensureImage = stub("pull");
   runtime.stop = stub("stop");
   runtime.remove = stub("remove");
-  runtime.run = ({ name, taskId: _id, template: _template, labels: _labels, ...args }, options) =>
-    stub("run")(name, { ...args, ...options }).then(() => "new");
+  runtime.run = async (request, { signal, onAddressProblem }) => {
+    const { name, taskId: _id, template: _template, labels: _labels, ...args } = request;
+    if (addressProblem !== undefined) onAddressProblem?.(addressProblem);
+    await stub("run")(name, { ...args, signal });
+    return "new";
+  };
+  const incidents: unknown[] = [];
   const outcomes: ActionOutcome[] = [];
   const results: string[] = [];
   const logged: string[] = [];
@@ -57,13 +64,25 @@ function createRunner(
     saveState: async () => undefined,
     onProgress: () => undefined,
     onDone,
+    onIncident: (incident) => incidents.push(incident),
     signal: stopping.signal,
   });
   const perform = async (action: NodeAction, ms = 0) => {
     runner.run(action);
     await clock.advance(ms);
   };
-  return { clock, runner, perform, calls, outcomes, told: results, logged, stopping, fails };
+  return {
+    clock,
+    runner,
+    perform,
+    calls,
+    outcomes,
+    incidents,
+    told: results,
+    logged,
+    stopping,
+    fails,
+  };
 }
 
 function start(
@@ -124,6 +143,15 @@ t.test("start pulls the image, removes leftovers and passes on the volume owner"
   ]);
   t.strictSame(outcomes, [{ kind: "started", taskId: t1, containerId: "new", isMain: false }]);
   t.equal(clock.sleepers, 0);
+});
+
+t.test("start reports a container that runs without its slot's address", async (t) => {
+  const { perform, incidents, told } = createRunner({}, {}, "nsenter is not installed");
+  await perform(start());
+  matchWhole(t, incidents, [
+    { taskId: t1, reason: "NetworkDegraded", message: /nsenter is not installed/ },
+  ]);
+  t.strictSame(told, ["t1 started at 0"]);
 });
 
 t.test("start of a single-container job passes no network, volumes or owner", async (t) => {

@@ -8,6 +8,7 @@ const legacyParser = "src/model/reasons/legacy/**";
 
 /** Files that match the text of other programs and formats: the number of patterns, and whose text. */
 const foreignText: Readonly<Record<string, readonly [patterns: number, source: string]>> = {
+  "src/agent/runtime/io/docker/address/task-addresses.ts": [1, "Docker, Podman and runc"],
   "src/agent/runtime/io/docker/containers/docker-lifecycle.ts": [1, "Docker"],
   "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
   "src/agent/runtime/io/docker/docker-failures.ts": [3, "Docker and the kernel"],
@@ -26,6 +27,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/features/gitops/render/io/sandbox.ts": [1, "the Go runtime"],
   "src/features/policy/images/io/cosign.ts": [3, "cosign"],
   "src/features/replication/io/btrfs/tools.ts": [1, "btrfs-progs"],
+  "src/features/services/io/rollout/rollout-failures.ts": [1, "a job's output"],
   "src/features/upgrade/io/exit-cause.ts": [1, "Node and the dynamic linker"],
   "src/model/spec/diff/compare.ts": [2, "the keys of a flattened spec"],
   "src/model/state/automation/receiver.ts": [1, "PEM"],
