@@ -314,6 +314,10 @@ export class TestHosts implements AsyncDisposable {
     ip("netns", "del", this.#namespace(number));
   }
 
+  isPoweredOn(number: number): boolean {
+    return this.#inits.has(number);
+  }
+
   /** Boots a host again with its disk intact. The caller starts its daemon. */
   async start(number: number): Promise<void> {
     this.#boot(number);

@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { Test } from "tap";
-import { skein } from "../../../scripts/run.ts";
 import { numbers, type ProbeCluster } from "../discovery/cluster.ts";
+import { buildImage, imagesIn } from "../images/build.ts";
 import { type CommandResult, neighbour } from "../test-hosts.ts";
 
 export const m1 = "10.98.0.1";
@@ -67,7 +67,8 @@ export class Stack {
 
   /** Runs the CLI in the project's directory. Throws if it fails. */
   async skein(...args: readonly string[]): Promise<string> {
-    return await this.cluster.run(1, "env", `--chdir=${this.#project}`, skein, ...args);
+    const { program } = this.cluster.hosts;
+    return await this.cluster.run(1, "env", `--chdir=${this.#project}`, program, ...args);
   }
 
   async up(): Promise<void> {
@@ -136,4 +137,16 @@ export class Stack {
       ...["bash", "--norc", "-euo", "pipefail", "-c", `${clientDefaults}\n${script}`],
     ]);
   }
+}
+
+/** Loads the images on the first host only. The others fetch them from there. */
+export async function loadImages(cluster: ProbeCluster, names: readonly string[]): Promise<void> {
+  const files = globSync(
+    names.map((name) => join(import.meta.dirname, name, "**/{*compose.*,Dockerfile}")),
+  );
+  const images = imagesIn(files.map((file) => readFileSync(file, "utf8")).join("\n"));
+  for (const image of images) buildImage(image, cluster.directory);
+  const archive = join(cluster.directory, "images.tar");
+  execFileSync("docker", ["save", "--output", archive, ...images]);
+  await cluster.run(1, "docker", "load", "--input", archive);
 }

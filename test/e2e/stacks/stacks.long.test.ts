@@ -1,11 +1,7 @@
-import { execFileSync } from "node:child_process";
-import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
 import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
-import { buildImage, imagesIn } from "../images/build.ts";
 import { balancer } from "./balancer.checks.ts";
 import { blog } from "./blog.checks.ts";
 import { database } from "./database.checks.ts";
@@ -19,7 +15,7 @@ import { monitoring } from "./monitoring.checks.ts";
 import { queue } from "./queue.checks.ts";
 import { registry } from "./registry.checks.ts";
 import { sensors } from "./sensors.checks.ts";
-import { type Check, Stack } from "./stack.ts";
+import { type Check, loadImages, Stack } from "./stack.ts";
 import { webapp } from "./webapp.checks.ts";
 import { wiki } from "./wiki.checks.ts";
 
@@ -78,15 +74,3 @@ t.test("whole stacks run unchanged on three nodes", { skip, timeout }, async (t)
     });
   }
 });
-
-/** Loads the images on the first host only. The others fetch them from there. */
-async function loadImages(cluster: ProbeCluster, names: readonly string[]): Promise<void> {
-  const files = globSync(
-    names.map((name) => join(import.meta.dirname, name, "**/{*compose.*,Dockerfile}")),
-  );
-  const images = imagesIn(files.map((file) => readFileSync(file, "utf8")).join("\n"));
-  for (const image of images) buildImage(image, cluster.directory);
-  const archive = join(cluster.directory, "images.tar");
-  execFileSync("docker", ["save", "--output", archive, ...images]);
-  await cluster.run(1, "docker", "load", "--input", archive);
-}
