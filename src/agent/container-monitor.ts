@@ -53,6 +53,7 @@ export class ContainerMonitor implements AsyncDisposable {
       clock,
       beforeServing,
       examineClosedPorts: (id, ports) => this.#examineClosedPorts(options, id, ports),
+      isYetToListen: (id) => this.#isYetToListen(id),
       onChange: onHealth,
     });
     this.lastOutput = new LastOutputCache({ runtime, clock });
@@ -121,6 +122,14 @@ export class ContainerMonitor implements AsyncDisposable {
     await this.#health[Symbol.asyncDispose]();
     await this.probes[Symbol.asyncDispose]();
     await this.networks[Symbol.asyncDispose]();
+  }
+
+  #isYetToListen(containerId: string): boolean {
+    const container = this.#checked.find(({ id }) => id === containerId);
+    if (container?.network === undefined) return false;
+    if (container.network.declared.tcp.length === 0) return false;
+    const listening = this.networks.networkOf(container.taskId);
+    return listening !== undefined && listening.tcp.length + listening.udp.length === 0;
   }
 
   #examineClosedPorts(

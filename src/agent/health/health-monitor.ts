@@ -1,12 +1,13 @@
 // Runs the health checks of this node's containers and tracks their results.
 
-import { codeOf, messageOf, withTimeout } from "../../lib/index.ts";
+import { codeOf, elapsedMs, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import {
   applyImageHealth,
   applyProbeResult,
   type ContainerHealth,
+  firstProbeHoldMs,
   type HealthProbeResult,
   maxProbeDelayMs,
   type Probes,
@@ -22,6 +23,8 @@ import {
 } from "./port-readiness.ts";
 
 const maxMessageLength = 500;
+/** Cheap, since it only reads the result of the last socket scan. */
+const portPollMs = 25;
 
 export type HealthTarget =
   | ProbeTarget
@@ -51,6 +54,8 @@ type ProbeLoop = {
 export type HealthMonitorOptions = PortReadinessOptions & {
   readonly runtime: Pick<ContainerRuntime, "exec">;
   readonly probes: Probes;
+  /** Whether a container declares a TCP port, and does not listen on any port yet. */
+  readonly isYetToListen?: (containerId: string) => boolean;
 };
 
 /**
@@ -126,6 +131,9 @@ export class HealthMonitor implements AsyncDisposable {
     const { abort } = loop;
     const { clock, beforeServing, onChange } = this.#options;
     const { signal } = abort;
+    const holdMs = firstProbeHoldMs(loop.target.spec);
+    const remainingMs = holdMs - elapsedMs(loop.target.startedAtMs, clock.now());
+    if (remainingMs > 0) await this.#waitForPort(loop.target.containerId, remainingMs, signal);
     while (!signal.aborted) {
       const { target } = loop;
       const result = await this.#probe(target, signal);
@@ -146,6 +154,14 @@ export class HealthMonitor implements AsyncDisposable {
         ? maxProbeDelayMs(target, target.spec.test.kind, times.now)
         : delayMs;
       await clock.sleep(Math.min(delayMs, maxDelayMs), { signal });
+    }
+  }
+
+  async #waitForPort(containerId: string, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const { clock, isYetToListen } = this.#options;
+    const deadlineMs = clock.monotonic() + timeoutMs;
+    while (isYetToListen?.(containerId) && clock.monotonic() < deadlineMs) {
+      await clock.sleep(portPollMs, { signal });
     }
   }
 

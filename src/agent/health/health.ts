@@ -156,6 +156,22 @@ export function probeDelayMs(
   return backoffMs(Math.min(consecutiveFailures, 10), { initialMs: firstProbeIntervalMs, maxMs });
 }
 
+/** A worker may run an image that declares a port, and never open it. */
+const maxFirstProbeHoldMs = 10_000;
+
+/**
+ * Returns how long after the start the first probe may wait for the container to open a port.
+ *
+ * A command is written for Docker, which runs it only after an interval. Earlier, it can disturb the
+ * start: RabbitMQ's creates a cookie file that the server cannot read. It can also pass too soon, on
+ * the temporary server with which a database's entrypoint creates its data.
+ */
+export function firstProbeHoldMs(spec: HealthCheckSpec): number {
+  if (spec.test.kind !== "command") return 0;
+  const dockerDelayMs = spec.startPeriodMs > 0 ? spec.startIntervalMs : spec.intervalMs;
+  return Math.min(dockerDelayMs, spec.intervalMs, maxFirstProbeHoldMs);
+}
+
 export type StartTiming = {
   readonly startedAtMs: number;
   /** How long the container may take to pass its first health check. */
