@@ -14,6 +14,7 @@ import { isDispensable } from "../../model/spec/releases/dispensable.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
+import { findSpecToSave } from "../../model/state/migrations.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -39,9 +40,11 @@ export const backupHandlers: Handlers<"backup", Deps> = {
         },
       );
       const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
-      const specs = [...services.values()].flatMap(({ spec }) =>
-        spec.owner ? [] : withUndeclaredProtection(facts().state, spec),
-      );
+      const specs = [...services.values()]
+        .filter(({ spec }) => spec.owner === undefined)
+        .map((service) =>
+          withUndeclaredProtection(facts().state, findSpecToSave(services, service)),
+        );
       const objects = facts().state.objects?.size && { hasObjects: true };
       const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());

@@ -5,8 +5,9 @@ import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
 import { isHookOf } from "../spec/one-off.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
-import { awaitedJobsOf } from "../spec/service-queries.ts";
+import { awaitedJobsOf, isJobMode } from "../spec/service-queries.ts";
 import type { ServiceSpec } from "../spec/service-spec.ts";
+import { atRevision } from "./at-revision.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "./cluster-state.ts";
 import { clusterVersionOf, migrationsMinVersion } from "./fsm/cluster-version.ts";
 
@@ -56,6 +57,41 @@ export function findRequiredJobRevision(dependent: Service, job: Service): numbe
   if (deployedAtIndex === undefined) return undefined;
   const current = job.revisions?.findLast(({ index }) => index <= deployedAtIndex);
   return current && findDeployedRevision(job, current.revision);
+}
+
+/**
+ * The spec that a backup or an export holds for a service. They have no history, so a migration must
+ * match the version that waits for it, even if only one of the two was rolled back.
+ */
+export function findSpecToSave(services: ClusterState["services"], job: Service): ServiceSpec {
+  if (!isJobMode(job.spec.mode) || job.spec.schedule !== undefined) return job.spec;
+  const dependents = listWaitingServices(services, job);
+  const revisions = dependents.flatMap((each) => findRequiredJobRevision(each, job) ?? []);
+  if (revisions.length === 0) return job.spec;
+  const required = Math.max(...revisions);
+  const deployed = findDeployedRevision(job, job.revision);
+  // The older job would succeed, and let the new version start on the old schema.
+  const isOlder = deployed < required;
+  // The failed job of an abandoned update would keep the old version from starting.
+  const isAbandoned = dependents.every(isRolledBack) && !hasSucceededSince(job, deployed);
+  return isOlder || isAbandoned ? atRevision(job, required).spec : job.spec;
+}
+
+/** The long-running services that wait for a job, directly or through other jobs. */
+function listWaitingServices(services: ClusterState["services"], job: Service): readonly Service[] {
+  const found = new Set([job]);
+  // The loop also visits the entries that it adds.
+  for (const { spec } of found) {
+    if (!isJobMode(spec.mode)) continue;
+    for (const each of dependentsByJob(services).get(serviceKeyOf(spec)) ?? []) found.add(each);
+  }
+  return [...found].filter(({ spec }) => !isJobMode(spec.mode));
+}
+
+/** Whether a service has an older template than the last one that was deployed. */
+function isRolledBack(service: Service): boolean {
+  const last = service.revisions?.findLast(({ cause }) => cause === "submitted");
+  return last !== undefined && findDeployedRevision(service, service.revision) < last.revision;
 }
 
 /** Whether a job has succeeded with the template of `revision`, or with one deployed later. */

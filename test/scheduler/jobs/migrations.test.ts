@@ -3,6 +3,7 @@
 import t from "tap";
 import { nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
+import { findSpecToSave } from "../../../src/model/state/migrations.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { perTier } from "../../tier.ts";
@@ -258,6 +259,43 @@ t.test("the steps of `pre_start`", async (t) => {
     t.strictSame(imagesOf(shop), oldVersion, "the second step does not block the old version");
     t.strictSame(runsOf(shop, first), ["succeeded", "failed"]);
   });
+});
+
+t.test("a backup pairs a service with its own migration", async (t) => {
+  const restore = ({ state: { services } }: FakeCluster) => {
+    const restored = createCluster();
+    const specs = [...services.values()].map((service) => findSpecToSave(services, service));
+    restored.submit({ kind: "put_services", specs, nowMs: restored.now });
+    restored.run(180_000);
+    return imagesOf(restored);
+  };
+  const cases = [
+    [[], []],
+    [["migrate"], []],
+    [["web"], oldVersion],
+    [["web", "migrate"], oldVersion],
+  ] as const;
+  for (const [rolledBack, images] of cases) {
+    const shop = afterFailedMigration();
+    for (const name of rolledBack) rollBack(shop, name);
+    t.strictSame(restore(shop), images, `after a rollback of [${rolledBack}]`);
+  }
+
+  const hooked = createCluster();
+  deploy(hooked, withHooks("web:1"));
+  deploy(hooked, withHooks("web:2", "bad:2"));
+  rollBack(hooked, "web");
+  t.strictSame(restore(hooked), oldVersion, "a failed hook does not block the old version");
+
+  const migrated = createCluster();
+  deploy(migrated, withJob("web:1", "tool:1"));
+  deploy(migrated, withJob("web:2", "tool:2"));
+  rollBack(migrated, "web");
+  const { services } = migrated.state;
+  const images = [...services.values()].map(
+    (each) => findSpecToSave(services, each).template.image,
+  );
+  t.strictSame(images.sort(), ["tool:2", "web:1"], "a migration that has succeeded stays");
 });
 
 t.test("`x-pre_deploy` fails when it exceeds its timeout", async (t) => {
