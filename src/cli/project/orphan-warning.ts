@@ -30,7 +30,11 @@ export function warnOfOrphans(
     otherFolder === undefined
       ? `If they are no longer needed: skein rm ${shown.join(" ")}`
       : `It was last deployed from ${otherFolder}, so they may belong to that project.`;
+  // Only `plan` gets here with this variable, and its preview does not show the removal.
+  const removal = isSwitchOn(options.environment, "COMPOSE_REMOVE_ORPHANS")
+    ? "COMPOSE_REMOVE_ORPHANS is true, so a deploy removes them."
+    : undefined;
   session.note(
-    `warning: not in the file, and still in namespace "${namespace}": ${shown.map((name) => name.slice(namespace.length + 1)).join(", ")}${more}. ${next}\n`,
+    `warning: not in the file, and still in namespace "${namespace}": ${shown.map((name) => name.slice(namespace.length + 1)).join(", ")}${more}. ${removal ?? next}\n`,
   );
 }

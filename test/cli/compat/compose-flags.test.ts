@@ -24,6 +24,7 @@ volumes: {data: {}, shared: {}, found: {}, theirs: {external: true}}
 
 type Request = {
   readonly params: { readonly name: string; readonly volume: string };
+  readonly query: { readonly namespace: string };
   readonly body: {
     readonly services: ServiceSpec[];
     readonly remove?: ServiceSpec[];
@@ -116,9 +117,37 @@ t.test("the variables for orphans work like the flag, and exclude each other", a
   const removes = { COMPOSE_REMOVE_ORPHANS: "1" };
   const ignores = { COMPOSE_IGNORE_ORPHANS: "true" };
   t.equal((await run(removes)).changes, "apply api db web for old");
+  t.match((await run(removes)).notes, /removed because COMPOSE_REMOVE_ORPHANS is true/);
   t.match((await run(removes, "down")).changes, /remove .*old/);
   t.notMatch((await run(ignores, "down")).notes, /not in the file/);
   await t.rejects(run({ ...removes, ...ignores }), { code: "usage", message: /both true/ });
+});
+
+t.test("up asks before an env file moves a deployed project to a new namespace", async (t) => {
+  const directory = t.testdir({
+    ".env": "COMPOSE_FILE=deploy/compose.yaml\nCOMPOSE_PROJECT_NAME=shop",
+    deploy: { "compose.yaml": "services: {db: {image: a}}" },
+  });
+  const run = async (deployedIn: readonly string[]) => {
+    const notes: string[] = [];
+    const note = (text: string) => void notes.push(text);
+    const { session, answers, done } = cluster({
+      workingDirectory: directory,
+      note,
+      ask: async () => "n",
+    });
+    answers["listServices"] = ({ query }) =>
+      deployedIn.includes(query.namespace) ? [serviceView({ name: "db", image: "a" })] : [];
+    await up(session, { detach: true }).catch((error: unknown) =>
+      t.match(error, { code: "interrupted" }),
+    );
+    return { done, notes: notes.join("") };
+  };
+  const moved = await run(["deploy"]);
+  t.match(moved.notes, /run in namespace deploy, but its env files select shop.* add -n deploy/);
+  t.strictSame(moved.done, []);
+  t.strictSame((await run([])).done, ["apply db"], "a new project is deployed");
+  t.strictSame((await run(["deploy", "shop"])).done, ["apply db"], "so is an existing copy");
 });
 
 t.test("up refuses an external volume only if it is known to be missing", async (t) => {

@@ -54,6 +54,16 @@ t.test("orphaned services are listed with the command that removes them", async 
   ]);
 });
 
+t.test("a plan says that COMPOSE_REMOVE_ORPHANS will remove the orphans", async (t) => {
+  const notes: string[] = [];
+  const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
+  const environment = { COMPOSE_REMOVE_ORPHANS: "true" };
+  warnOfOrphans(session, { files: [{ name: "compose.yaml", text: file }], environment }, [
+    "shop/old",
+  ]);
+  t.match(notes.join(""), /old\. COMPOSE_REMOVE_ORPHANS is true, so a deploy removes them/);
+});
+
 t.test("services deployed from another folder are not suggested for removal", async (t) => {
   const notes: string[] = [];
   const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });

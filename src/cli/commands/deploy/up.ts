@@ -6,6 +6,7 @@ import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec
 import { describeChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
+import { warnOfFormerNamespace } from "../../project/former-namespace.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
@@ -70,7 +71,8 @@ export async function up(
     files,
     manifest,
   );
-  if (needsConfirmation && !options.dryRun)
+  const mayBeDuplicate = await warnOfFormerNamespace(session, options, { files, manifest });
+  if ((needsConfirmation || mayBeDuplicate) && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
@@ -105,6 +107,8 @@ export async function up(
   }
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
+  if (removed.length > 0 && !options.removeOrphans)
+    session.note("notice: orphans are removed because COMPOSE_REMOVE_ORPHANS is true\n");
   if (!removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
   for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);

@@ -14,7 +14,7 @@ export function findOrphans(
   if (known === undefined) {
     throw new DeployError(
       "usage",
-      "Cannot determine the orphans: the file is invalid with all profiles enabled. Omit --remove-orphans, and remove services by name.",
+      "Cannot determine the orphans: the file is invalid with all profiles enabled. Omit --remove-orphans or unset COMPOSE_REMOVE_ORPHANS, and remove services by name.",
     );
   }
   return deployed.filter(({ name, spec }) => !known.has(name) && isManifestService(spec));
