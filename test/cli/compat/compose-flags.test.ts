@@ -123,31 +123,25 @@ t.test("the variables for orphans work like the flag, and exclude each other", a
   await t.rejects(run({ ...removes, ...ignores }), { code: "usage", message: /both true/ });
 });
 
-t.test("up asks before an env file moves a deployed project to a new namespace", async (t) => {
-  const directory = t.testdir({
+t.test("up refuses a second copy of a project whose env file now names it", async (t) => {
+  const workingDirectory = t.testdir({
     ".env": "COMPOSE_FILE=deploy/compose.yaml\nCOMPOSE_PROJECT_NAME=shop",
     deploy: { "compose.yaml": "services: {db: {image: a}}" },
   });
-  const run = async (deployedIn: readonly string[]) => {
-    const notes: string[] = [];
-    const note = (text: string) => void notes.push(text);
-    const { session, answers, done } = cluster({
-      workingDirectory: directory,
-      note,
-      ask: async () => "n",
-    });
+  const run = async (deployedIn: readonly string[], flags: { namespace?: string } = {}) => {
+    const { session, answers, done } = cluster({ workingDirectory, ...flags });
     answers["listServices"] = ({ query }) =>
       deployedIn.includes(query.namespace) ? [serviceView({ name: "db", image: "a" })] : [];
-    await up(session, { detach: true }).catch((error: unknown) =>
-      t.match(error, { code: "interrupted" }),
-    );
-    return { done, notes: notes.join("") };
+    await up(session, { detach: true });
+    return done;
   };
-  const moved = await run(["deploy"]);
-  t.match(moved.notes, /run in namespace deploy, but its env files select shop.* add -n deploy/);
-  t.strictSame(moved.done, []);
-  t.strictSame((await run([])).done, ["apply db"], "a new project is deployed");
-  t.strictSame((await run(["deploy", "shop"])).done, ["apply db"], "so is an existing copy");
+  await t.rejects(run(["deploy"]), {
+    code: "usage",
+    message: /run in namespace deploy, but its env files select shop.* add -n deploy/,
+  });
+  t.strictSame(await run([]), ["apply db"], "a new project is deployed");
+  t.strictSame(await run(["deploy", "shop"]), ["apply db"], "so is an existing copy");
+  t.strictSame(await run(["deploy"], { namespace: "shop" }), ["apply db"], "and a named one");
 });
 
 t.test("up refuses an external volume only if it is known to be missing", async (t) => {

@@ -6,7 +6,7 @@ import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec
 import { describeChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
-import { warnOfFormerNamespace } from "../../project/former-namespace.ts";
+import { assertNotInFormerNamespace } from "../../project/former-namespace.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
@@ -66,13 +66,13 @@ export async function up(
   const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
   const manifest = skipsDependencies ? await skipDependencies(session, declared, named) : declared;
   const removeOrphans = removesOrphans(options, files.environment);
+  await assertNotInFormerNamespace(session, options, { files, manifest });
   const { needsConfirmation, otherFolder, remember } = await announceDeployTarget(
     session,
     files,
     manifest,
   );
-  const mayBeDuplicate = await warnOfFormerNamespace(session, options, { files, manifest });
-  if ((needsConfirmation || mayBeDuplicate) && !options.dryRun)
+  if (needsConfirmation && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
