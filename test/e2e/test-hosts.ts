@@ -235,7 +235,18 @@ export class TestHosts implements AsyncDisposable {
 
   /** Starts a daemon; returns at once. Its output goes to {@link daemonLog}. */
   startDaemon(number: number, ...args: readonly string[]): ChildProcess {
-    const argv = [this.#skein, "daemon", ...args];
+    return this.#spawnDaemon(number, [this.#skein, "daemon", ...args]);
+  }
+
+  /** Hides programs from the daemon alone. Docker 28 starts no container without `iptables`. */
+  startDaemonWithout(number: number, programs: readonly string[]): ChildProcess {
+    const hide = programs.map((program) => `mount --bind /dev/null "$(which ${program})"`);
+    const script = [...hide, 'exec "$0" daemon'].join(" && ");
+    const ownMounts = ["unshare", "--mount", "--propagation", "slave"];
+    return this.#spawnDaemon(number, [...ownMounts, "sh", "-c", script, this.#skein]);
+  }
+
+  #spawnDaemon(number: number, argv: readonly string[]): ChildProcess {
     const child = this.spawn(number, argv, { logFile: this.#daemonLogFile(number) });
     this.#daemons.set(number, child);
     return child;

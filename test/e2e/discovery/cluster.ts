@@ -53,7 +53,8 @@ export class ProbeCluster {
     t.teardown(() => hosts[Symbol.asyncDispose]());
     const cluster = new ProbeCluster(t, hosts, directory);
     buildProbes(cluster.probes);
-    for (const number of withoutNft) await cluster.hideTool(number, "nft");
+    for (const number of withoutNft)
+      await cluster.run(number, "sh", "-c", 'mount --bind /dev/null "$(which nft)"');
     for (const argv of [
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
       [join(cluster.probes, "musl"), "serve", "outside", String(outsidePort)],
@@ -86,11 +87,6 @@ export class ProbeCluster {
   /** Runs a program on a host and returns its output. Throws if it fails. */
   async run(number: number, ...argv: readonly string[]): Promise<string> {
     return requireSuccess(argv, await this.hosts.execAsync(number, argv));
-  }
-
-  /** Makes a program unavailable on a host until its next boot. */
-  async hideTool(number: number, tool: string): Promise<void> {
-    await this.run(number, "sh", "-c", `mount --bind /dev/null "$(which ${tool})"`);
   }
 
   /** Like `run`, for the CLI on the first host. */

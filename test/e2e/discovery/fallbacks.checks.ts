@@ -25,8 +25,7 @@ export async function fallbacks(t: Test, cluster: ProbeCluster): Promise<void> {
       await hosts.signalDaemon(number, "SIGINT");
       // The proxy leaves its isolation rules, which a host without nft would never have had.
       await cluster.run(number, "nft", "delete table ip skein; delete table bridge skein");
-      for (const tool of tools) await cluster.hideTool(number, tool);
-      hosts.startDaemon(number);
+      hosts.startDaemonWithout(number, tools);
     }),
   );
   await cluster.untilHealthy();
