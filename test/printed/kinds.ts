@@ -29,7 +29,7 @@ const job = { image, deploy: { mode: "replicated-job" } };
 const runs = ({ running, desired }: ServiceView) => running > 0 && running === desired;
 const hasRun = ({ job }: ServiceView) => job?.runs.at(-1)?.state === "succeeded";
 
-/** The in-memory engine makes `migrate`, `backup` and `fetch` exit. */
+/** The in-memory engine makes `migrate`, `backup`, `fetch` and hooks exit. */
 export const kinds = {
   replicated: { name: "web", services: web, isReady: runs },
   global: { name: "web", services: { web: { image, deploy: { mode: "global" } } }, isReady: runs },

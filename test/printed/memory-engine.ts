@@ -15,7 +15,7 @@ export function memoryEngine(): NonNullable<DaemonOptions["openRuntime"]> {
     command: ({ exit }) => exit(0),
     program: ({ containerId, request, print, exit }) => {
       print("stdout", "hello");
-      if (/migrate|backup|fetch/.test(request.name)) return exit(0);
+      if (/migrate|backup|fetch|pre-start/.test(request.name)) return exit(0);
       for (const { address, port } of host.find(containerId)?.endpoints ?? []) {
         createServer((_, response) => response.end("hello\n")).listen(port, address);
       }
