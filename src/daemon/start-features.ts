@@ -143,6 +143,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,
     attachBackup: clusterBackup.attach,
+    readStateUpload: clusterBackup.readUpload,
     automationCredentials: secrets.automationCredentials,
     webhookPort,
     openStoredLogins: registries.openStoredLogins,

@@ -329,8 +329,8 @@ function describeToken({ role, name, namespaces, expiresAtMs, createdAtMs }: Tok
 }
 
 function describeCoverage(change: ClusterBackupCommand["change"]): readonly string[] {
-  if (change.kind !== "cover") return [];
-  const { isOn, rules = [] } = change;
+  if (change.kind !== "cover" && change.kind !== "configure") return [];
+  const { isOn, rules = [] } = change.kind === "cover" ? change : (change.data ?? {});
   const named = rules.map(({ name, isOff }) => `${isOff ? "exclude" : "include"} ${name}`);
   return isOn === undefined ? named : [`data ${isOn ? "on" : "off"}`, ...named];
 }

@@ -1,15 +1,20 @@
 // API handlers for the off-site backup of the cluster's state. The leader acts on what they commit.
 
+import type { StateUpload } from "../../api/contract/cluster/cluster-backup.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
-import { whenCell } from "../../lib/index.ts";
+import { type Abortable, whenCell } from "../../lib/index.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
 import { findInvalidSettings } from "../../model/spec/storage/validate-protection.ts";
 import { resourceUses } from "../../model/state/admission/resource-uses.ts";
-import type { DataRule } from "../../model/state/backups/cluster-backup.ts";
+import type {
+  ClusterBackupCommand,
+  DataChange,
+  DataRule,
+} from "../../model/state/backups/cluster-backup.ts";
 import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-warnings.ts";
 import { reportCoverage } from "../../model/state/backups/coverage-report.ts";
 import { dataCoverage } from "../../model/state/backups/volume-backups.ts";
@@ -22,12 +27,16 @@ type Change = RouteRequest<"updateClusterBackup">["body"];
 type View = RouteResponse<"getClusterBackup">;
 type Deps = Pick<NodeContext, "state" | "observations" | "submit" | "clock"> & {
   readonly checkStorageSupport: CheckStorageSupport;
+  readonly readStateUpload: (options: Abortable) => Promise<StateUpload | undefined>;
 };
 
 export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   getClusterBackup: {
     permission: { role: "admin" },
-    handle: async (_, deps) => toView(deps, deps.state.get()),
+    handle: async ({ signal }, deps) => {
+      const upload = await deps.readStateUpload({ signal });
+      return { ...toView(deps, deps.state.get()), ...(upload && { upload }) };
+    },
     forLegacyClient: toLegacyView,
   },
   checkBackupSupport: {
@@ -58,12 +67,12 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
     handle: async (request, deps) => {
       const { state, submit } = deps;
       const body = keepUnknownSettings(state.get(), request.body, request.release);
-      const update = (change: Change) =>
+      const update = (change: ClusterBackupCommand["change"]) =>
         commit(submit, { kind: "update_cluster_backup", change }, request);
       if ("spec" in body && body.spec) checkSpec(body.spec);
-      if (body.kind === "cover") checkRules(state.get(), body.rules ?? []);
+      checkRules(state.get(), dataChangeOf(body)?.rules ?? []);
       checkSecret(state.get(), body);
-      const earlier = state.get().clusterBackup?.spec;
+      const earlier = state.get().clusterBackup ?? {};
       const index = await update(body);
       const startsBackup = body.kind !== "restore" && body.kind !== "cover";
       const hasEnded = (now: ClusterState) => {
@@ -78,7 +87,12 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
       if (status?.failure === undefined || status.index < index) return toView(deps, after);
       // A mistyped address must not replace one that works.
       const isUndone = body.kind === "configure" && requestedIndex === index;
-      if (isUndone) await update({ kind: "configure", ...(earlier && { spec: earlier }) });
+      if (isUndone)
+        await update({
+          kind: "configure",
+          ...(earlier.spec && { spec: earlier.spec }),
+          ...(body.data && { resetsData: true, ...(earlier.data && { data: earlier.data }) }),
+        });
       throw new ApiError(
         "conflict",
         `The cluster's state was not backed up${isUndone ? ", so the settings are unchanged" : ""}. ${status.failure.error}`,
@@ -86,6 +100,11 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
     },
   },
 };
+
+function dataChangeOf(change: Change): DataChange | undefined {
+  if (change.kind === "cover") return change;
+  return change.kind === "configure" ? change.data : undefined;
+}
 
 /** An earlier CLI rejects the settings that it does not know. */
 function toLegacyView(view: View, release: FrozenRelease): View {
@@ -117,7 +136,8 @@ function checkSpec(backup: BackupSpec): void {
 function checkSecret(state: ClusterState, change: Change) {
   const { spec, data, isPaused } = state.clusterBackup ?? {};
   let secret: string | undefined;
-  if (change.kind === "configure" && data?.isOn) secret = change.spec?.secret;
+  if (change.kind === "configure" && (change.data?.isOn ?? data?.isOn))
+    secret = change.spec?.secret;
   if (change.kind === "cover" && change.isOn && !isPaused) secret = spec?.secret;
   if (secret === undefined) return;
   for (const [key, service] of state.services) {

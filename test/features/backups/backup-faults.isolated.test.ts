@@ -16,7 +16,7 @@ import { assert, Cell } from "../../../src/lib/index.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
-import { fail, failAsAbsent, storedId } from "./scripted-restic.ts";
+import { fail, failAsAbsent, print, printSummary, storedId } from "./scripted-restic.ts";
 
 t.test("a failed upload is recorded, and nothing expires until the next success", async (t) => {
   const { restic, backups, statusOf, time, world } = await createBackedUpNode(t);
@@ -30,6 +30,14 @@ t.test("a failed upload is recorded, and nothing expires until the next success"
   await t.rejects(backups.backUp("data", options), /disk full/);
   t.match(statusOf("data"), { success: status.success, failure: { error: /disk full/ } });
   t.strictSame(listRetentions(), []);
+});
+
+t.test("a long upload reports how much of the volume is done", async (t) => {
+  const { restic, backups } = await createBackedUpNode(t);
+  restic.on("backup", `${print({ message_type: "status", bytes_done: 3 })}; ${printSummary}`);
+  const steps: object[] = [];
+  await backups.backUp("data", { ...options, report: (step) => steps.push(step) });
+  t.strictSame(steps.at(-2), { step: "uploading", volume: "data", bytes: 3, totalBytes: 7 });
 });
 
 t.test("data that is missing, unreadable or half imported is not uploaded", async (t) => {

@@ -34,6 +34,7 @@ function arrange(...commands: Command[]) {
     observations: new Cell(noObservations),
     clock: systemClock,
     checkStorageSupport: async () => ({ repositories: {} }),
+    readStateUpload: async () => undefined,
     automationCredentials: {} as never,
   };
   const change = (body: RouteRequest<"updateClusterBackup">["body"]) =>
@@ -49,6 +50,33 @@ t.test("settings with which the first backup fails do not replace the earlier on
   );
   t.strictSame(state.get().clusterBackup?.spec, spec);
   await t.rejects(change({ kind: "request" }), /not backed up. timeout/);
+});
+
+t.test("the repository and the choice of data are committed and undone together", async (t) => {
+  const data = { isOn: true };
+  const typo = { kind: "configure", spec: { ...spec, repository: "/typo" }, data } as const;
+  for (const earlier of [[], [update({ kind: "cover", isOn: false })]]) {
+    const { state, change } = arrange(...earlier);
+    const before = state.get().clusterBackup?.data;
+    const seen = new Set<string>();
+    state.subscribe(() => {
+      const { spec, data } = state.get().clusterBackup ?? {};
+      seen.add(`${spec?.repository} ${data?.isOn ? "with" : "without"} data`);
+    });
+    await t.rejects(change(typo), /settings are unchanged/);
+    t.strictSame([...seen], ["/typo with data", "/mnt/backups without data"]);
+    t.strictSame(state.get().clusterBackup?.data, before);
+  }
+});
+
+t.test("settings that are refused leave the choice of data alone", async (t) => {
+  const { state, change } = arrange();
+  const data = { isOn: true };
+  const unknown = { ...spec, secret: "typo" };
+  await t.rejects(change({ kind: "configure", spec: unknown, data }), /typo does not exist/);
+  const rules = [{ name: "typo" }];
+  await t.rejects(change({ kind: "configure", spec, data: { rules } }), /no data named typo/);
+  t.equal(state.get().clusterBackup?.data, undefined);
 });
 
 t.test("an invalid setting, and a rule for unknown data, are refused", async (t) => {
@@ -68,6 +96,10 @@ t.test("no data goes into a repository whose secret a service can read", async (
   };
   const cover = { kind: "cover", isOn: true } as const;
   await t.rejects(arrange(reader).change(cover), /shop\/web can read the secret/);
+  await t.rejects(
+    arrange(reader).change({ kind: "configure", spec, data: { isOn: true } }),
+    /shop\/web can read the secret/,
+  );
   await t.rejects(
     arrange(reader, update(cover)).change({ kind: "configure", spec }),
     /shop\/web can read the secret/,

@@ -107,6 +107,7 @@ const script: Script = {
       { change: { kind: "cover", isOn: true, rules: [{ name: "/srv/media", stops: true }] } },
       { change: { kind: "request" } },
       { change: { kind: "record", status } },
+      { change: { kind: "configure", data: { isOn: false }, resetsData: true } },
       { change: { kind: "configure" } },
     ];
   },

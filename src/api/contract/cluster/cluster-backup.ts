@@ -5,18 +5,31 @@ import { backupSpec } from "../../../model/spec/storage/protection-spec.ts";
 import {
   clusterBackupSchema,
   coverChangeSchema,
+  dataChangeSchema,
   restorePointSchema,
 } from "../../../model/state/backups/cluster-backup.ts";
 import { coverageRowSchema } from "../../../model/state/backups/coverage-row.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
+/** What the leader is uploading for a backup of the state: an image, or a service's synced files. */
+export const stateUploadSchema = z.object({
+  label: z.string(),
+  /** Its position, from 1, among the `count` that the repository lacks. */
+  number: z.number(),
+  count: z.number(),
+  /** How much of it has been read so far. */
+  bytes: z.number(),
+});
+
 const view = clusterBackupSchema.omit({ requestedIndex: true }).extend({
   warnings: z.array(z.string()),
   /** All application data. Absent before version 0.4. */
   coverage: z.array(coverageRowSchema).optional(),
+  upload: stateUploadSchema.optional(),
 });
 const spec = backupSpec.omit({ stops: true });
 
+export type StateUpload = z.infer<typeof stateUploadSchema>;
 export type CoverageRow = z.infer<typeof coverageRowSchema>;
 
 export const routes = {
@@ -33,7 +46,12 @@ export const routes = {
       "Configure, run or resume that backup and wait for it; or pause all backups for a restore",
     body: z.discriminatedUnion("kind", [
       /** Without `spec`, it turns the backup off. Settings whose first backup fails are undone. */
-      z.strictObject({ kind: z.literal("configure"), spec: spec.optional() }),
+      z.strictObject({
+        kind: z.literal("configure"),
+        spec: spec.optional(),
+        /** Like `cover`, but applied and undone together with `spec`. */
+        data: dataChangeSchema.strict().optional(),
+      }),
       /** Selects the data that the backup covers. It waits for no backup. */
       coverChangeSchema.strict(),
       z.strictObject({ kind: z.literal("request") }),

@@ -1,7 +1,10 @@
 // Implements `skein backup` without a file: the scheduled off-site backup of the cluster's state.
 
+import type { StateUpload } from "../../../api/contract/cluster/cluster-backup.ts";
 import type { RouteInput, RouteResponse } from "../../../api/contract/routes.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
+import { formatBytes, formatDuration } from "../../../lib/units.ts";
+import { findFrozenRelease } from "../../../model/spec/releases/frozen-releases.ts";
 import {
   formatKeep,
   type Keep,
@@ -23,6 +26,8 @@ type Flags = DataFlags &
       Record<"now" | "status" | "resume" | "off", boolean>
   >;
 
+const progressIntervalMs = 5_000;
+
 export async function offSiteBackup(session: Session, flags: Flags): Promise<void> {
   const { client, signal, note } = session;
   const before = await client.call("getClusterBackup", { signal });
@@ -41,23 +46,60 @@ export async function offSiteBackup(session: Session, flags: Flags): Promise<voi
 /** The state comes last, so that it records the backups of the data. */
 async function applyFlags(session: Session, flags: Flags, before: View): Promise<View> {
   const { client, signal } = session;
-  const update = (body: Change) => client.call("updateClusterBackup", { body, signal });
+  const update = (body: Change) =>
+    withUploadProgress(session, client.call("updateClusterBackup", { body, signal }));
   if (flags.resume) return await update({ kind: "resume" });
   if (flags.off) return await update({ kind: "configure" });
-  const { to, secret, cron, timezone, keep, data, include, exclude } = flags;
-  const hasSettings = (to ?? secret ?? cron ?? timezone ?? keep) !== undefined;
-  const settings = (hasSettings || (data && !before.spec)) && toChange(flags, before);
   let view = before;
-  if (include ?? exclude)
-    view = await update({ kind: "cover", rules: await toDataRules(session, flags) });
-  if (data === false) view = await update({ kind: "cover", isOn: false });
-  if (settings) view = await update(settings);
-  if (data) view = await update({ kind: "cover", isOn: true });
+  for (const change of await planChanges(session, flags, before)) view = await update(change);
   const repository = dataRepositoryOf(view);
   const isFirst = repository !== undefined && repository !== dataRepositoryOf(before);
   if (!flags.now && !isFirst) return view;
   if (repository !== undefined) await backUpAllData(session);
   return await update({ kind: "request" });
+}
+
+/** All flags become one change, so that an interrupted command leaves all of them or none. */
+async function planChanges(session: Session, flags: Flags, before: View): Promise<Change[]> {
+  const { to, secret, cron, timezone, keep, data: isOn, include, exclude } = flags;
+  const hasSettings = (to ?? secret ?? cron ?? timezone ?? keep) !== undefined;
+  const spec = hasSettings || (isOn && !before.spec) ? toSpec(flags, before) : undefined;
+  const rules = (include ?? exclude) && (await toDataRules(session, flags));
+  if (isOn === undefined && rules === undefined) return spec ? [{ kind: "configure", spec }] : [];
+  const data = { ...(isOn !== undefined && { isOn }), ...(rules && { rules }) };
+  if (spec === undefined) return [{ kind: "cover", ...data }];
+  const nodes = await session.client.call("listNodes", { signal: session.signal });
+  const hasOlderNode = nodes.some(({ version }) => findFrozenRelease(version) !== undefined);
+  if (!hasOlderNode) return [{ kind: "configure", spec, data }];
+  // Older nodes need two changes. The selection has no effect until there is a repository, so it
+  // comes first. But data must not begin to go to a repository that is about to be replaced.
+  const changes: Change[] = [
+    { kind: "cover", ...data },
+    { kind: "configure", spec },
+  ];
+  return isOn && before.spec ? changes.toReversed() : changes;
+}
+
+/** Prints what the leader is uploading until `request` settles. */
+async function withUploadProgress(session: Session, request: Promise<View>): Promise<View> {
+  const { client, note, now } = session;
+  const startMs = now();
+  const ended = new AbortController();
+  const signal = AbortSignal.any([session.signal, ended.signal]);
+  const report = async () => {
+    const view = await client.call("getClusterBackup", { signal }).catch(() => undefined);
+    if (signal.aborted) return;
+    const activity = view?.upload
+      ? `uploading ${formatUpload(view.upload)}`
+      : "waiting for the backup of the cluster's state";
+    note(`${activity}, after ${formatDuration(now() - startMs)}\n`);
+  };
+  using _timer = setInterval(() => void report(), progressIntervalMs);
+  return await request.finally(() => ended.abort());
+}
+
+function formatUpload({ label, number, count, bytes }: StateUpload): string {
+  return `${label} (${number} of ${count}): ${formatBytes(bytes)}`;
 }
 
 function dataRepositoryOf({ spec, data, isPaused }: View): string | undefined {
@@ -71,7 +113,7 @@ async function warnOfOtherLeaders({ client, signal, note }: Session, repository:
 }
 
 /** A setting that is not given keeps its value. */
-function toChange(flags: Flags, { spec }: View): Change {
+function toSpec(flags: Flags, { spec }: View) {
   const base = spec ?? defaultBackup;
   const {
     to: repository = spec?.repository,
@@ -85,7 +127,7 @@ function toChange(flags: Flags, { spec }: View): Change {
       "An off-site backup needs an address and a secret: skein backup --to URL --secret NAME",
     );
   const keep = parseKeepFlag(flags.keep ?? keepLiteral(base));
-  return { kind: "configure", spec: { repository, secret, cron, timezone, ...keep } };
+  return { repository, secret, cron, timezone, ...keep };
 }
 
 function parseKeepFlag(text: string): Keep {
@@ -94,7 +136,7 @@ function parseKeepFlag(text: string): Keep {
   throw new CliError("usage", `--keep: "${text}" is not a retention period. Write ${keepSyntax}`);
 }
 
-function formatView({ spec, status, isPaused }: View): string {
+function formatView({ spec, status, isPaused, upload }: View): string {
   if (spec === undefined) return "The cluster's state has no off-site backup.\n";
   const last = status?.success;
   return [
@@ -102,6 +144,7 @@ function formatView({ spec, status, isPaused }: View): string {
     `Secret:       ${spec.secret}`,
     `Schedule:     ${isPaused ? "paused" : `${spec.cron} (${spec.timezone}), and after changes`}`,
     `Kept for:     ${formatKeep(spec)}`,
+    ...(upload ? [`Uploading:    ${formatUpload(upload)}`] : []),
     `Last backup:  ${last ? `${last.id} of ${formatIsoTime(last.atMs)}` : "none"}\n`,
   ].join("\n");
 }

@@ -215,13 +215,12 @@ export async function* withProgress<Step extends VolumeStep>(
         totalBytes === undefined
           ? ""
           : ` of about ${formatBytes(Math.max(totalBytes, each.bytes ?? 0))}`;
-      if (step === "copying")
+      if (step === "copying" || step === "uploading")
         report(
-          `copying ${volume}`,
+          `${step} ${volume}`,
           each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
         );
-      if (["checking", "uploading", "downloading", "replacing"].includes(step))
-        report(`${step} ${volume}`);
+      if (["checking", "downloading", "replacing"].includes(step)) report(`${step} ${volume}`);
       yield each;
     }
   } finally {

@@ -259,7 +259,9 @@ async function upload(deps: BackupDeps, prepared: Prepared, source: Source, opti
   const labels = { ...prepared.labels, atMs, ...(isIdle && { method: "stopped" }) };
   const pinnedPath = await source.pinnedPathOf?.(volume);
   options.report({ step: "uploading", volume });
-  const backup = await uploadData(deps, { ...prepared, labels, pinnedPath }, source);
+  const onProgress = (progress: { bytes: number }) =>
+    options.report({ step: "uploading", volume, ...progress });
+  const backup = await uploadData(deps, { ...prepared, labels, pinnedPath, onProgress }, source);
   const { id, bytes } = backup;
   const wasInUse = isUnlocked && (!isIdle || hasWriter(deps, member));
   const isLive = wasInUse && clusterVersionOf(deps.state.get()) >= dataBackupMinVersion;

@@ -81,6 +81,11 @@ export async function* streamSteps(
   const changed = new Wakeup();
   let isRunning = true;
   const report: Reporting["report"] = (step) => {
+    // A slow reader gets only the latest progress of an upload.
+    const unread = steps.findLastIndex(
+      (queued) => queued.step === "uploading" && queued.volume === step.volume && queued.bytes,
+    );
+    if (step.step === "uploading" && unread >= 0) steps.splice(unread, 1);
     steps.push({ node, ...step });
     changed.wake();
   };

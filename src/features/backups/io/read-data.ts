@@ -27,7 +27,11 @@ type Upload = {
   readonly parent: string | undefined;
   /** The directory of a pooled volume in its snapshot. */
   readonly pinnedPath: string | undefined;
+  readonly onProgress: (progress: { bytes: number; totalBytes?: number }) => void;
 };
+
+/** The upload of an archive reports its progress after each part of this size. */
+const archiveProgressBytes = 16 * 2 ** 20;
 
 /** @throws Error unless this node has the current and complete data. */
 export async function requireData(
@@ -75,7 +79,8 @@ export async function uploadData(
     paths.unshift(await writeManifest(deps, { parts, syncState }, cleanup));
   }
   const [path = "", ...extraPaths] = paths;
-  const request = { ...toSnapshotLabels(content), path, extraPaths, parent };
+  const onProgress = (bytes: number) => upload.onProgress({ bytes, totalBytes: content.bytes });
+  const request = { ...toSnapshotLabels(content), path, extraPaths, parent, onProgress };
   return { ...content, ...(await repository.backup(request, options)) };
 }
 
@@ -83,7 +88,20 @@ export async function uploadData(
 async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abortable) {
   const read = () => local.store.read(upload.member.volume, options);
   const content = { ...upload.labels, isArchive: true, isEmpty: !(await hasEntries(read())) };
-  const stored = await upload.repository.write(toSnapshotLabels(content), read, options);
+  async function* readWithProgress() {
+    let bytes = 0;
+    for await (const chunk of read()) {
+      yield chunk;
+      const steps = Math.floor(bytes / archiveProgressBytes);
+      bytes += chunk.length;
+      if (Math.floor(bytes / archiveProgressBytes) > steps) upload.onProgress({ bytes });
+    }
+  }
+  const stored = await upload.repository.write(
+    toSnapshotLabels(content),
+    readWithProgress,
+    options,
+  );
   return { ...content, ...stored };
 }
 

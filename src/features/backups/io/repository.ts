@@ -2,6 +2,8 @@
 
 import { lstatSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
 import { z } from "zod";
 import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
@@ -65,6 +67,8 @@ type BackupRequest = Labels & {
   readonly extraPaths?: readonly string[];
   /** The snapshot whose unchanged files are not read again. */
   readonly parent?: string | undefined;
+  /** Called every few seconds with the size of the files that are done. */
+  readonly onProgress?: ((bytes: number) => void) | undefined;
 };
 
 type RunOptions = Abortable &
@@ -100,6 +104,9 @@ const remedies = [
     "Its certificate has an unknown issuer. Add CA_CERTIFICATE to the secret.",
   ],
 ] as const;
+
+/** With this, restic prints a status line every five seconds despite `--quiet`. */
+const progressEnvironment = { RESTIC_PROGRESS_FPS: "0.2" };
 
 const summarySchema = z.object({ snapshot_id: z.string(), total_bytes_processed: z.number() });
 
@@ -180,11 +187,15 @@ export class Repository {
       ...extraPaths,
     ];
     const cwd = dirname(path);
-    const env = await backupFeatures({ ...this.#options, signal });
+    const env = { ...(await backupFeatures({ ...this.#options, signal })), ...progressEnvironment };
     const wrapper = await findLinkGuard([path, ...extraPaths], { signal });
-    const result = await this.#runUnlocked(args, { cwd, env, wrapper, signal });
+    let summary = "";
+    const consume = async (output: AsyncIterable<Uint8Array>) => {
+      summary = await followProgress(output, request);
+    };
+    const result = await this.#runUnlocked(args, { cwd, env, wrapper, consume, signal });
     if (result.status !== 0 && result.status !== incompleteStatus) throw this.#toError(result);
-    const { id, bytes } = parseSummary(result.stdout);
+    const { id, bytes } = parseSummary(summary);
     const unread = result.status === 0 ? undefined : findUnreadFile(result.stderr, cwd);
     if (unread === undefined) return { id, bytes };
     const outcome = await this.forget([id], { signal }).then(
@@ -384,6 +395,17 @@ function backupArguments({ host, tags, atMs }: Labels): readonly string[] {
     `--time=${new Date(atMs).toISOString().replace("T", " ").slice(0, -1)}`,
     ...Object.entries(tags).map(([key, value]) => `--tag=${key}=${encodeURIComponent(value)}`),
   ];
+}
+
+/** Reports the status lines of a backup, and returns the last other line, which is its summary. */
+async function followProgress(output: AsyncIterable<Uint8Array>, { onProgress }: BackupRequest) {
+  let summary = "";
+  for await (const line of createInterface({ input: Readable.from(output) })) {
+    const bytesDone = /"bytes_done":(\d+)/.exec(line)?.[1];
+    if (!line.includes('"message_type":"status"')) summary = line;
+    else if (bytesDone !== undefined) onProgress?.(Number(bytesDone));
+  }
+  return summary;
 }
 
 function parseSummary(stdout: string) {

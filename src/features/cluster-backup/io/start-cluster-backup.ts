@@ -1,6 +1,12 @@
 // Starts the off-site backup of the cluster's state. Only a leader that has one to take loads it.
 
+import { z } from "zod";
+import {
+  type StateUpload,
+  stateUploadSchema,
+} from "../../../api/contract/cluster/cluster-backup.ts";
 import { handlerEntries } from "../../../api/server/handler.ts";
+import type { Abortable } from "../../../lib/index.ts";
 import { runWhile } from "../../../lib/run-while.ts";
 import {
   clusterBackupWarnings,
@@ -8,9 +14,17 @@ import {
 } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/rpc.ts";
 import type { BackupDeps } from "../../backups/io/backup-deps.ts";
 import { createLocalClient } from "./local-client.ts";
 import type { UploadDeps } from "./upload-state.ts";
+
+const uploadProtocol = unaryProtocol({
+  id: "/skein/state-upload/1",
+  request: z.object({}),
+  response: z.object({ upload: stateUploadSchema.optional() }),
+  timeoutMs: 2_000,
+});
 
 export function startClusterBackup(
   context: NodeContext,
@@ -18,6 +32,19 @@ export function startClusterBackup(
 ) {
   const { state, isLeader, content, resources, clock } = context;
   const logger = context.logger.child({ part: "backup" });
+  let upload: StateUpload | undefined;
+  const reportUpload = (current: StateUpload | undefined) => {
+    upload = current;
+  };
+  const askForUpload = serveUnary(context, uploadProtocol, async () => (upload ? { upload } : {}));
+
+  /** The progress is only informative, so a leader that is unreachable or too old has none. */
+  async function readUpload(options: Abortable): Promise<StateUpload | undefined> {
+    const { leader } = context.raft.status.get();
+    if (leader === undefined || state.get().clusterBackup?.spec === undefined) return undefined;
+    const response = await askForUpload(leader, {}, options).catch(() => undefined);
+    return response?.upload;
+  }
 
   /** A backup is assembled from the responses of the other features' handlers. */
   function attach(handlers: object): void {
@@ -29,7 +56,7 @@ export function startClusterBackup(
         start: async () => {
           const { runClusterBackups } = await import("./back-up-cluster.ts");
           const client = createLocalClient(new Map(handlerEntries(handlers)), content);
-          return runClusterBackups({ ...deps, client, logger });
+          return runClusterBackups({ ...deps, client, logger, reportUpload });
         },
         clock,
         logger,
@@ -39,6 +66,7 @@ export function startClusterBackup(
 
   return {
     attach,
+    readUpload,
     warnings: () => (isLeader.get() ? clusterBackupWarnings(state.get(), clock.now()) : []),
     statusWarnings: () => {
       const gap = findBackupGap(state.get());

@@ -1,5 +1,6 @@
 // Writes one backup of the cluster's state to a repository.
 
+import type { StateUpload } from "../../../api/contract/cluster/cluster-backup.ts";
 import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
 import type { BackupSpec } from "../../../model/spec/storage/protection-spec.ts";
 import { backupSpecs } from "../../../model/state/backups/volume-backups.ts";
@@ -18,6 +19,8 @@ import { listSavedNamespaces } from "./state/select-namespace.ts";
 export type UploadDeps = Pick<NodeContext, "state" | "clock"> &
   Pick<BackupContext, "client"> & {
     readonly exportImage: (image: string, options: Abortable) => Promise<ExportedImage>;
+    /** Called with undefined when an upload has ended. */
+    readonly reportUpload?: (upload: StateUpload | undefined) => void;
   };
 
 type Deps = UploadDeps & { readonly repository: Repository };
@@ -52,14 +55,21 @@ export async function uploadState(deps: Deps, spec: BackupSpec, { signal }: Abor
     earlier.flatMap((each) => (each.cluster === cluster ? [...each.attachments] : [])),
   );
   const ids: string[] = [];
-  for (const attachment of listAttachments(content)) {
+  const attachments = listAttachments(content);
+  const missing = attachments.filter(({ key }) => !known.has(key));
+  for (const attachment of attachments) {
+    const { key, label } = attachment;
+    const position = { label, number: missing.indexOf(attachment) + 1, count: missing.length };
+    const onProgress = (bytes: number) => deps.reportUpload?.({ ...position, bytes });
     try {
-      ids.push(
-        (known.get(attachment.key) ?? (await uploadAttachment(deps, attachment, { signal }))).id,
-      );
+      const stored =
+        known.get(key) ?? (await uploadAttachment(deps, attachment, { signal, onProgress }));
+      ids.push(stored.id);
     } catch (error) {
       if (signal.aborted || error instanceof BackupError) throw error;
       note(`It lacks ${attachment.label}. ${messageOf(error)}`);
+    } finally {
+      deps.reportUpload?.(undefined);
     }
   }
   const name =
@@ -75,12 +85,22 @@ export async function uploadState(deps: Deps, spec: BackupSpec, { signal }: Abor
 async function uploadAttachment(
   { repository, client, state, clock, exportImage }: Deps,
   { key, blobs }: Attachment,
-  options: Abortable,
+  { signal, onProgress }: Abortable & { readonly onProgress: (bytes: number) => void },
 ) {
+  const options = { signal };
+  onProgress(0);
   async function* readBlobs() {
     for (const blob of blobs ?? []) yield* client.download(blob, options);
   }
   using image = blobs ? undefined : await exportImage(key, options);
+  async function* readWithProgress() {
+    let bytes = 0;
+    for await (const chunk of image?.read() ?? readBlobs()) {
+      yield chunk;
+      bytes += chunk.length;
+      onProgress(bytes);
+    }
+  }
   const tags = {
     kind: "attachment",
     cluster: state.get().clusterId,
@@ -89,7 +109,7 @@ async function uploadAttachment(
   };
   return await repository.write(
     { host: clusterHost, tags, atMs: clock.now() },
-    image?.read ?? readBlobs,
+    readWithProgress,
     options,
   );
 }

@@ -41,7 +41,8 @@ export const dataBackupSchema = z.object({
 });
 
 /** A rule replaces that of the same name. All else keeps its value. */
-export const coverChangeSchema = dataBackupSchema.partial().extend({ kind: z.literal("cover") });
+export const dataChangeSchema = dataBackupSchema.partial();
+export const coverChangeSchema = dataChangeSchema.extend({ kind: z.literal("cover") });
 
 export const clusterBackupSchema = z.object({
   /** Absent while the state is not backed up. */
@@ -64,7 +65,14 @@ export const clusterBackupCommandSchema = z.object({
   kind: z.literal("update_cluster_backup"),
   change: z.discriminatedUnion("kind", [
     /** Without `spec`, it turns the backup off. Otherwise it also requests one. */
-    z.object({ kind: z.literal("configure"), spec: backupSpec.optional() }),
+    z.object({
+      kind: z.literal("configure"),
+      spec: backupSpec.optional(),
+      /** Selects the data in the same log entry, so that no interruption can separate the two. */
+      data: dataChangeSchema.optional(),
+      /** Drops the earlier selection before `data` is applied. That undoes a change. */
+      resetsData: z.literal(true).optional(),
+    }),
     coverChangeSchema,
     z.object({ kind: z.literal("request") }),
     /** From the leader, after each attempt. */
@@ -76,6 +84,7 @@ export const clusterBackupCommandSchema = z.object({
 });
 
 export type ClusterBackup = Readonly<z.infer<typeof clusterBackupSchema>>;
+export type DataChange = Readonly<z.infer<typeof dataChangeSchema>>;
 export type DataRule = Readonly<z.infer<typeof dataRuleSchema>>;
 export type ClusterBackupStatus = Readonly<z.infer<typeof statusSchema>>;
 export type ClusterBackupCommand = Readonly<z.infer<typeof clusterBackupCommandSchema>>;

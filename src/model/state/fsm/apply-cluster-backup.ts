@@ -24,7 +24,7 @@ export function updateClusterBackup(
   const { isPaused, isRehearsal: _rehearsal, ...resumed } = current;
   switch (change.kind) {
     case "configure":
-      return configure(state, change);
+      return configureWithData(state, change);
     case "cover":
       return changeCoverage(state, change);
     case "request":
@@ -48,6 +48,17 @@ export function updateClusterBackup(
     case "resume":
       return store(state, { ...resumed, requestedIndex: state.index });
   }
+}
+
+/** Applies all parts of the change, or none. */
+function configureWithData(state: ClusterState, change: Change<"configure">): ApplyResult {
+  const { data: _data, ...withoutData } = state.clusterBackup ?? {};
+  const base = change.resetsData ? { ...state, clusterBackup: withoutData } : state;
+  const covered = change.data
+    ? changeCoverage(base, { kind: "cover", ...change.data })
+    : accepted(base);
+  const result = covered.outcome.kind === "rejected" ? covered : configure(covered.state, change);
+  return result.outcome.kind === "rejected" ? { ...result, state } : result;
 }
 
 function configure(state: ClusterState, { spec }: Change<"configure">): ApplyResult {
