@@ -55,7 +55,7 @@ export const buildKeys: SectionSchema = {
   platforms: supported(
     texts,
     "[linux/arm64]",
-    "Only one is built: the service's `platform`, else the engine's own if it is listed, else the first.",
+    "Only one is built: the service's `platform`, else one that its nodes have. Default: the platform of the nodes.",
   ),
   pull: supported(boolean, "true", "Pulls base images even if they are present."),
   no_cache: supported(boolean, "true", "Disables the build cache."),

@@ -1,4 +1,6 @@
+import type { NodeView } from "../../../api/contract/index.ts";
 import { ImageBuilder } from "../../../features/images/io/deploy/builder.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type BuildSpec, parseServiceContext, pinByContent } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
 import {
@@ -16,7 +18,9 @@ type BuildFlags = ManifestFlags & {
   readonly quiet?: boolean;
 };
 
-/** `skein build [SERVICE…]`: builds images on this host, without a daemon. */
+const listNodesTimeoutMs = 10_000;
+
+/** `skein build [SERVICE…]`: builds images on this host. It works without a daemon too. */
 export async function build(
   session: Session,
   names: readonly string[],
@@ -26,7 +30,7 @@ export async function build(
   const manifest = readManifest(session, flags, files);
   const builds = selectBuilds(manifest.builds ?? [], names);
   if (builds.length === 0) session.note("No service has `build`.\n");
-  const builder = new ImageBuilder(session, manifest, files);
+  const builder = new ImageBuilder(session, manifest, files, await listNodesIfReachable(session));
   const args = (flags.buildArg ?? []).flatMap((text) => {
     const [name = "", value = files.environment[name]] = text.split(/=(.*)/s);
     return value === undefined ? [] : [[name, value] as const];
@@ -48,6 +52,17 @@ export async function build(
   show(session, built, (all) =>
     all.map(({ service, image }) => `${service}: ${shortImage(image)}\n`).join(""),
   );
+}
+
+/** Without a cluster, an image is built for the engine's own platform. */
+async function listNodesIfReachable(session: Session): Promise<readonly NodeView[]> {
+  try {
+    const signal = timeoutSignal(listNodesTimeoutMs, session.signal);
+    return await session.client.call("listNodes", { signal });
+  } catch {
+    session.signal.throwIfAborted();
+    return [];
+  }
 }
 
 /** Selects the named builds and those that they use as build contexts. */

@@ -1,6 +1,7 @@
 // Implements `skein image ls`, `push` and `prune`.
 
-import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
+import { listNodePlatforms } from "../../../features/images/io/deploy/build-platforms.ts";
+import { findLocalVariants } from "../../../features/images/io/deploy/docker-command.ts";
 import { uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isImageName, isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
@@ -47,9 +48,13 @@ export async function pushImage(
       "usage",
       `"${name}" is not the name of an image. Write for example example/web:1.2`,
     );
-  const local = isPinned(name)
-    ? undefined
-    : await findLocalImage(session, name).catch(() => undefined);
+  const nodes = await client.call("listNodes", { signal });
+  const targets = nodes.filter(
+    (node) => to.length === 0 || to.includes(node.name) || to.includes(node.id),
+  );
+  const [local] = isPinned(name)
+    ? []
+    : await findLocalVariants(session, name, listNodePlatforms(targets)).catch(() => []);
   if (local === undefined)
     session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
   const notices = local ? await uploadImage(session, name, { ...local, isBuilt: false }) : [];

@@ -1,5 +1,5 @@
 import type { NodeView } from "../../../../api/contract/index.ts";
-import type { NodeId } from "../../../../lib/index.ts";
+import { toKnownNode } from "../../../../api/views/known-nodes.ts";
 import { runsPerNode, type ServiceSpec } from "../../../../model/spec/index.ts";
 import { findUnmetConstraint } from "../../../../model/state/constraints.ts";
 import { serviceKeyOf } from "../../../../model/state/index.ts";
@@ -9,12 +9,7 @@ export function findUnplaceable(
   services: readonly ServiceSpec[],
   views: readonly NodeView[],
 ): readonly string[] {
-  const nodes = views.map(({ platform, runtime, ...view }) => {
-    const [os = "", arch = ""] = platform.split("/");
-    const { id, name, address, labels, eligibility } = view;
-    const node = { id: id as NodeId, name, address, labels, eligibility, admittedAtMs: 0 };
-    return { node, report: { platform: { os, arch }, runtime } };
-  });
+  const nodes = views.map(toKnownNode);
   return services.flatMap((spec) => {
     const unmet = nodes.map((node) => findUnmetConstraint(spec, node));
     const [first] = unmet;

@@ -5,12 +5,20 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
-import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import type { NodeView } from "../../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
+import { normalizePlatform } from "../../../../model/spec/images/platform.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
 import { toDockerBuildCommand } from "./build-command.ts";
-import { dockerErrorHint, findLocalImage, readDocker, runDocker } from "./docker-command.ts";
+import { listBuildPlatforms } from "./build-platforms.ts";
+import {
+  dockerErrorHint,
+  findLocalVariants,
+  type LocalVariant,
+  readDocker,
+  runDocker,
+} from "./docker-command.ts";
 
 /** How much of a quiet build's output is kept, to be shown if it fails. */
 const maxKeptOutput = 16_384;
@@ -20,15 +28,30 @@ export class ImageBuilder {
   readonly #context: DeployContext;
   readonly #manifest: Manifest;
   readonly #files: ParseManifestOptions;
+  #nodes: readonly NodeView[] | undefined;
   #hasBuildx: boolean | undefined;
 
-  constructor(context: DeployContext, manifest: Manifest, files: ParseManifestOptions) {
+  /** Without `nodes`, it asks the cluster for them. */
+  constructor(
+    context: DeployContext,
+    manifest: Manifest,
+    files: ParseManifestOptions,
+    nodes?: readonly NodeView[],
+  ) {
     this.#context = context;
     this.#manifest = manifest;
     this.#files = files;
+    this.#nodes = nodes;
   }
 
-  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<LocalImageInfo> {
+  /** Returns the platforms that suit the build and the nodes that may run it. */
+  async listPlatforms(build: BuildSpec): Promise<readonly string[]> {
+    const { client, signal } = this.#context;
+    this.#nodes ??= await client.call("listNodes", { signal });
+    return listBuildPlatforms(build, this.#manifest, this.#nodes);
+  }
+
+  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<LocalVariant> {
     const context = this.#context;
     const { service, image, keys } = build;
     if (isLocalContext(keys.context) && !existsSync(this.#resolvePath(keys.context))) {
@@ -40,9 +63,10 @@ export class ImageBuilder {
     this.#hasBuildx ??=
       context.environment["DOCKER_BUILDKIT"] !== "0" &&
       (await runDocker(context, { args: ["buildx", "version"] }, () => undefined));
+    const platforms = await this.#selectPlatforms(build);
     const command = toDockerBuildCommand(build, {
       hasBuildx: this.#hasBuildx,
-      platform: await this.#selectPlatform(build),
+      platform: platforms[0],
       resolvePath: (path) => this.#resolvePath(path),
       imageOf: (name) =>
         this.#manifest.builds?.find((each) => each.service === name)?.image ?? name,
@@ -54,26 +78,29 @@ export class ImageBuilder {
       tail = (tail + plain).slice(-maxKeptOutput);
       if (!isQuiet) context.note(plain);
     };
-    report(`${service}: building ${image}\n`);
-    const built =
-      (await runDocker(context, command, report)) && (await findLocalImage(context, image));
+    const target = platforms.length > 0 ? ` for ${platforms.join(" and ")}` : "";
+    report(`${service}: building ${image}${target}\n`);
+    const isSuccess = await runDocker(context, command, report);
+    const [built] = isSuccess ? await findLocalVariants(context, image, platforms) : [];
     if (built) return built;
     if (isQuiet) context.note(tail);
     throw new DeployError(
       "failed",
-      `The build of ${service} failed; see the output of \`docker\` above.${dockerErrorHint(tail)}`,
+      `The build of ${service} failed; see the output of \`docker\` above.${dockerErrorHint(tail)}${emulationHint(tail, platforms)}`,
     );
   }
 
-  async #selectPlatform({ service, keys: { platforms } }: BuildSpec): Promise<string | undefined> {
-    if (platforms.length <= 1) return platforms[0];
+  /** Of several suitable platforms, prefers the engine's own, which needs no emulation. */
+  async #selectPlatforms(build: BuildSpec): Promise<readonly string[]> {
+    const suitable = await this.listPlatforms(build);
+    if (suitable.length <= 1) return suitable;
     const format = "--format={{.Server.Os}}/{{.Server.Arch}}";
     const own = (await readDocker(this.#context, ["version", format], text)).trim();
-    const chosen = platforms.find((each) => `${each}/`.startsWith(`${own}/`)) ?? platforms[0];
+    const chosen = suitable.find((each) => normalizePlatform(each) === own) ?? suitable[0] ?? own;
     this.#context.note(
-      `notice: ${service} is built for ${chosen} only; set \`platform\` to choose another\n`,
+      `notice: ${build.service} is built for ${chosen} only; set \`platform\` to choose another\n`,
     );
-    return chosen;
+    return [chosen];
   }
 
   #resolveSecret(key: string): { readonly path: string } | { readonly value: string } {
@@ -100,4 +127,10 @@ export class ImageBuilder {
       path.replace(/^~(?=\/|$)/, homedir),
     );
   }
+}
+
+/** Returns a hint if the build ran a program of another architecture, or "" if it did not. */
+function emulationHint(output: string, platforms: readonly string[]): string {
+  if (platforms.length === 0 || !/exec format error|qemu: uncaught/.test(output)) return "";
+  return `\nThe image is built for ${platforms.join(" and ")}, and this engine could not run a program of that platform. Set up emulation in Docker, or build on a host of that platform with DOCKER_HOST=ssh://USER@HOST.`;
 }

@@ -1,6 +1,5 @@
 // The deploy step that builds images, uploads them and pins the services to them.
 
-import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import {
@@ -16,7 +15,7 @@ import {
 } from "../../../../model/spec/index.ts";
 import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "./builder.ts";
-import { findLocalImage } from "./docker-command.ts";
+import { findLocalVariants, fitsAny, type LocalVariant } from "./docker-command.ts";
 import { uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
@@ -43,7 +42,12 @@ export async function withBuiltImages(
   // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
-    const { local, needsBuild } = await decideBuild(context, { manifest, build }, options);
+    const platforms = await builder.listPlatforms(build);
+    const { local, needsBuild } = await decideBuild(
+      context,
+      { manifest, build, platforms },
+      options,
+    );
     if (needsBuild && options.isDryRun)
       context.note(
         `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
@@ -67,22 +71,30 @@ export async function withBuiltImages(
  */
 async function decideBuild(
   context: DeployContext,
-  { manifest, build }: { readonly manifest: Manifest; readonly build: BuildSpec },
+  {
+    manifest,
+    build,
+    platforms,
+  }: {
+    readonly manifest: Manifest;
+    readonly build: BuildSpec;
+    readonly platforms: readonly string[];
+  },
   options: BuildOptions,
-): Promise<{ readonly local: LocalImageInfo | undefined; readonly needsBuild: boolean }> {
+): Promise<{ readonly local: LocalVariant | undefined; readonly needsBuild: boolean }> {
   const { client, signal } = context;
-  const { image, keys } = build;
+  const { image } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
     containersOf(template).filter(({ name }) => (name || service) === build.service),
   );
   const declared = containers[0]?.template.pullPolicy;
   const policy = neverPulls(declared) ? declared : (options.pull ?? declared);
-  const found = await findLocalImage(context, image).catch((error: unknown) => {
+  const [found] = await findLocalVariants(context, image, platforms).catch((error: unknown) => {
     // No engine is required if nothing is built.
     if (options.build !== false && !options.isDryRun) throw error;
-    return undefined;
+    return [];
   });
-  const local = found && matchesPlatform(keys.platforms, found) ? found : undefined;
+  const local = found && fitsAny(found, platforms) ? found : undefined;
   if (options.build ?? policy === "build") return { local, needsBuild: true };
   const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
   if (mayPull && (local === undefined || refreshAfterMs(policy) !== undefined)) {
@@ -90,14 +102,12 @@ async function decideBuild(
     const { isServed } = await client.call("isImageServed", { query, signal });
     if (isServed) return { local: undefined, needsBuild: false };
   }
+  if (found !== undefined && local === undefined && options.build === false) {
+    context.note(
+      `warning: the local image ${image} is not used, because it is for ${found.platform} and ${build.service} needs ${platforms.join(" or ")}. To build it for that, leave out --no-build.\n`,
+    );
+  }
   return { local, needsBuild: local === undefined && options.build !== false };
-}
-
-function matchesPlatform(platforms: readonly string[], { platform }: LocalImageInfo): boolean {
-  return (
-    platforms.length === 0 ||
-    platforms.some((each) => !each.includes("/") || `${each}/`.startsWith(`${platform}/`))
-  );
 }
 
 /**

@@ -10,6 +10,7 @@ import {
 } from "../../../../agent/runtime/io/image-fingerprint.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
+import { isPlatformCompatible, normalizePlatform } from "../../../../model/spec/images/platform.ts";
 
 export type DockerCommand = {
   readonly args: readonly string[];
@@ -78,21 +79,72 @@ export async function runDocker(
   return await succeeded;
 }
 
-export async function findLocalImage(
+/** One platform of an image in the user's engine. */
+export type LocalVariant = LocalImageInfo & {
+  /** The `--platform` that selects it, if the engine would otherwise choose another. */
+  readonly selector?: string;
+};
+
+/**
+ * Returns what a local image has for each of the platforms, in their order. If it has none of them,
+ * the only item is the engine's default variant. The list is empty if the image does not exist.
+ */
+export async function findLocalVariants(
   context: DeployContext,
   image: string,
-): Promise<LocalImageInfo | undefined> {
+  platforms: readonly string[],
+): Promise<readonly LocalVariant[]> {
+  const found = await inspectLocalImage(context, image);
+  if (found === undefined) return [];
+  const { info, isIndex } = found;
+  const variants: LocalVariant[] = [];
+  for (const platform of platforms) {
+    if (info.platform === normalizePlatform(platform)) variants.push(info);
+    else if (isIndex) variants.push(...(await inspectVariant(context, info.id, platform)));
+  }
+  return variants.length > 0 ? variants : [info];
+}
+
+/** Whether a variant runs on one of the platforms. Every variant fits an empty list. */
+export function fitsAny({ platform }: LocalVariant, platforms: readonly string[]): boolean {
+  const fits = (written: string) => {
+    const wanted = normalizePlatform(written);
+    return wanted.endsWith("/") || isPlatformCompatible(platform, wanted);
+  };
+  return platforms.length === 0 || platforms.some(fits);
+}
+
+/** Returns nothing if the image lacks the platform, or if Docker is older than 28.1. */
+async function inspectVariant(
+  context: DeployContext,
+  id: string,
+  selector: string,
+): Promise<LocalVariant[]> {
+  try {
+    const args = ["image", "inspect", `--platform=${selector}`, id];
+    const [inspection] = JSON.parse(await readDocker(context, args, text));
+    // The engine reports an id for the variant, but `docker save` accepts only that of the image.
+    return [{ ...parseImageInspection(inspection), id, selector }];
+  } catch (error) {
+    if (error instanceof DeployError) return [];
+    throw error;
+  }
+}
+
+async function inspectLocalImage(context: DeployContext, image: string) {
   try {
     const [inspection] = JSON.parse(await readDocker(context, ["image", "inspect", image], text));
     const info = parseImageInspection(inspection);
+    // Only the containerd store has descriptors, and only it keeps several platforms.
+    const isIndex = /index|list/.test(inspection.Descriptor?.mediaType ?? "");
     // Podman's default storage driver. Docker's are `overlay2` and `overlayfs`.
-    if (inspection.GraphDriver?.Name !== "overlay") return info;
+    if (inspection.GraphDriver?.Name !== "overlay") return { info, isIndex };
     const fingerprint = await readDocker(
       context,
       ["image", "save", info.id],
       readPodmanFingerprint,
     );
-    return { ...info, fingerprint };
+    return { info: { ...info, fingerprint }, isIndex };
   } catch (error) {
     if (error instanceof DeployError && /no such image|image not known/i.test(error.message))
       return undefined;

@@ -1,7 +1,6 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
@@ -9,7 +8,7 @@ import type { ImageManifest } from "../../../../model/spec/image-manifest.ts";
 import { pinByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileBlobStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readImageArchive } from "../archive.ts";
-import { readDocker } from "./docker-command.ts";
+import { type LocalVariant, readDocker } from "./docker-command.ts";
 
 const progressIntervalMs = 2_000;
 
@@ -17,7 +16,7 @@ const progressIntervalMs = 2_000;
 export async function uploadImage(
   context: DeployContext,
   name: string,
-  { id, fingerprint, platform, isBuilt }: LocalImageInfo & { readonly isBuilt: boolean },
+  { id, fingerprint, platform, selector, isBuilt }: LocalVariant & { readonly isBuilt: boolean },
 ): Promise<readonly string[]> {
   const { client, signal } = context;
   const image = pinByContent(name, fingerprint);
@@ -30,9 +29,10 @@ export async function uploadImage(
         "The daemon is too old to accept images. Upgrade all nodes first.",
       );
     });
+  const flags = selector === undefined ? [] : [`--platform=${selector}`];
   if (!isThere)
     await uploadImageArchive(context, image, (parse) =>
-      readDocker(context, ["image", "save", id], parse),
+      readDocker(context, ["image", "save", ...flags, id], parse),
     );
   return notices;
 }
