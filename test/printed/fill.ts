@@ -16,6 +16,7 @@ const holes: readonly Substitution[] = [
   [/^key$/, "tls", /^skein secret set /],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
+  [/^counts$/, "web=2", /^skein scale /],
   [/^mtu$/, "1280"],
   [/^context$/, "prod", /^skein ctx use /],
   [/^verb$/, "stop|start|restart", /did-you-mean/],

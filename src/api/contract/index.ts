@@ -25,7 +25,13 @@ export type { RouteView, UrlView } from "./network/ingress.ts";
 export type { AlertActionView, AlertView } from "./observability/alerts.ts";
 export type { AuditRecordView, AuditView } from "./observability/audit.ts";
 export type { BundleFile, LogLevelsView } from "./observability/debug.ts";
-export type { DoctorLink, DoctorNode, DoctorView, Finding } from "./observability/doctor.ts";
+export type {
+  Advice,
+  DoctorLink,
+  DoctorNode,
+  DoctorView,
+  Finding,
+} from "./observability/doctor.ts";
 export type {
   ActorView,
   EventsView,

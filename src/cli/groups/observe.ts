@@ -21,7 +21,9 @@ export function addObserveCommands(program: Command): void {
     async (session) => (await load.status()).status(session),
   );
   clientAction(
-    program.command("doctor").description("check the nodes and the links between them"),
+    program
+      .command("doctor")
+      .description("check the nodes, their links and the production checklist"),
     async (session) => (await load.doctor()).doctor(session),
   );
   clientAction(

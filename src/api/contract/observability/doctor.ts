@@ -46,17 +46,28 @@ export const findingSchema = z.object({
   remedy: z.string(),
 });
 
+/** An open item of the production checklist. It is no fault, so it is not among the findings. */
+export const adviceSchema = z.object({
+  /** `backups`, `receiver`, `voters`, `public_address` or `node_loss`. Later versions may add more. */
+  check: z.string(),
+  message: z.string(),
+  remedy: z.string(),
+});
+
 export const doctorViewSchema = z.object({
   /** The node that coordinated the checks. */
   by: z.string(),
   nodes: z.array(doctorNodeSchema),
   links: z.array(doctorLinkSchema),
   findings: z.array(findingSchema),
+  /** Absent if the daemon is older than 0.5. */
+  advice: z.array(adviceSchema).optional(),
 });
 
 export type DoctorNode = z.infer<typeof doctorNodeSchema>;
 export type DoctorLink = z.infer<typeof doctorLinkSchema>;
 export type Finding = z.infer<typeof findingSchema>;
+export type Advice = z.infer<typeof adviceSchema>;
 export type DoctorView = z.infer<typeof doctorViewSchema>;
 
 export const routes = {

@@ -1,10 +1,14 @@
-import type { DoctorNode, DoctorView } from "../../../api/contract/index.ts";
+import type { DoctorNode, DoctorView, Finding } from "../../../api/contract/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { formatBytesCompact, formatLatency } from "../../../lib/units.ts";
 import { formatTable } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 
-/** `skein doctor`: checks the nodes and the links between them. Exits with 1 on a problem. */
+/**
+ * `skein doctor`: checks the nodes, their links and the production checklist. Exits with 1 on a
+ * problem, but not on a warning or advice.
+ */
 export async function doctor(session: Session): Promise<void> {
   const view = await session.client.call("doctor", { signal: session.signal });
   show(session, view, formatReport);
@@ -13,14 +17,25 @@ export async function doctor(session: Session): Promise<void> {
   }
 }
 
+/** The findings come last, so that a long checklist does not scroll them away. */
 function formatReport(view: DoctorView): string {
-  const { findings } = view;
-  const lines = findings.map(
-    ({ severity, message, remedy }) =>
-      `${severity}: ${message}\n${remedy === "" ? "" : `    ${remedy}\n`}`,
-  );
-  const end = lines.length === 0 ? "no problems found\n" : lines.join("");
-  return `${formatNodes(view)}\n${formatLinks(view)}\n${end}`;
+  const { findings, advice = [] } = view;
+  const checklist = advice.map((item) => formatItem("advice", item)).join("");
+  const problems = findings.map((finding) => formatItem(finding.severity, finding)).join("");
+  const sections = [formatNodes(view), formatLinks(view), checklist, problems || summarize(view)];
+  return sections.filter((section) => section !== "").join("\n");
+}
+
+function formatItem(label: string, { message, remedy }: Omit<Finding, "severity">): string {
+  return `${label}: ${message}\n${remedy === "" ? "" : `    ${remedy}\n`}`;
+}
+
+/** The last line of a report without findings. */
+function summarize({ advice }: DoctorView): string {
+  if (advice === undefined)
+    return "the nodes and links work; this daemon is too old to run the production checklist\n";
+  if (advice.length === 0) return "no problems found\n";
+  return `the nodes and links work, but the production checklist has ${pluralize(advice.length, "open item")}\n`;
 }
 
 function formatNodes({ nodes }: DoctorView): string {

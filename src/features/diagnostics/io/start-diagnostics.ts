@@ -37,7 +37,7 @@ export function startDiagnostics(
   });
   return {
     handlers: {
-      ...bindHandlers(doctorHandlers, { doctor, listAlerts: sources.listAlerts }),
+      ...bindHandlers(doctorHandlers, { ...sources, doctor, clock: context.clock }),
       ...bindHandlers(networkHandlers, { facts: sources.facts, names: discovery }),
       ...bindHandlers(placementHandlers, { ...sources, clock: context.clock }),
     },

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { DoctorNode, DoctorView } from "../../../api/contract/index.ts";
+import type { Advice, DoctorNode, DoctorView } from "../../../api/contract/index.ts";
 import {
   formatLatencyCell,
   formatSizeCell,
@@ -49,10 +49,11 @@ function DoctorResults() {
             ))}
             {view.findings.length === 0 && (
               <li>
-                <Icon name="good" /> No problems found.
+                <Icon name="good" /> The nodes and links work.
               </li>
             )}
           </ul>
+          <Checklist advice={view.advice ?? []} />
           <Section title="Nodes">
             <CheckedNodes nodes={view.nodes} />
           </Section>
@@ -62,6 +63,25 @@ function DoctorResults() {
         </div>
       )}
     </PolledResult>
+  );
+}
+
+function Checklist({ advice }: { readonly advice: readonly Advice[] }) {
+  if (advice.length === 0) return null;
+  return (
+    <Section title="Open items of the production checklist">
+      <ul class="alerts findings">
+        {advice.map(({ message, remedy }) => (
+          <li key={message}>
+            <Icon name="warning" />
+            <div>
+              <p>{message}</p>
+              <p class="remedy">{remedy}</p>
+            </div>
+          </li>
+        ))}
+      </ul>
+    </Section>
   );
 }
 

@@ -4,14 +4,17 @@ import type { AlertView, Finding } from "../../../../api/contract/index.ts";
 import type { Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { checkClusterWide, unfiltered } from "../../../../api/server/rbac/checks.ts";
 import { keepMessages } from "../../../../api/views/redact.ts";
+import type { NodeContext } from "../../../../node/context.ts";
+import type { FactsSource } from "../../../../node/facts.ts";
 import type { Doctor } from "./doctor.ts";
 
-export type DoctorDeps = {
-  readonly doctor: Pick<Doctor, "view">;
-  readonly listAlerts: (
-    request: Pick<RouteRequest<"doctor">, "audience" | "signal">,
-  ) => Promise<readonly AlertView[]>;
-};
+export type DoctorDeps = FactsSource &
+  Pick<NodeContext, "clock"> & {
+    readonly doctor: Pick<Doctor, "view">;
+    readonly listAlerts: (
+      request: Pick<RouteRequest<"doctor">, "audience" | "signal">,
+    ) => Promise<readonly AlertView[]>;
+  };
 
 export const doctorHandlers: Handlers<"doctor", DoctorDeps> = {
   doctor: {
@@ -22,10 +25,15 @@ export const doctorHandlers: Handlers<"doctor", DoctorDeps> = {
       redact: keepMessages,
     },
     audit: "none",
-    handle: async (request, { doctor, listAlerts }) => {
+    handle: async (request, { doctor, listAlerts, facts, clock }) => {
       const view = await doctor.view(request);
       const alerts = await listAlerts(request);
-      return { ...view, findings: [...view.findings, ...summarizeAlerts(alerts)] };
+      const { runChecklist } = await import("../checklist.ts");
+      return {
+        ...view,
+        findings: [...view.findings, ...summarizeAlerts(alerts)],
+        advice: [...runChecklist(facts(), clock.now())],
+      };
     },
   },
 };
