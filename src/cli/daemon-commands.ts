@@ -35,7 +35,7 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
     )
     .option(
       "--trusted-proxy <CIDR,…>",
-      "proxies trusted to report client addresses: addresses, networks or private",
+      "proxies trusted to report client addresses: addresses, networks, private or cloudflare",
       collect,
     )
     .option("--proxy-protocol <PORT,…>", "ports on which trusted proxies send a PROXY header")
@@ -78,6 +78,11 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       "the DNS server used to check ingress host names (default: the host's resolver)",
     )
     .option("--dns-hook <PROGRAM>", "sets DNS-01 challenge records for wildcard certificates")
+    .option(
+      "--dns-hook-zone <ZONE,…>",
+      "domains whose names the DNS hook validates even if they do not lead to the cluster",
+      collect,
+    )
     .option("--outbound-proxy <URL>", "the HTTP proxy for connections that leave the cluster")
     .option("--outbound-no-proxy <LIST>", "domains, addresses and networks to reach without it")
     .option("--outbound-ca-file <FILE>", "CAs to trust for such connections, besides the host's")

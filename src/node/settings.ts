@@ -8,6 +8,7 @@ import { formatValidationError, quotesInput } from "../api/contract/validation-e
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
+import { cloudflareKeyword } from "../model/spec/network/cloudflare.ts";
 import { readPort } from "../model/spec/scalars.ts";
 import { privateRangeKeyword, validateAddressRange, voterCounts } from "../model/state/index.ts";
 import { discoveryBackends } from "../proxy/discovery/index.ts";
@@ -124,6 +125,8 @@ const settingsSchema = z.strictObject({
     .string()
     .startsWith("/", "--dns-hook: must be the absolute path of a program")
     .optional(),
+  /** The zones whose names the DNS hook validates without a check that they lead to the cluster. */
+  dnsHookZones: z.array(z.string()).optional(),
   ...outboundSchema.shape,
   /** The user and group that may use the local API socket, besides root. */
   operator: z.string().regex(accountPattern, "--operator: must be a user name").optional(),
@@ -168,6 +171,7 @@ export type DaemonFlags = {
   readonly issuerProfile?: string;
   readonly issuerResolver?: string;
   readonly dnsHook?: string;
+  readonly dnsHookZone?: readonly string[];
   readonly outboundProxy?: string;
   readonly outboundNoProxy?: string;
   readonly outboundCaFile?: string;
@@ -261,6 +265,7 @@ function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
     issuerProfile: flags.issuerProfile ?? environment["SKEIN_ISSUER_PROFILE"],
     issuerResolver: flags.issuerResolver ?? environment["SKEIN_ISSUER_RESOLVER"],
     dnsHook: flags.dnsHook ?? environment["SKEIN_DNS_HOOK"],
+    dnsHookZones: parseZones(flags.dnsHookZone?.join() ?? environment["SKEIN_DNS_HOOK_ZONE"]),
     outboundProxy: (flags.outboundProxy ?? environment["SKEIN_OUTBOUND_PROXY"]) || undefined,
     outboundNoProxy: flags.outboundNoProxy ?? environment["SKEIN_OUTBOUND_NO_PROXY"],
     outboundCaFile: (flags.outboundCaFile ?? environment["SKEIN_OUTBOUND_CA_FILE"]) || undefined,
@@ -273,7 +278,27 @@ function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
       "--issuer-eab-kid and --issuer-eab-key-file: only one is set. Set both, or neither",
     );
   }
+  if (all.dnsHookZones !== undefined && all.dnsHook === undefined) {
+    throw new SettingsError(
+      "usage",
+      "--dns-hook-zone: requires --dns-hook with the program that sets records in these zones",
+    );
+  }
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+function parseZones(list: string | undefined): readonly string[] | undefined {
+  const zones = splitList(list).map((text) => {
+    const zone = text.trim().toLowerCase().replace(/\.$/, "");
+    const isName = zone.split(".").every((label) => namePattern.test(label));
+    const isNumeric = /(?:^|\.)\d+$/.test(zone);
+    if (isName && !isNumeric) return zone;
+    throw new SettingsError(
+      "usage",
+      `--dns-hook-zone: "${text}" is not a domain name. Write one such as example.com, which includes all names below it`,
+    );
+  });
+  return zones.length > 0 ? zones : undefined;
 }
 
 function isIssuer(text: string): boolean {
@@ -302,10 +327,11 @@ function parseTrustedProxies(
   ports: string,
 ): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
   const trustedProxies = splitList(ranges).map((each) => {
-    if (isAddressRange(each.trim())) return each.trim();
+    const entry = each.trim();
+    if (entry === cloudflareKeyword || isAddressRange(entry)) return entry;
     throw new SettingsError(
       "usage",
-      `--trusted-proxy: "${each}" is not ${addressRangeSyntax}. Correct or remove it`,
+      `--trusted-proxy: "${each}" is not ${addressRangeSyntax}. Correct or remove it. For Cloudflare's networks, write ${cloudflareKeyword}`,
     );
   });
   const proxyProtocolPorts = splitList(ports).map((each) => {

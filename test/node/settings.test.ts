@@ -56,6 +56,16 @@ t.test("issuer settings are validated", async (t) => {
   t.throws(() => readSettings({ dnsHook: "hook" }, {}), /absolute path/);
 });
 
+t.test("the zones of the DNS hook are domain names, and need the hook", async (t) => {
+  const dnsHook = "/hook";
+  const environment = { SKEIN_DNS_HOOK_ZONE: "Shop.test., b.test" };
+  t.strictSame(readSettings({ dnsHook }, environment).dnsHookZones, ["shop.test", "b.test"]);
+  t.equal(readSettings({ dnsHookZone: [""] }, environment).dnsHookZones, undefined);
+  t.throws(() => readSettings({}, environment), /requires --dns-hook/);
+  for (const zone of ["*.shop.test", ".", "192.0.2.1"])
+    t.throws(() => readSettings({ dnsHook, dnsHookZone: [zone] }, {}), /not a domain name/, zone);
+});
+
 t.test("HTTPS defaults to 443 only if HTTP is on 80, and can be set explicitly", async (t) => {
   t.has(read({}), { httpsPort: 443, isHttpsPortDefault: true });
   for (const flags of [{ httpPort: "8080" }, { httpsPort: "off" }, { listen: "*:443" }])

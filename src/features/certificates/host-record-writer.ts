@@ -28,6 +28,7 @@ export class HostRecordWriter {
   readonly #deps: IssuingDeps;
   readonly #host: string;
   #stored: StoredHost;
+  #isWriting = false;
 
   constructor(deps: IssuingDeps, host: string) {
     this.#deps = deps;
@@ -39,13 +40,21 @@ export class HostRecordWriter {
     return this.#stored.record;
   }
 
+  /** Whether another writer has changed the record, so that the next write would fail. */
+  get isOutdated(): boolean {
+    // The state shows this writer's own change before `write` learns its version.
+    if (this.#isWriting) return false;
+    return getStoredHost(this.#deps.state.get(), this.#host).version > this.#stored.version;
+  }
+
   async write(record: HostRecord, { signal }: Abortable): Promise<void> {
     const changes = [{ host: this.#host, seen: this.#stored.version, record }];
-    const version = await commitHttpsCommand(
-      this.#deps,
-      { kind: "put_hosts", changes },
-      { signal },
-    );
-    this.#stored = { version, record };
+    this.#isWriting = true;
+    try {
+      const command = { kind: "put_hosts", changes } as const;
+      this.#stored = { version: await commitHttpsCommand(this.#deps, command, { signal }), record };
+    } finally {
+      this.#isWriting = false;
+    }
   }
 }

@@ -1,17 +1,22 @@
 // Runs certificate issuance attempts with bounded concurrency and backoff.
 
-import { messageOf } from "../../lib/index.ts";
+import { CodedError, messageOf } from "../../lib/index.ts";
 import type { DesiredCertificate } from "../../model/state/certificates/desired-certificates.ts";
 import { getStoredHost } from "../../model/state/index.ts";
 import { HostRecordWriter } from "./host-record-writer.ts";
 import { obtainCertificate } from "./obtain.ts";
-import type { IssuingDeps } from "./types.ts";
+import { type IssuingDeps, orderAbandoned } from "./types.ts";
 
 const maxJobs = 8;
 const initialBackoffMs = 2_000;
 const maxBackoffMs = 300_000;
 
-type RunningJob = { readonly source: string; readonly abort: AbortController; done: Promise<void> };
+type RunningJob = {
+  readonly source: string;
+  readonly writer: HostRecordWriter;
+  readonly abort: AbortController;
+  readonly done: Promise<void>;
+};
 type Backoff = {
   readonly source: string;
   /** The host record's version. Any change to the record cancels the backoff. */
@@ -44,7 +49,9 @@ export class IssuanceJobs {
     const { host, source } = desired;
     if (this.#running.has(host) || this.#running.size >= maxJobs) return;
     const abort = new AbortController();
-    this.#running.set(host, { source, abort, done: this.#run(desired, abort.signal) });
+    const writer = new HostRecordWriter(this.#deps, host);
+    const done = this.#run(desired, writer, abort.signal);
+    this.#running.set(host, { source, writer, abort, done });
   }
 
   remainingBackoffMs({ host }: DesiredCertificate): number {
@@ -66,22 +73,37 @@ export class IssuanceJobs {
     }
   }
 
+  /** Cancels the jobs whose order is gone from their record, as after `certificate renew`. */
+  cancelAbandoned(): void {
+    for (const [host, { writer, abort }] of this.#running) {
+      const { order } = getStoredHost(this.#deps.state.get(), host).record;
+      if (writer.isOutdated && order === undefined)
+        abort.abort(new CodedError(orderAbandoned, `The order for ${host} was abandoned.`));
+    }
+  }
+
   async stop(): Promise<void> {
     this.retain(new Map());
     await Promise.all([...this.#running.values()].map(({ done }) => done));
   }
 
-  async #run(desired: DesiredCertificate, signal: AbortSignal): Promise<void> {
+  async #run(
+    desired: DesiredCertificate,
+    writer: HostRecordWriter,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { state, clock, logger } = this.#deps;
     const { host, source } = desired;
-    const writer = new HostRecordWriter(this.#deps, host);
     const needsBackoff = await obtainCertificate({
       ...this.#deps,
       ...desired,
       writer,
       signal,
     }).then(
-      () => writer.record.problem?.kind === "setup",
+      () => {
+        const { problem } = writer.record;
+        return problem?.kind === "setup" || problem?.deadAddresses !== undefined;
+      },
       (error: unknown) => {
         if (!signal.aborted)
           logger.warn(

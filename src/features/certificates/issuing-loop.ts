@@ -37,6 +37,7 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
 
   async function reconcile(options: Abortable): Promise<void> {
     if (!isLeader.get()) return;
+    jobs.cancelAbandoned();
     await syncIssuer(deps, options);
     await pruneHosts(deps, options);
     const desiredHosts = desiredCertificates(state.get());

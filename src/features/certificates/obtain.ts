@@ -8,10 +8,13 @@ import {
 } from "../../model/state/certificates/desired-certificates.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
+  backoffEndMs,
   recordCertificateFailure,
   withCertificate,
 } from "../../model/state/certificates/schedule.ts";
 import {
+  clusterVersionOf,
+  deadAddressesMinVersion,
   findValueVersion,
   getStoredHost,
   type HostCertificate,
@@ -30,13 +33,30 @@ const secondSecretGraceMs = 1_000;
 export async function obtainCertificate(job: IssuanceJob): Promise<void> {
   const { writer, source, clock } = job;
   try {
+    if (await awaitsDeadAddresses(job)) return;
     const pair = await (isAcme(source) ? orderCertificate(job) : loadCustomCertificate(job));
     await writer.write(withCertificate(writer.record, sealCertificate(job, job, pair)), job);
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    const record = recordCertificateFailure(writer.record, error, { source, nowMs: clock.now() });
+    const record = recordCertificateFailure(writer.record, error, {
+      source,
+      nowMs: clock.now(),
+      storesDeadAddresses: clusterVersionOf(job.state.get()) >= deadAddressesMinVersion,
+    });
     if (!sameValue(record, writer.record)) await writer.write(record, job);
   }
+}
+
+/**
+ * Whether the backoff after a refusal goes on. It ends early once an address that was dead at the
+ * refusal responds again, or has left DNS.
+ */
+async function awaitsDeadAddresses(job: IssuanceJob): Promise<boolean> {
+  const { problem } = job.writer.record;
+  if (problem?.deadAddresses === undefined || problem.source !== job.source) return false;
+  if (backoffEndMs(problem, job.clock.now()) <= job.clock.now()) return false;
+  const { deadAddresses } = await job.planValidation(job.host, job);
+  return problem.deadAddresses.every((address) => deadAddresses.includes(address));
 }
 
 async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {

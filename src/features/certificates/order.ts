@@ -6,19 +6,15 @@ import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
   checkOrderRateLimit,
   dayMs,
+  orderAgeMs,
   recentOrders,
+  validationDeadlineMs,
 } from "../../model/state/certificates/schedule.ts";
 import type { HostRecord } from "../../model/state/index.ts";
 import { accountKey, certificateKey } from "../secrets/index.ts";
 import type { HostRecordWriter } from "./host-record-writer.ts";
-import {
-  type ChallengeType,
-  type Issuer,
-  type IssuingDeps,
-  issuerTimeoutMs,
-  type KeyPair,
-  type OfferedChallenge,
-} from "./types.ts";
+import { type Issuer, type IssuingDeps, issuerTimeoutMs, type KeyPair } from "./types.ts";
+import { Validation } from "./validation.ts";
 
 export type IssuanceJob = IssuingDeps &
   DesiredCertificate &
@@ -36,9 +32,8 @@ export async function orderCertificate(job: IssuanceJob): Promise<KeyPair> {
   const { account } = job.state.get().https ?? {};
   assert(account !== undefined, "the account key is committed before the first order");
   const existing = writer.record.order?.source === source ? writer.record.order : undefined;
-  let cachedTypes: Promise<readonly ChallengeType[]> | undefined;
-  const challengeTypes = () => (cachedTypes ??= job.findChallengeTypes(host, { signal }));
-  if (existing?.url === undefined) await challengeTypes();
+  await using validation = new Validation(job);
+  if (existing?.url === undefined) await validation.plan();
   const accountKeyPem = job.open(accountKey, account);
   const issuer = await job.connect({ directory: source, accountKeyPem, host }, { signal });
   const order = existing ?? { source, key: job.seal(certificateKey(host), job.crypto.newKey()) };
@@ -49,7 +44,11 @@ export async function orderCertificate(job: IssuanceJob): Promise<KeyPair> {
     await writer.write({ ...writer.record, order: { ...order, url } }, job);
   }
   const keyPem = job.open(certificateKey(host), order.key);
-  const chainPem = await completeOrder(job, issuer, { url, keyPem, challengeTypes });
+  const chainPem = await completeOrder(job, issuer, { url, keyPem, validation }).catch(
+    async (error: unknown) => {
+      throw await validation.explainFailure(error);
+    },
+  );
   const pair = job.crypto.read(`${chainPem}\n${keyPem}`, host, job.clock.now());
   if (typeof pair !== "string") return pair;
   throw new CertificateError("refused", {
@@ -98,50 +97,28 @@ async function createOrder(job: IssuanceJob, issuer: Issuer, order: HostRecord["
 async function completeOrder(
   job: IssuanceJob,
   issuer: Issuer,
-  order: {
-    readonly url: string;
-    readonly keyPem: string;
-    challengeTypes(): Promise<readonly ChallengeType[]>;
-  },
+  order: { readonly url: string; readonly keyPem: string; readonly validation: Validation },
 ): Promise<string> {
-  const { clock, signal } = job;
-  await using presented = new AsyncDisposableStack();
-  let challenge: OfferedChallenge | undefined;
+  const { clock, signal, writer } = job;
+  const { url, keyPem, validation } = order;
+  let isPending = false;
   for (let attempt = 0; attempt < maxPolls; attempt++) {
-    const status = await issuer.status(order.url);
+    const status = await issuer.status(url);
     if (status.kind === "valid") return status.chainPem;
-    if (status.kind === "ready") await issuer.finalize(order.url, order.keyPem);
-    if (status.kind === "pending" && challenge === undefined) {
-      challenge =
-        status.challenges.find(({ isStarted }) => isStarted) ??
-        selectChallenge(job, status.challenges, await order.challengeTypes());
-      presented.use(await job.present(challenge, { signal }));
-      if (!challenge.isStarted) await issuer.start(challenge);
-    }
+    if (status.kind === "ready") await issuer.finalize(url, keyPem);
+    if (status.kind === "pending") await validation.start(issuer, status.challenges);
+    isPending = status.kind === "pending";
     await clock.sleep(backoffMs(attempt, { initialMs: 250, maxMs: 5_000, factor: 1.5 }), {
       signal,
     });
   }
+  if (isPending) {
+    // Some issuers never reject a failed validation, but leave the order pending.
+    const isOverdue = orderAgeMs(writer.record, clock.now()) >= validationDeadlineMs;
+    throw validation.pendingError({ isOverdue });
+  }
   throw new CertificateError("away", {
     cause: "The issuer did not complete the order within three minutes",
     remedy: "Skein retries automatically.",
-  });
-}
-
-/**
- * Rotates the challenge type after each rejection: a port that is open from here may be closed to
- * the issuer.
- */
-function selectChallenge(
-  { writer }: IssuanceJob,
-  offered: readonly OfferedChallenge[],
-  challengeTypes: readonly ChallengeType[],
-) {
-  const possible = challengeTypes.flatMap((type) => offered.filter((each) => each.type === type));
-  const challenge = possible[(writer.record.failures?.refused ?? 0) % possible.length];
-  if (challenge !== undefined) return challenge;
-  throw new CertificateError("refused", {
-    cause: `The issuer offers none of the usable challenge types: ${challengeTypes.join(", ")}`,
-    remedy: "Open ports 80 and 443, or start the daemons with --dns-hook PROGRAM.",
   });
 }

@@ -10,6 +10,14 @@ export const acmeChallengeTypes = ["http-01", "tls-alpn-01", "dns-01"] as const;
 /** An ACME method of proving control of a host name. */
 export type ChallengeType = (typeof acmeChallengeTypes)[number];
 
+/** How a host name can be validated, according to the leader's own check. */
+export type ValidationPlan = {
+  /** The usable challenge types, best first. */
+  readonly types: readonly ChallengeType[];
+  /** The name's addresses that do not respond, although another one does. */
+  readonly deadAddresses: readonly string[];
+};
+
 export type Challenge = {
   readonly host: string;
   readonly type: ChallengeType;
@@ -27,6 +35,9 @@ export type OrderStatus =
 
 /** Timeout of an {@link Issuer} call. After it the request has either arrived or been abandoned. */
 export const issuerTimeoutMs = 20_000;
+
+/** The code of a job's abort reason if no leader will resume its order. */
+export const orderAbandoned = "order_abandoned";
 
 /** An ACME account, bound to one host name. All methods throw `CertificateError`. */
 export interface Issuer {
@@ -89,14 +100,8 @@ export type IssuingDeps = Pick<
     certificate: Pick<HostCertificate, "source" | "chainPem">,
     options: Abortable,
   ) => Promise<RenewalInfo | undefined>;
-  /**
-   * Returns the usable challenge types, best first. @throws CertificateError if the host name does
-   * not point to this cluster.
-   */
-  readonly findChallengeTypes: (
-    host: string,
-    options: Abortable,
-  ) => Promise<readonly ChallengeType[]>;
+  /** @throws CertificateError if the host name does not point to this cluster. */
+  readonly planValidation: (host: string, options: Abortable) => Promise<ValidationPlan>;
   /** Resolves once the challenge response is served. Disposing the result withdraws it. */
   readonly present: (challenge: Challenge, options: Abortable) => Promise<AsyncDisposable>;
 };

@@ -26,13 +26,15 @@ const problem = z.object({
    * - `setup`: a local check failed, and the issuer was not contacted.
    * - `away`: the issuer is unavailable.
    * - `limit`: a rate limit was reached, or is about to be.
-   * - `refused`: the issuer rejected the order.
+   * - `refused`: the issuer rejected the order, or did not validate it in time.
    */
   kind: z.enum(["setup", "away", "limit", "refused"]),
   cause: text,
   remedy: text,
-  /** No leader contacts the issuer before this time. */
+  /** No leader contacts the issuer before this time, unless one of `deadAddresses` recovers. */
   retryAtMs: z.number().optional(),
+  /** The addresses of the host name that did not respond when the issuer refused. */
+  deadAddresses: z.array(text).optional(),
 });
 
 const hostRecord = z.object({

@@ -62,6 +62,7 @@ export {
   acmeExtensionsMinVersion,
   clusterVersionOf,
   contentImagesMinVersion,
+  deadAddressesMinVersion,
   discoveryMinVersion,
   httpsMinVersion,
   maxClusterVersion,

@@ -1,7 +1,7 @@
 // Determines the original client behind trusted proxies, and writes the X-Forwarded headers.
 
 import { parseBindAddress } from "../../model/spec/network/port-address.ts";
-import { createFieldReader } from "./field-lines.ts";
+import { createFieldReader, createFieldSelector } from "./field-lines.ts";
 
 /** The client and its request, as the first trusted proxy saw them. */
 export type ForwardedClient = {
@@ -30,6 +30,13 @@ const read = {
 const passedLines =
   /^(?:x-forwarded-(?!(?:for|proto|host|prefix):)[a-z\d-]+|x-original-url|x-url-scheme|front-end-https):.*\r\n/gim;
 const addressNames = /^(?:x-real-ip|cf-connecting-ip|true-client-ip)(?=:)/gim;
+/** A CDN sets these itself. It passes on other forwarding headers as its client wrote them. */
+const selectCdnFields = createFieldSelector([
+  "x-forwarded-for",
+  "x-forwarded-proto",
+  "cf-connecting-ip",
+  "true-client-ip",
+]);
 
 /**
  * Reads the forwarding headers from `peer`, a trusted proxy. Each proxy appends to the list, so the
@@ -37,16 +44,20 @@ const addressNames = /^(?:x-real-ip|cf-connecting-ip|true-client-ip)(?=:)/gim;
  */
 export function resolveForwardedClient(
   peer: ForwardedClient,
-  lines: string,
+  allLines: string,
   isTrusted: (address: string) => boolean,
+  isCdn: (address: string) => boolean = () => false,
 ): ForwardedClient {
+  const lines = isCdn(peer.address) ? selectCdnFields(allLines) : allLines;
   let { address } = peer;
   let first: Hop = {};
   for (const hop of parseHops(lines).reverse()) {
     first = { ...first, ...hop };
     const hopAddress = parseNodeAddress(hop.for ?? "");
+    // Anyone can send requests from a CDN's own addresses, so its client is never a trusted hop.
+    const isCdnClient = isCdn(address);
     address = hopAddress ?? address;
-    if (hopAddress === undefined || !isTrusted(hopAddress)) break;
+    if (hopAddress === undefined || isCdnClient || !isTrusted(hopAddress)) break;
   }
   const ssl = read.ssl(lines)?.toLowerCase() === "on" ? "https" : undefined;
   const scheme = read.proto(lines) ?? first.proto ?? read.scheme(lines) ?? ssl;

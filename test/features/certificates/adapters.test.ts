@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
@@ -11,7 +11,8 @@ import {
 } from "../../../src/features/certificates/io/certificate-crypto.ts";
 import { probeChallenge } from "../../../src/features/certificates/io/challenge-probe.ts";
 import { presentDnsChallenge } from "../../../src/features/certificates/io/dns-hook.ts";
-import { silentLogger as logger } from "../../../src/lib/index.ts";
+import { orderAbandoned } from "../../../src/features/certificates/types.ts";
+import { CodedError, silentLogger as logger } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 
 const { signal } = new AbortController();
@@ -59,4 +60,19 @@ t.test("a failing DNS hook is reported with its last line of stderr", async (t) 
   await t.rejects(present(), { code: "setup", message: /hook is not installed/ });
   writeFileSync(hook, '#!/bin/sh\necho "cannot $*" >&2; exit 1\n', { mode: 0o755 });
   await t.rejects(present(), { message: /cannot present _acme-challenge\.a\.test\. answer/ });
+});
+
+t.test("a DNS record stays for the next leader, unless its order was abandoned", async (t) => {
+  const hook = join(t.testdir(), "hook");
+  writeFileSync(hook, '#!/bin/sh\nprintf %s "$1" >"$0.last"\n', { mode: 0o755 });
+  const lastCallAfter = async (reason: Error) => {
+    const job = new AbortController();
+    const options = { signal: job.signal, logger };
+    const record = await presentDnsChallenge(hook, { ...challenge, type: "dns-01" }, options);
+    job.abort(reason);
+    await record[Symbol.asyncDispose]();
+    return readFileSync(`${hook}.last`, "utf8");
+  };
+  t.equal(await lastCallAfter(new Error("no longer the leader")), "present");
+  t.equal(await lastCallAfter(new CodedError(orderAbandoned, "")), "cleanup");
 });

@@ -1,6 +1,10 @@
 import t from "tap";
 import type { ChallengeProbeResult } from "../../../src/features/certificates/challenge-types.ts";
-import { selectChallengeTypes } from "../../../src/features/certificates/index.ts";
+import {
+  findDeadAddresses,
+  isInZones,
+  selectChallengeTypes,
+} from "../../../src/features/certificates/index.ts";
 import { keysNeededOn } from "../../../src/features/secrets/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { desiredCertificates } from "../../../src/model/state/certificates/desired-certificates.ts";
@@ -159,6 +163,21 @@ t.test(
     t.throws(() => selectChallengeTypes("*.a.test", [], true), /no address/);
   },
 );
+
+t.test("one dead address among several makes the DNS hook the first choice", async (t) => {
+  const alive = { address: "192.0.2.1", http: "ours", tls: "ours" } as const;
+  const dead = { address: "192.0.2.9", http: "closed", tls: "closed" } as const;
+  t.equal(selectChallengeTypes(host, [alive, dead], true)[0], "dns-01");
+  t.strictSame(findDeadAddresses([alive, dead]), ["192.0.2.9"]);
+  t.strictSame(findDeadAddresses([dead]), [], "the leader may be behind NAT");
+});
+
+t.test("a zone covers its own name and those below it, by whole labels", async (t) => {
+  for (const name of ["shop.test", "*.shop.test", "a.b.shop.test"])
+    t.ok(isInZones(name, ["shop.test"]), name);
+  for (const name of ["myshop.test", "shop.test.other.test", "*.test"])
+    t.notOk(isInZones(name, ["shop.test"]), name);
+});
 
 t.test("HTTP is redirected while clients trust the certificate, or on request", async (t) => {
   const having = (source: string) =>

@@ -37,7 +37,7 @@ const bugs: Readonly<Record<string, SourceEdit & { readonly symptom?: RegExp }>>
   },
   "an order is forgotten when the issuer is unreachable": {
     file: "model/state/certificates/schedule.ts",
-    find: 'kind === "refused" ? withoutOrder',
+    find: "isOrderOver ? withoutOrder",
     replace: "true ? withoutOrder",
   },
   "a renewal window is applied to the next certificate": {

@@ -136,6 +136,8 @@ const actions = {
     fault = mode;
   },
   seen: () => seen,
+  /** The CA of the certificates that pebble issues. */
+  root: () => root,
   http: (request: ClientRequest) => send(http.request({ ...target(request), port: ports.http })),
   /** Trusts pebble's root by default. A failure has status 0 and the error as its body. */
   https: async (request: ClientRequest) => {

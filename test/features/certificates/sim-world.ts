@@ -72,7 +72,7 @@ export async function runOrders(seed: number): Promise<void> {
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
       fetchRenewalInfo: ({ chainPem }) => acme.renewalInfo(chainPem),
       random,
-      findChallengeTypes: () => delay(3_000).then(() => ["http-01"]),
+      planValidation: () => delay(3_000).then(() => ({ types: ["http-01"], deadAddresses: [] })),
       present: async () => new AsyncDisposableStack(),
       clock,
       logger: silentLogger,
@@ -105,7 +105,7 @@ export async function runOrders(seed: number): Promise<void> {
   await obtainUnderFaults();
 }
 
-function fakeCrypto(): CertificateCrypto {
+export function fakeCrypto(): CertificateCrypto {
   let keys = 0;
   const unused = () => Promise.reject(new Error("no name is local"));
   return {
@@ -120,7 +120,7 @@ function fakeCrypto(): CertificateCrypto {
   };
 }
 
-function clockOf(time: VirtualTime): Clock {
+export function clockOf(time: VirtualTime): Clock {
   const { queue } = time;
   return {
     now: () => dayMs + queue.now,

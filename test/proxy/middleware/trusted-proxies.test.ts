@@ -54,6 +54,34 @@ t.test("forwarding headers are accepted only from trusted proxies", async (t) =>
   });
 });
 
+t.test("of Cloudflare's headers, only those that it sets itself are trusted", async (t) => {
+  const { trustedProxies = [] } = readSettings({ trustedProxy: ["cloudflare,127.0.0.1"] }, {});
+  const proxyProtocolPorts = [await freePort()];
+  const [httpPort = 0] = proxyProtocolPorts;
+  await startMiddlewareHarness(t, [{}], { trustedProxies, proxyProtocolPorts, httpPort });
+  /** The PROXY header makes the request arrive from `peer`. */
+  const seen = async (peer: string, forwardedFor: string) => {
+    const headers = Object.entries({ ...claims, "x-forwarded-for": forwardedFor });
+    const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join("");
+    const head = `GET / HTTP/1.0\r\nHost: a.test\r\n${lines}\r\n`;
+    const response = await exchangeRaw(httpPort, `PROXY TCP4 ${peer} 192.0.2.1 1 80\r\n${head}`);
+    return JSON.parse(response.slice(response.indexOf("{"), response.lastIndexOf("}") + 1));
+  };
+  const edge = "173.245.48.1";
+  t.strictSame(await seen(edge, `192.0.2.66, ${client}`), {
+    url: "/",
+    bytes: 0,
+    connection: "close",
+    host: "a.test",
+    "x-forwarded-for": client,
+    "x-forwarded-proto": "https",
+    "x-forwarded-host": "a.test",
+  });
+  const worker = "2a06:98c0:3600::103";
+  t.has(await seen(edge, `192.0.2.66, ${worker}`), { "x-forwarded-for": worker }, "a Worker");
+  t.has(await seen("198.51.100.1", client), { "x-forwarded-for": "198.51.100.1" }, "not its range");
+});
+
 t.test("the client is the last untrusted hop", async (t) => {
   const peer = { address: "10.0.0.1", isTls: false, host: "a.test" };
   const resolve = (...lines: string[]) =>

@@ -13,6 +13,7 @@ import {
   desiredCertificates,
   isCustom,
 } from "../../../model/state/certificates/desired-certificates.ts";
+import { withRenewalRequest } from "../../../model/state/certificates/schedule.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import {
   type ActorOrigin,
@@ -101,8 +102,7 @@ function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): 
     throw new ApiError("invalid", `Cannot renew ${host}: it uses a custom certificate. ${remedy}`);
   }
   const { version: seen, record } = getStoredHost(state, host);
-  const { problem, ...rest } = record;
-  const { kind, source, cause, retryAtMs = 0 } = problem ?? {};
+  const { kind, source, cause, retryAtMs = 0 } = record.problem ?? {};
   if (kind === "limit" && source === desired.source && retryAtMs > nowMs) {
     throw new ApiError(
       "conflict",
@@ -111,6 +111,6 @@ function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): 
   }
   return {
     kind: "put_hosts",
-    changes: [{ host, seen, record: { ...rest, isRenewalAsked: true } }],
+    changes: [{ host, seen, record: withRenewalRequest(record) }],
   };
 }

@@ -3,17 +3,25 @@
 import { hash } from "node:crypto";
 import { lookup, Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
-import { isIP } from "node:net";
+import { BlockList, isIP } from "node:net";
 import { connect } from "node:tls";
 import { type Abortable, codeOf, messageOf, onAbort, raceAbort } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { ChallengeProbeResult } from "../challenge-types.ts";
 import type { Challenge } from "../types.ts";
+import { type ProbeTarget, probeHttp, probeTimeoutMs } from "./http-probe.ts";
 
-const probeTimeoutMs = 3_000;
 const maxAddresses = 32;
+
+/** No issuer validates at these. The link-local ones include the metadata services of clouds. */
+const neverProbed = new BlockList();
+neverProbed.addSubnet("0.0.0.0", 8);
+neverProbed.addSubnet("169.254.0.0", 16);
+neverProbed.addSubnet("224.0.0.0", 3);
+neverProbed.addAddress("::", "ipv6");
+neverProbed.addSubnet("fe80::", 10, "ipv6");
+neverProbed.addSubnet("ff00::", 8, "ipv6");
 
 type TestChallenge = Omit<Challenge, "type">;
 type Endpoint = { readonly host: string; readonly port: number; readonly signal: AbortSignal };
@@ -47,55 +55,44 @@ function ignoreNotFound(error: unknown): readonly string[] {
   });
 }
 
+/** Whoever deploys a route chooses its host name, and so the addresses in its DNS records. */
+export function mayProbe(address: string): boolean {
+  return !neverProbed.check(address, isIP(address) === 6 ? "ipv6" : "ipv4");
+}
+
 /** Sends one address the validation requests that an issuer would send. */
 export async function probeChallenge(
-  target: { readonly address: string; readonly httpPort: number; readonly httpsPort: number },
+  target: ProbeTarget,
   challenge: TestChallenge,
   options: Abortable,
 ): Promise<ChallengeProbeResult> {
-  const { address: host } = target;
+  const { address } = target;
+  if (!mayProbe(address)) return { address, http: "other", tls: "other" };
   const signal = timeoutSignal(probeTimeoutMs, options.signal);
-  const [http, tls] = await Promise.all([
-    classifyResponder(probeHttp({ host, port: target.httpPort, signal }, challenge)),
-    classifyResponder(probeTls({ host, port: target.httpsPort, signal }, challenge)),
+  const [httpResult, tls] = await Promise.all([
+    probeHttp(target, challenge, options).catch((error) => ({ http: classifyFailure(error) })),
+    probeTls({ host: address, port: target.httpsPort, signal }, challenge).catch(classifyFailure),
   ]);
   options.signal.throwIfAborted();
-  return { address: host, http, tls };
+  return { address, ...httpResult, tls };
 }
 
-function classifyResponder(probe: Promise<boolean>): Promise<ChallengeProbeResult["http"]> {
-  return probe.then(
-    (matches) => (matches ? "ours" : "other"),
-    (error: unknown) => (/^(?:ERR_SSL|HPE)_/.test(String(codeOf(error))) ? "other" : "closed"),
-  );
-}
-
-async function probeHttp(
-  endpoint: Endpoint,
-  { host, token, answer }: TestChallenge,
-): Promise<boolean> {
-  const path = `/.well-known/acme-challenge/${token}`;
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get({ ...endpoint, path, headers: { host }, agent: false }, resolve).on("error", reject);
-  });
-  let body = "";
-  for await (const chunk of response) {
-    body += chunk;
-    if (body.length > answer.length) break;
-  }
-  return body.trimEnd() === answer;
+/** A protocol error shows that some other server listens on the port. */
+function classifyFailure(error: unknown): "other" | "closed" {
+  return /^(?:ERR_SSL|HPE)_/.test(String(codeOf(error))) ? "other" : "closed";
 }
 
 async function probeTls(
   { signal, ...endpoint }: Endpoint,
   { host, answer }: TestChallenge,
-): Promise<boolean> {
+): Promise<"ours" | "other"> {
   // A challenge certificate is self-signed, and no data is sent over this connection.
   const tlsOptions = { servername: host, ALPNProtocols: ["acme-tls/1"], rejectUnauthorized: false };
   const socket = connect({ ...endpoint, ...tlsOptions });
   try {
     await once(socket, "secureConnect", { signal });
-    return socket.getPeerX509Certificate()?.raw.includes(hash("sha256", answer, "buffer")) ?? false;
+    const digest = hash("sha256", answer, "buffer");
+    return socket.getPeerX509Certificate()?.raw.includes(digest) ? "ours" : "other";
   } finally {
     socket.destroy();
   }

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { isIP } from "node:net";
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { Cell } from "../../../lib/index.ts";
+import { type Abortable, Cell } from "../../../lib/index.ts";
 import { isLoopback } from "../../../model/spec/index.ts";
 import { isRehearsal } from "../../../model/state/backups/rehearsal.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
@@ -12,7 +12,9 @@ import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyService } from "../../secrets/io/key-service.ts";
 import {
+  findDeadAddresses,
   type IssuingDeps,
+  isInZones,
   selectChallengeTypes,
   startIssuing,
   withoutDnsChallenge,
@@ -109,8 +111,8 @@ function lazyConnector(settings: NodeContext["settings"]): IssuingDeps["connect"
 function createChallengeSolver(
   { settings, state, logger }: Pick<NodeContext, "settings" | "state" | "logger">,
   publisher: ChallengePublisher,
-): Pick<IssuingDeps, "findChallengeTypes" | "present"> {
-  const { dnsHook, issuerResolver, httpPort, httpsPort = 443 } = settings;
+): Pick<IssuingDeps, "planValidation" | "present"> {
+  const { dnsHook, dnsHookZones = [], issuerResolver, httpPort, httpsPort = 443 } = settings;
   /**
    * Issuers connect to ports 80 and 443, however these are forwarded, unless they run on this host.
    */
@@ -118,20 +120,35 @@ function createChallengeSolver(
     isLoopback(address)
       ? { address, httpPort, httpsPort }
       : { address, httpPort: 80, httpsPort: 443 };
+
+  async function probeHost(host: string, options: Abortable) {
+    const name = host.replace("*", "skein-check");
+    const lookUp = (each: string) => resolveHostAddresses(each, issuerResolver, options);
+    const addresses = await lookUp(name);
+    if (addresses.length === 0) return [];
+    const testChallenge = { host: name, token: randomUUID(), answer: randomUUID() };
+    await using _presented = await publisher.present(testChallenge, options);
+    // A foreign zone may redirect its unused names to a site here. That earns no wildcard.
+    const resolve = host.startsWith("*.") ? undefined : lookUp;
+    return await Promise.all(
+      addresses.map((address) =>
+        probeChallenge({ ...probeTarget(address), resolve }, testChallenge, options),
+      ),
+    );
+  }
+
   return {
-    findChallengeTypes: async (host, options) => {
-      const name = host.replace("*", "skein-check");
-      const addresses = await resolveHostAddresses(name, issuerResolver, options);
-      const testChallenge = { host: name, token: randomUUID(), answer: randomUUID() };
-      await using _presented =
-        addresses.length > 0 ? await publisher.present(testChallenge, options) : undefined;
-      const probes = addresses.map((address) =>
-        probeChallenge(probeTarget(address), testChallenge, options),
-      );
-      const types = selectChallengeTypes(host, await Promise.all(probes), dnsHook !== undefined);
+    planValidation: async (host, options) => {
+      const isPaused = isRehearsal(state.get());
+      // An admin has vouched for these names. All others must prove that they lead here.
+      if (isInZones(host, dnsHookZones) && !isPaused)
+        return { types: ["dns-01"], deadAddresses: [] };
+      const probes = await probeHost(host, options);
+      const types = selectChallengeTypes(host, probes, dnsHook !== undefined);
+      const deadAddresses = findDeadAddresses(probes);
       // For an address, DNS-01 does not exist, and the proxy does not serve TLS-ALPN-01 (RFC 8738).
-      if (isIP(host)) return ["http-01"];
-      return isRehearsal(state.get()) ? withoutDnsChallenge(types) : types;
+      if (isIP(host)) return { types: ["http-01"], deadAddresses };
+      return { types: isPaused ? withoutDnsChallenge(types) : types, deadAddresses };
     },
     present: async (challenge, { signal }) => {
       if (challenge.type !== "dns-01") return await publisher.present(challenge, { signal });

@@ -11,6 +11,8 @@ export class CertificateError extends CodedError<HostProblem["kind"]> {
   readonly remedy: string;
   /** The retry delay that the issuer asked for. */
   readonly waitMs: number | undefined;
+  /** The addresses of the host name that did not respond, and may have caused a refusal. */
+  readonly deadAddresses: readonly string[];
 
   constructor(
     code: HostProblem["kind"],
@@ -18,11 +20,13 @@ export class CertificateError extends CodedError<HostProblem["kind"]> {
       readonly cause: string;
       readonly remedy: string;
       readonly waitMs?: number | undefined;
+      readonly deadAddresses?: readonly string[];
     },
   ) {
     const line = details.cause.slice(0, maxCauseLength).replaceAll(/\s+/g, " ").trim();
     super(code, line.replace(/\.?$/, "."));
     this.remedy = details.remedy;
     this.waitMs = details.waitMs;
+    this.deadAddresses = details.deadAddresses ?? [];
   }
 }

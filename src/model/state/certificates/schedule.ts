@@ -1,7 +1,7 @@
 // Decides when to order, renew and retry certificates, within the issuer's rate limits.
 
 import { backoffMs } from "../../../lib/index.ts";
-import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
+import type { ClusterState, HostCertificate, HostProblem, HostRecord } from "../index.ts";
 import type { DesiredCertificate } from "./desired-certificates.ts";
 import { CertificateError } from "./errors.ts";
 
@@ -13,6 +13,12 @@ export const dayMs = 24 * hourMs;
 const maxOrders = 280;
 const orderWindowMs = 3 * hourMs;
 const maxWaitMs = 7 * dayMs;
+/** An order whose validation stays pending this long counts as refused. */
+export const validationDeadlineMs = 10 * minuteMs;
+/** Any other unfinished order is replaced after this time. Some issuers would keep it for months. */
+const orderDeadlineMs = 3 * hourMs;
+/** Keeps an address that comes and goes within Let's Encrypt's five failed validations an hour. */
+const minEarlyRetryMs = 15 * minuteMs;
 
 /**
  * Renewal starts when the issuer suggests, or else with a third of the lifetime left. At least a
@@ -36,14 +42,29 @@ export function dueAtMs(
   nowMs: number,
 ): number {
   const { certificate, problem, order, isRenewalAsked } = record;
-  const retryAtMs = problem?.source === source ? (problem.retryAtMs ?? 0) : 0;
-  // No backoff is that long, so it was set by a clock that was ahead.
-  const notBeforeMs = retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
+  let notBeforeMs = problem?.source === source ? backoffEndMs(problem, nowMs) : 0;
+  // From then on, the leader checks whether the dead addresses have recovered.
+  if (problem?.deadAddresses !== undefined)
+    notBeforeMs = Math.min(notBeforeMs, lastOrderAtMs(record) + minEarlyRetryMs);
   if (certificate?.source !== source || order?.source === source) return notBeforeMs;
   if (secrets.length > 0 || valueSet) return Number.POSITIVE_INFINITY;
   // It was signed by a clock that was ahead, and is not valid yet.
   const isEarly = source === "local" && certificate.sinceMs > nowMs + dayMs;
   return Math.max(notBeforeMs, isRenewalAsked || isEarly ? 0 : renewalAtMs(certificate, record));
+}
+
+export function backoffEndMs({ retryAtMs = 0 }: HostProblem, nowMs: number): number {
+  // No backoff is that long, so it was set by a clock that was ahead.
+  return retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
+}
+
+/** The age of the record's order. The clock of the leader that placed it may have been ahead. */
+export function orderAgeMs(record: HostRecord, nowMs: number): number {
+  return Math.abs(nowMs - lastOrderAtMs(record));
+}
+
+function lastOrderAtMs({ orderedAtMs = [] }: HostRecord): number {
+  return orderedAtMs.at(-1) ?? 0;
 }
 
 /**
@@ -77,11 +98,19 @@ export function checkOrderRateLimit({ https }: ClusterState, nowMs: number): voi
 export function recordCertificateFailure(
   record: HostRecord,
   error: CertificateError,
-  { source, nowMs }: { readonly source: string; readonly nowMs: number },
+  options: {
+    readonly source: string;
+    readonly nowMs: number;
+    readonly storesDeadAddresses?: boolean;
+  },
 ): HostRecord {
-  const { code: kind, message: cause, remedy, waitMs } = error;
+  const { source, nowMs, storesDeadAddresses = false } = options;
+  const { code: kind, message: cause, remedy, waitMs, deadAddresses } = error;
+  const { order: _order, ...withoutOrder } = record;
+  const isOrderOver = kind === "refused" || orderAgeMs(record, nowMs) >= orderDeadlineMs;
+  const kept = isOrderOver ? withoutOrder : record;
   const problem = { source, kind, cause, remedy };
-  if (kind === "setup") return { ...record, problem };
+  if (kind === "setup") return { ...kept, problem };
   const { failures = { away: 0, refused: 0 } } = record;
   const delayMs = {
     away: backoffMs(failures.away, { initialMs: 5_000, maxMs: 30 * minuteMs }),
@@ -90,12 +119,31 @@ export function recordCertificateFailure(
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];
   const retryAtMs = nowMs + Math.max(delayMs, Math.min(waitMs ?? 0, maxWaitMs));
-  const { order: _order, ...withoutOrder } = record;
+  const hasDeadAddresses = storesDeadAddresses && deadAddresses.length > 0;
   return {
-    ...(kind === "refused" ? withoutOrder : record),
-    problem: { ...problem, retryAtMs },
+    ...kept,
+    problem: {
+      ...problem,
+      retryAtMs,
+      ...(hasDeadAddresses && { deadAddresses: [...deadAddresses] }),
+    },
     ...(kind !== "limit" && { failures: { ...failures, [kind]: failures[kind] + 1 } }),
   };
+}
+
+/**
+ * Returns the record after `certificate renew`: without its backoff and its unfinished order. An
+ * order that the issuer has left open counts as refused, so the next tries another challenge type.
+ */
+export function withRenewalRequest(record: HostRecord): HostRecord {
+  const { problem: _problem, order, ...rest } = record;
+  if (order?.url === undefined) {
+    // The request for this order may be in flight. The leader finds it, or places a new one.
+    return { ...rest, ...(order && { order }), isRenewalAsked: true };
+  }
+  const { failures = { away: 0, refused: 0 } } = record;
+  const refused = failures.refused + 1;
+  return { ...rest, failures: { ...failures, refused }, isRenewalAsked: true };
 }
 
 export function withCertificate(

@@ -178,7 +178,7 @@ export class Frontends {
     const context = this.#context;
     const isMisdirected = (host: string) =>
       isShared && !this.terminatesTls(normalizeHostName(host));
-    return this.#tls.accept(socket, { ...hello, serverName }, (secure) =>
+    return this.#tls.accept(socket, { ...hello, serverName }, { isShared }, (secure) =>
       secure.alpnProtocol === "h2"
         ? new Http2Connection(secure, { origin, route, context, isMisdirected })
         : serveHttp(secure, route, context, { origin }),

@@ -48,10 +48,23 @@ export class TlsTerminator {
     );
   }
 
-  /** Returns undefined if there is no certificate for the server name. */
-  accept(socket: Socket, hello: ClientHello, serve: ServeSecure): ServedConnection | undefined {
+  /**
+   * Returns undefined if there is no certificate for the server name.
+   *
+   * While a name's first certificate is being validated, the self-signed certificate of the
+   * challenge stands in. A CDN that redirects to HTTPS could not fetch the HTTP-01 challenge
+   * otherwise. On a port that `isShared`, the name stays with the service that publishes the port.
+   */
+  accept(
+    socket: Socket,
+    hello: ClientHello,
+    { isShared }: { readonly isShared: boolean },
+    serve: ServeSecure,
+  ): ServedConnection | undefined {
     if (hello.serverName === undefined || hello.protocol === acmeProtocol) return undefined;
-    const secureContext = this.#context.keys.certificateFor(hello.serverName);
+    const { keys } = this.#context;
+    let secureContext = keys.certificateFor(hello.serverName);
+    if (!isShared) secureContext ??= keys.findAlpnChallenge(hello.serverName);
     return (
       secureContext &&
       this.#startHandshake(socket, { secureContext, protocols: webProtocols, serve })

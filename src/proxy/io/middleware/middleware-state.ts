@@ -2,6 +2,7 @@
 // proxies.
 
 import type { Buckets } from "../../../lib/buckets.ts";
+import { cloudflareKeyword, cloudflareRanges } from "../../../model/spec/network/cloudflare.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
 import { ConcurrencyLimit } from "../concurrency-limit.ts";
@@ -15,6 +16,7 @@ export class MiddlewareState implements Disposable {
   readonly compressors = new ConcurrencyLimit(compressorsMax);
   readonly #workerRole: Pick<MiddlewareState, "buckets"> | undefined;
   #trusted: AddressRanges | undefined;
+  #cdn: AddressRanges | undefined;
   #headerPorts: readonly number[] = [];
 
   constructor(workerRole?: Pick<MiddlewareState, "buckets">) {
@@ -28,12 +30,19 @@ export class MiddlewareState implements Disposable {
 
   configure({ trustedProxies = [], proxyProtocolPorts = [] }: ProxyConfiguration): void {
     this.#trusted = trustedProxies.length === 0 ? undefined : new AddressRanges(trustedProxies);
+    const trustsCloudflare = trustedProxies.includes(cloudflareKeyword);
+    this.#cdn = trustsCloudflare ? new AddressRanges(cloudflareRanges) : undefined;
     this.#headerPorts = proxyProtocolPorts;
   }
 
   /** Whether the address is a trusted proxy for all routes. */
   trusts(address: string): boolean {
-    return this.#trusted?.has(address) === true;
+    return this.#trusted?.has(address) === true || this.isCdn(address);
+  }
+
+  /** Whether the address belongs to a trusted CDN, which all of its customers share. */
+  isCdn(address: string): boolean {
+    return this.#cdn?.has(address) === true;
   }
 
   /** Whether trusted proxies send a PROXY header on this port. */

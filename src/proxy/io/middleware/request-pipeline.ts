@@ -65,9 +65,10 @@ export class RequestPipeline {
     this.#lines = sliceForwardedFields(head);
     const isTrusted = (address: string) =>
       context.middleware.trusts(address) || middleware.trustedProxies?.has(address) === true;
+    const isCdn = (address: string) => context.middleware.isCdn(address);
     const peer = { address: origin.address, isTls: origin.isTls, host: head.host };
     this.#client = isTrusted(peer.address)
-      ? resolveForwardedClient(peer, head.text.slice(head.fieldsStart), isTrusted)
+      ? resolveForwardedClient(peer, head.text.slice(head.fieldsStart), isTrusted, isCdn)
       : peer;
     const { address, isTls } = this.#client;
     this.origin = this.#client === peer ? origin : { ...origin, address, isTls, pins: undefined };

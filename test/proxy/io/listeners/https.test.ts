@@ -115,6 +115,16 @@ t.test("ACME challenge responses are served only for challenge requests", async 
   t.equal(await fetchChallenge("u"), "http 127.0.0.1", "unknown tokens go to the service");
 });
 
+t.test("a challenge's certificate stands in while its name has no other", async (t) => {
+  const { port, engine } = await startTlsHarness(t, hostRoutes);
+  const servername = "bare.test";
+  const challenge = { ...(await authority.issueFor(servername)), name: servername };
+  engine.setKeys({ ...keys, challenges: { http: [], alpn: [challenge] } });
+  t.ok(presents(await tlsHandshake(port, { servername }), challenge));
+  engine.setKeys(keys);
+  t.match(await get(port, { servername }), /UNRECOGNIZED_NAME/);
+});
+
 t.test("a service that publishes the HTTPS port gets all other names by passthrough", async (t) => {
   const { chainPem: cert, keyPem: key } = await authority.issueFor(
     "b.test",
