@@ -52,6 +52,8 @@ export type Paths = {
   readonly hookedPorts: string;
   /** The ports that this node leaves to SSH and the host's other programs. */
   readonly portHistory: string;
+  /** The addresses that this node has advertised and then lost. */
+  readonly formerAddresses: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** The configuration and pid files of keepalived. Deleted when it stops. */
@@ -128,6 +130,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     firewall: join(dataDirectory, "firewall.json"),
     hookedPorts: join(dataDirectory, "firewall-hook.json"),
     portHistory: join(dataDirectory, "host-ports.json"),
+    formerAddresses: join(dataDirectory, "former-addresses.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

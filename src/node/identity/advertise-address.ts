@@ -39,8 +39,9 @@ export function listListeningHosts({ listen }: Settings): readonly string[] {
 }
 
 /**
- * Returns the advertised `HOST:PORT`. The known address is kept while the host has it, since it is
- * proven to work. Otherwise the source address towards the other nodes is used.
+ * Returns the `HOST:PORT` that the settings, interfaces and routes suggest: the known address while
+ * the host has it, and otherwise the source address towards the other nodes. `AddressSelector`
+ * decides whether a member moves to it.
  */
 export async function chooseAdvertiseAddress(
   settings: Settings,

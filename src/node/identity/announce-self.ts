@@ -18,14 +18,20 @@ import {
   sameValue,
 } from "../../model/state/index.ts";
 import { findActiveAddress } from "../../model/state/network/address-holders.ts";
+import { createTlsIdentity } from "../../proxy/io/mesh/data-path.ts";
 import { chooseAddressRange } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { issueToken } from "../pki/issue-token.ts";
+import { probeDataPath } from "../report/doctor-checks.ts";
 import { defaultDataDirectory, type Settings } from "../settings.ts";
+import { tlsFiles } from "../start-proxy.ts";
 import { createAddressCache, readLinkFingerprint, readRouteFingerprint } from "./address-cache.ts";
+import { AddressSelector } from "./address-selector.ts";
 import { chooseAdvertiseAddress, listHostAddresses } from "./advertise-address.ts";
+import { serveAddressConfirmation } from "./confirm-address.ts";
 import { assertNoDuplicateAt } from "./duplicate-guard.ts";
+import { openFormerHosts } from "./former-hosts.ts";
 
 type CreateJoinToken = (
   request: { readonly role: "node"; readonly ttlMs: number; readonly uses: number },
@@ -48,6 +54,7 @@ type AnnounceOptions = Pick<
   readonly createToken: CreateJoinToken;
   /** Returns the host's current addresses. */
   readonly addresses: () => readonly string[];
+  readonly addressSelector: AddressSelector;
   /** @throws if another daemon with this node's identity responds at that address. */
   readonly assertNoDuplicateAt: (address: string) => Promise<void>;
   /** Closes dead connections and opens new ones. */
@@ -76,15 +83,26 @@ export function startAnnouncing(context: NodeContext): void {
     links: readLinkFingerprint,
     clock,
   });
+  // The public address moves between hosts, so it is not this node's.
+  const addresses = () => {
+    const publicAddress = findActiveAddress(context.state.get())?.spec.address;
+    return listAddresses().filter((address) => address !== publicAddress);
+  };
+  const confirmAddress = serveAddressConfirmation({
+    ...context,
+    signal,
+    reachesNode: async (id, address) => {
+      const tls = createTlsIdentity(tlsFiles(context.trust.credentials.get()));
+      return (await probeDataPath({ id, address }, tls)) === undefined;
+    },
+  });
+  const formerHosts = openFormerHosts(paths.formerAddresses, context.logger);
   announceSelf({
     ...context,
     signal,
     createToken: (request, options) => issueToken(context, request, options),
-    // The public address moves between hosts, so it is not this node's.
-    addresses: () => {
-      const publicAddress = findActiveAddress(context.state.get())?.spec.address;
-      return listAddresses().filter((address) => address !== publicAddress);
-    },
+    addresses,
+    addressSelector: new AddressSelector({ ...context, addresses, confirmAddress, formerHosts }),
     assertNoDuplicateAt: (address) =>
       assertNoDuplicateAt(address, { dataDirectory: paths.data, identity, signal }),
     reconnect: () => libp2p.reconnect(),
@@ -109,7 +127,7 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
     await submitWithRetry(options, async () => ({
       kind: "bootstrap",
       clusterId: membership.credentials.clusterId,
-      node: await buildNodeRecord(options, undefined),
+      node: buildNodeRecord(options, { before: undefined, address: await selectAddress(options) }),
       ...(maxVoters === undefined ? {} : { maxVoters }),
       rules: maxClusterVersion,
       ...(addressRange === undefined ? {} : { addressRange }),
@@ -135,11 +153,12 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
     await clock.sleep(pollMs, { slackMs: pollMs / 2, signal });
     const present = options.addresses();
     const committed = committedAddress();
-    if (sameValue(present, addresses) && committed === announced) continue;
+    const isUnchanged = sameValue(present, addresses) && committed === announced;
+    if (isUnchanged && !options.addressSelector.isRetryDue) continue;
     // Only this identity changes its address, so either a duplicate did, or the log has just
     // reached an earlier change. Skip the local address, where this daemon itself would respond.
     if (committed !== undefined && committed !== announced) {
-      const { address } = await buildNodeRecord(options, state.get().nodes.get(self));
+      const address = await detectAddress(options, committed);
       if (address !== committed) await options.assertNoDuplicateAt(committed);
     }
     if (!sameValue(present, addresses)) {
@@ -156,8 +175,10 @@ export async function announceSelf(options: AnnounceOptions): Promise<void> {
 async function announceChange(options: AnnounceOptions): Promise<void> {
   const { state, self, logger, clock } = options;
   await submitWithRetry(options, async () => {
+    const address = await selectAddress(options);
+    // Read the record afterwards: asking peers takes seconds, in which the node may be drained.
     const before = state.get().nodes.get(self);
-    const current = await buildNodeRecord(options, before);
+    const current = buildNodeRecord(options, { before, address });
     const effective = {
       ...before,
       ...current,
@@ -169,21 +190,35 @@ async function announceChange(options: AnnounceOptions): Promise<void> {
   });
 }
 
-async function buildNodeRecord(
-  { settings, membership, self, state, addresses, clock }: AnnounceOptions,
-  before: ClusterNode | undefined,
-): Promise<ClusterNode> {
-  const assignedLabels = before?.assignedLabels;
+async function detectAddress(
+  { settings, self, state, addresses }: AnnounceOptions,
+  known: string | undefined,
+): Promise<string> {
   const others = [...state.get().nodes.values()].filter(({ id }) => id !== self);
+  return await chooseAdvertiseAddress(settings, {
+    known,
+    others: others.map(({ address }) => address),
+    present: addresses(),
+    publicAddress: findActiveAddress(state.get())?.spec.address,
+  });
+}
+
+async function selectAddress(options: AnnounceOptions): Promise<string> {
+  const { state, self, membership, addressSelector } = options;
+  const committed = state.get().nodes.get(self)?.address;
+  if (committed === undefined) return await detectAddress(options, membership.address);
+  return await addressSelector.select(committed, await detectAddress(options, committed));
+}
+
+function buildNodeRecord(
+  { settings, self, clock }: AnnounceOptions,
+  { before, address }: { readonly before: ClusterNode | undefined; readonly address: string },
+): ClusterNode {
+  const assignedLabels = before?.assignedLabels;
   return {
     id: self,
     name: settings.name,
-    address: await chooseAdvertiseAddress(settings, {
-      known: before?.address ?? membership.address,
-      others: others.map(({ address }) => address),
-      present: addresses(),
-      publicAddress: findActiveAddress(state.get())?.spec.address,
-    }),
+    address,
     labels: settings.labels,
     ...(assignedLabels === undefined ? {} : { assignedLabels }),
     eligibility: before?.eligibility ?? "active",

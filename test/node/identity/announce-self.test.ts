@@ -1,22 +1,40 @@
+import { join } from "node:path";
 import t from "tap";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import { AddressSelector } from "../../../src/node/identity/address-selector.ts";
 import { announceSelf } from "../../../src/node/identity/announce-self.ts";
+import { openFormerHosts } from "../../../src/node/identity/former-hosts.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { createClusterCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode, clusterOf } from "../../builders.ts";
 
 const self = nodeId("n1");
+const directory = t.testdir();
+let started = 0;
 
 /** Starts announcing for the first of two existing members, and records its commands. */
-async function startAnnouncing(address: string) {
+async function startAnnouncing(
+  address: string,
+  {
+    addresses = [address.replace(/:.*/, "")],
+    formerFile = join(directory, `former-${started++}.json`),
+    flags = {},
+  } = {},
+) {
   const clock = new VirtualClock();
   const base = clusterOf("n1", "n2");
-  const nodes = new Map(base.nodes).set(self, clusterNode("n1", { address }));
+  const nodes = new Map(base.nodes)
+    .set(self, clusterNode("n1", { address }))
+    // A name has no route, so the choice does not depend on the routes of the test's host.
+    .set(nodeId("n2"), clusterNode("n2", { address: "n2.invalid:7946" }));
   const state = new Cell<ClusterState>({ ...base, nodes });
   const host = {
-    addresses: [address.replace(/:.*/, "")],
+    addresses,
+    /** The addresses at which peers cannot reach the node. */
+    closed: new Set<string>(),
+    confirmations: 0,
     hasQuorum: true,
     reconnects: 0,
     duplicateAt: "",
@@ -24,8 +42,20 @@ async function startAnnouncing(address: string) {
   const submitted: Command[] = [];
   const ending = new AbortController();
   const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: clock.now() });
+  const settings = readSettings({ name: "n1", dataDir: "/d", ...flags }, {});
   const done = announceSelf({
-    settings: readSettings({ name: "n1", dataDir: "/d" }, {}),
+    settings,
+    addressSelector: new AddressSelector({
+      settings,
+      formerHosts: openFormerHosts(formerFile, silentLogger),
+      addresses: () => host.addresses,
+      confirmAddress: async (candidate) => {
+        host.confirmations += 1;
+        return !host.closed.has(candidate);
+      },
+      clock,
+      logger: silentLogger,
+    }),
     membership: {
       kind: "resumed",
       isFounder: false,
@@ -71,7 +101,8 @@ async function startAnnouncing(address: string) {
     const moved = clusterNode("n1", { address: target });
     state.set({ ...state.get(), nodes: new Map(present).set(self, moved) });
   };
-  return { clock, host, submitted, done, end, addressIs, commitAddress };
+  const advertised = () => state.get().nodes.get(self)?.address;
+  return { clock, host, submitted, done, end, addressIs, commitAddress, advertised, formerFile };
 }
 
 t.test("an address change is announced immediately", async (t) => {
@@ -132,4 +163,67 @@ t.test("a committed address without a duplicate is corrected", async (t) => {
   commitAddress("10.0.0.7:7946");
   await clock.advance(2_000);
   await addressIs("10.0.0.1:7946");
+});
+
+const [vpnHost, publicHost] = ["100.64.0.2", "203.0.113.2"];
+const [vpnAddress, publicAddress] = [`${vpnHost}:7946`, `${publicHost}:7946`];
+
+t.test("an address is adopted only after a peer has reached it", async (t) => {
+  const { clock, host, submitted, end, advertised } = await startAnnouncing(vpnAddress);
+  t.teardown(end);
+  host.closed.add(publicAddress);
+  host.addresses = [publicHost];
+  await clock.advance(600_000);
+  t.strictSame(submitted, [], "the closed address is not proposed");
+  t.ok(host.confirmations < 30, `retries back off: ${host.confirmations} in ten minutes`);
+  host.closed.clear();
+  await clock.advance(35_000);
+  t.equal(advertised(), publicAddress, "it is adopted once the firewall allows it");
+});
+
+t.test("a node returns to its former address once peers reach it there", async (t) => {
+  const { clock, host, end, advertised } = await startAnnouncing(vpnAddress);
+  t.teardown(end);
+  host.addresses = [publicHost];
+  await clock.advance(2_000);
+  t.equal(advertised(), publicAddress);
+  host.closed.add(vpnAddress);
+  host.addresses = [publicHost, vpnHost];
+  await clock.advance(5_000);
+  t.equal(advertised(), publicAddress, "the VPN has its address, but no tunnel yet");
+  host.closed.clear();
+  await clock.advance(10_000);
+  t.equal(advertised(), vpnAddress);
+  const { confirmations } = host;
+  await clock.advance(600_000);
+  t.equal(host.confirmations, confirmations, "peers are not asked again");
+});
+
+t.test("a proposal that commits after the VPN has returned is undone", async (t) => {
+  const { clock, host, end, advertised, commitAddress } = await startAnnouncing(vpnAddress);
+  t.teardown(end);
+  host.hasQuorum = false;
+  host.addresses = [publicHost];
+  await clock.advance(2_000);
+  host.addresses = [publicHost, vpnHost];
+  host.hasQuorum = true;
+  await clock.advance(5_000);
+  commitAddress(publicAddress);
+  await clock.advance(2_000);
+  t.equal(advertised(), vpnAddress);
+});
+
+t.test("the former address survives a restart, until --advertise is set", async (t) => {
+  const first = await startAnnouncing(vpnAddress, { addresses: [publicHost] });
+  await first.end();
+  t.equal(first.advertised(), publicAddress, "it started before its VPN");
+  const restart = async (flags = {}) => {
+    const options = { addresses: [publicHost, vpnHost], formerFile: first.formerFile, flags };
+    const { end, advertised } = await startAnnouncing(publicAddress, options);
+    await end();
+    return advertised();
+  };
+  t.equal(await restart(), vpnAddress);
+  t.equal(await restart({ advertise: publicAddress }), publicAddress);
+  t.equal(await restart(), publicAddress, "it stays after the flag is removed");
 });
