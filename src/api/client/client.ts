@@ -18,6 +18,8 @@ import type {
 export interface ApiTransport {
   /** The daemon sees a client on its Unix socket, but the client's files are on another host. */
   readonly isTunnelled?: boolean;
+  /** Returns the host in use, as it was written in `--host` or the context. */
+  readonly currentHost?: () => string | undefined;
   send(request: {
     readonly method: string;
     /** Includes the query string. */

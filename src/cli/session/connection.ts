@@ -98,12 +98,15 @@ function createTransport(
   }));
   const [first, ...others] = endpoints;
   const isTunnelled = hosts.some((host) => parseSshUrl(host) !== undefined);
-  if (first !== undefined && others.length === 0) return { ...first.open(), isTunnelled };
+  if (first !== undefined && others.length === 0)
+    return { ...first.open(), isTunnelled, currentHost: () => first.name };
+  let loaded: HttpTransport | undefined;
   const failover = lazyTransport(async () => {
     const { failoverTransport } = await import("../../api/client/io/failover-transport.ts");
-    return failoverTransport(endpoints);
+    loaded = failoverTransport(endpoints);
+    return loaded;
   });
-  return { ...failover, isTunnelled };
+  return { ...failover, isTunnelled, currentHost: () => loaded?.currentHost?.() };
 }
 
 function createTransportFactory(

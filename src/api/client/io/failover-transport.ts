@@ -51,6 +51,7 @@ export function failoverTransport(
   }
 
   return {
+    currentHost: () => chosen?.host.name,
     openExecStream: async (options) => await (await choose(options)).openExecStream(options),
     send: async (request) => {
       if (request.method === "GET" && chosen !== undefined) {

@@ -117,7 +117,7 @@ function createBearerToken(
 }
 
 /** Connects to a node whose certificate is signed by the cluster's CA. */
-async function connectTls(
+export async function connectTls(
   target: Pick<ConnectionOptions, "host" | "port" | "servername" | "ca">,
   signal: AbortSignal,
 ): Promise<TLSSocket> {

@@ -6,9 +6,10 @@ import type { ApiEndpoints } from "../../../api/contract/cluster/tokens.ts";
 import { decodeToken } from "../../../transport/token.ts";
 import { formatTimeLeft } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { readToken, selectContext } from "../../session/connection.ts";
+import { parseHostAddress, readToken, selectContext } from "../../session/connection.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
+import { findUsedAddress, type UsedAddress } from "../../session/used-address.ts";
 import { parseTtl, resolveNamespaces } from "./token.ts";
 
 type Options = {
@@ -25,14 +26,16 @@ type Options = {
 
 const roles = ["viewer", "deploy", "admin"] as const;
 
-/** Prints a kubeconfig with one context for each node. */
+/** Prints a kubeconfig with a context for each node. The first has the address that the CLI used. */
 export async function printKubeconfig(session: Session, options: Options): Promise<void> {
   const { client, signal } = session;
   const endpoints = await client.call("apiEndpoints", { signal }).catch(rethrowAsOldDaemon);
+  const contexts = listContexts(endpoints, await findUsedAddress(session, endpoints));
   const { token, role, namespaces, expiresAt } =
     (await findOwnToken(session, options)) ?? (await createToken(session, options));
   const credential = decodeToken(token);
-  const config = buildKubeconfig(endpoints, credential, session.namespace ?? namespaces?.[0]);
+  const namespace = session.namespace ?? namespaces?.[0];
+  const config = buildKubeconfig({ ...endpoints, nodes: contexts }, credential, namespace);
   show(session, config, () => stringify(config, { lineWidth: 0, version: "1.1" }));
   const scope = namespaces?.join(", ") ?? "all namespaces";
   session.note(
@@ -59,6 +62,21 @@ async function createToken(session: Session, options: Options) {
   const namespaces = resolveNamespaces(session, role, options);
   const body = { role, name, ttlMs: parseTtl(ttl), ...(namespaces && { namespaces }) };
   return await session.client.call("createToken", { body, signal: session.signal });
+}
+
+/** The connected node keeps a second context for its advertised address, as in `n1@10.0.0.1`. */
+function listContexts(
+  { nodes }: ApiEndpoints,
+  address: UsedAddress | undefined,
+): ApiEndpoints["nodes"] {
+  const [connected, ...others] = nodes;
+  if (connected === undefined || address === undefined) return nodes;
+  const { host } = parseHostAddress(address.advertised);
+  return [
+    { ...connected, address: address.used },
+    { ...connected, name: `${connected.name}@${host}` },
+    ...others,
+  ];
 }
 
 /** Each context has a proof that only its node accepts, so no node can reuse one elsewhere. */

@@ -8,6 +8,12 @@ import { createDirectorySync, writeFileInPlaceSync } from "../../../lib/io/atomi
 import { decodeToken } from "../../../transport/token.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
+import {
+  findUsedAddress,
+  nodeRespondsAt,
+  readEndpoints,
+  type UsedAddress,
+} from "../../session/used-address.ts";
 import { parseTtl } from "../cluster/token.ts";
 
 /** Nodes to list for HTTP service discovery. Each of them returns all targets. */
@@ -24,6 +30,7 @@ export async function prometheus(
   const { client, signal } = session;
   const ttlMs = parseTtl(flags.ttl);
   const { caPem, serverName, addresses } = await client.call("scraping", { signal });
+  const job = await buildScrapeJob(session, serverName, addresses);
   const pathOf = (name: string) => resolve(session.workingDirectory, folder, name);
   const write = (name: string, text: string, mode = 0o644) => {
     try {
@@ -39,7 +46,7 @@ export async function prometheus(
   };
   // Write these first, so that a failure leaves no unused token.
   write(fileNames.ca, caPem);
-  write(fileNames.job, formatScrapeJob(serverName, addresses.slice(0, maxDiscoveryNodes)));
+  write(fileNames.job, job);
   const body = { role: "viewer", name: "prometheus", ttlMs } as const;
   const created = await client.call("createToken", { body, signal });
   const { tokenId, secret } = decodeToken(created.token);
@@ -56,6 +63,36 @@ and the job of ${fileNames.job} under its scrape_configs.
 The token ${tokenId} reads metrics and nothing else, until ${created.expiresAt.slice(0, 10)}.
 `,
   );
+}
+
+/** Discovery begins with the address that the CLI used, and goes on with the advertised ones. */
+async function buildScrapeJob(
+  session: Session,
+  serverName: string,
+  advertised: readonly string[],
+): Promise<string> {
+  const sources = advertised.slice(0, maxDiscoveryNodes);
+  const endpoints = await readEndpoints(session);
+  const address = await findUsedAddress(session, endpoints);
+  if (endpoints === undefined || address === undefined) return formatScrapeJob(serverName, sources);
+  const job = formatScrapeJob(serverName, [...new Set([address.used, ...sources])]);
+  if (await nodeRespondsAt(session, endpoints, address.advertised)) return job;
+  session.note(
+    `notice: this host does not reach ${address.advertised}, so the job scrapes that node at ${address.used}. Other nodes are scraped at the addresses that \`skein node ls\` shows.\n`,
+  );
+  return job + formatRelabelRule(address);
+}
+
+/** Discovery returns advertised addresses. This rule replaces that of the connected node. */
+function formatRelabelRule({ used, advertised }: UsedAddress): string {
+  const pattern = advertised.replaceAll(/[.[\]]/g, "\\$&");
+  return `  # Remove this rule if Prometheus reaches ${advertised} itself.
+  relabel_configs:
+    - source_labels: [__address__]
+      regex: ${JSON.stringify(pattern)}
+      target_label: __address__
+      replacement: ${JSON.stringify(used)}
+`;
 }
 
 /**

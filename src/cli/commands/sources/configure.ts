@@ -7,6 +7,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { parseEnvFlags } from "../../session/env-flags.ts";
 import type { Session } from "../../session/session.ts";
+import { findUsedAddress, readEndpoints } from "../../session/used-address.ts";
 import { followSync, type WaitFlags } from "./follow-sync.ts";
 import { nameOfSource } from "./inspect.ts";
 
@@ -108,12 +109,11 @@ function parseInterval(text: string): number {
   throw new CliError("usage", `--interval ${text} is out of range. Use 1s to 24h.`);
 }
 
-async function noteWebhookUrl(
-  { client, signal, note }: Session,
-  source: SourceView,
-): Promise<void> {
+async function noteWebhookUrl(session: Session, source: SourceView): Promise<void> {
+  const { note } = session;
   const path = `/v1/sources/${nameOfSource(source)}/webhook`;
   if (source.webhookHost) return note(`webhook URL: https://${source.webhookHost}${path}\n`);
-  const self = (await client.call("listNodes", { signal })).find(({ isSelf }) => isSelf);
-  note(`webhook URL, on any node: https://${self?.address}${path}\n`);
+  const endpoints = await readEndpoints(session);
+  const address = (await findUsedAddress(session, endpoints))?.used ?? endpoints?.nodes[0]?.address;
+  note(`webhook URL, on any node: https://${address}${path}\n`);
 }
