@@ -250,7 +250,11 @@ export interface ContainerRuntime extends AsyncDisposable {
   info(options: Abortable): Promise<RuntimeInfo>;
   /** Lists all of this node's containers, running or not. */
   list(options: Abortable): Promise<readonly Container[]>;
-  /** Pulls the image unless it is already present. */
+  /**
+   * Pulls the image unless it is already present. A download that receives no new bytes is
+   * cancelled, whatever the engine keeps reporting. A failure that counts against the registry's
+   * limit is a `RationedPullError`.
+   */
   ensureImage(image: string, options: PullOptions): Promise<void>;
   /** Whether the engine pulls from this registry without verified TLS. */
   isInsecureRegistry?(registry: string, options: Abortable): Promise<boolean>;

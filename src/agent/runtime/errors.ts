@@ -22,6 +22,16 @@ export type RuntimeErrorCode =
 
 export class RuntimeError extends CodedError<RuntimeErrorCode, FailureCode, FailureDetails> {}
 
+/**
+ * A failed pull that counts against a registry's limit: the registry served the manifest, or
+ * refused it because the limit is reached. Its code is `image_not_found`.
+ */
+export class RationedPullError extends RuntimeError {}
+
+export function isRationed(error: unknown): boolean {
+  return error instanceof RationedPullError;
+}
+
 export function stillRunningError(containerId: string): RuntimeError {
   return new RuntimeError(
     "still_running",

@@ -164,13 +164,21 @@ function describeMissingImage({
   remedy,
 }: FailureDetails): Pick<FailureDescription, "reason" | "remedy" | "actions"> {
   const reason = "image_unavailable";
+  const logIn = registry ? [commandAction("Log in", `skein registry login ${registry}`)] : [];
   switch (imageProblem) {
+    case "rate_limited":
+      return {
+        reason,
+        remedy:
+          "Log in to the registry to raise its rate limit. Otherwise the node tries again within 30 minutes.",
+        actions: logIn,
+      };
     case "denied":
       return {
         reason,
         remedy:
           "Correct the image name or, if the image is private, add credentials for its registry.",
-        actions: registry ? [commandAction("Log in", `skein registry login ${registry}`)] : [],
+        actions: logIn,
       };
     case "not_pushed":
       return {

@@ -37,7 +37,7 @@ export const failureSchema = z.object({
     otherPorts: ports,
     image: text,
     imageProblem: z
-      .enum(["denied", "unreachable", "timeout", "not_pushed"])
+      .enum(["denied", "unreachable", "timeout", "not_pushed", "rate_limited"])
       .optional()
       .catch(undefined),
     registry: text,

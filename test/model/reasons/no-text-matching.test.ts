@@ -13,6 +13,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
   "src/agent/runtime/io/docker/docker-failures.ts": [3, "Docker and the kernel"],
   "src/agent/runtime/io/docker/images/docker-images.ts": [1, "Docker"],
+  "src/agent/runtime/io/docker/images/docker-login.ts": [1, "registries"],
   "src/agent/runtime/io/docker/images/docker-pins.ts": [1, "registries"],
   "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
   "src/cli/compat/match-alias.ts": [1, "the command lines of kubectl"],

@@ -10,6 +10,7 @@ import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
 import { containersOf } from "../../../model/spec/pod.ts";
 import { isNeverPulled } from "../image-uses.ts";
+import { PullBackoff } from "../pull-backoff.ts";
 import { type ImageDeps, localNodeName } from "./image-deps.ts";
 import type { ImageHolder, ImagePeer } from "./image-peers.ts";
 import { SingleFlight } from "./single-flight.ts";
@@ -25,11 +26,18 @@ type FetchedImage = { readonly name: string; readonly bytes: number };
 export class ImageFetcher {
   readonly #deps: ImageDeps;
   readonly #work: SingleFlight<FetchedImage>;
+  readonly #backoff: PullBackoff;
   readonly #transfers = new Map<string, ImageTransfer>();
 
   constructor(deps: ImageDeps) {
     this.#deps = deps;
     this.#work = new SingleFlight(deps.signal);
+    this.#backoff = new PullBackoff(deps.state, deps.clock);
+  }
+
+  /** Lets the next pull of an image go ahead, however often it has failed. */
+  endBackoff(image: string): void {
+    this.#backoff.reset(image);
   }
 
   transfers(): ImageTransfer[] {
@@ -58,7 +66,7 @@ export class ImageFetcher {
     const isPullable = !isByContent && !isNeverPulled(state.get(), image);
     if (isPullable && (sources.length === 0 || (await this.#isInRegistry(image, options)))) {
       try {
-        return await this.#pull(image, options);
+        return await this.#backoff.attempt(image, () => this.#pull(image, options));
       } catch (error) {
         if (sources.length === 0 || codeOf(error) !== "image_not_found") throw error;
       }
@@ -82,6 +90,8 @@ export class ImageFetcher {
   }
 
   async #isInRegistry(image: string, options: Abortable): Promise<boolean> {
+    // A lookup costs a manifest too.
+    if (this.#backoff.isWaiting(image)) return false;
     const signal = timeoutSignal(registryTimeoutMs, options.signal);
     return await this.#deps.registries
       .pin(image, { isFresh: true, signal })

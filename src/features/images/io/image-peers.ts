@@ -49,6 +49,8 @@ const responseSchemas = {
   pack: imageManifestSchema,
   /** Fetches an image, and returns the number of bytes transferred. */
   take: z.number(),
+  /** Ends the backoff of an image whose pulls fail. Nodes before 0.5 refuse it. */
+  retry: z.null(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),
   unused: z.array(imageCopySchema),

@@ -1,4 +1,4 @@
-import { RuntimeError } from "../../../agent/runtime/errors.ts";
+import { isRationed, RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
@@ -54,11 +54,15 @@ export class RegistryAccess implements Registries {
       } catch (error) {
         if (signal.aborted || codeOf(error) === "engine_unreachable") throw error;
         failures.push(error);
+        const problem = error instanceof RuntimeError ? error.details?.imageProblem : undefined;
         // Other credentials would time out in the same way.
-        if (error instanceof RuntimeError && error.details?.imageProblem === "timeout") break;
+        if (problem === "timeout") break;
+        // They would also download the manifest again, only to fail at the same layer.
+        if (isRationed(error) && problem !== "rate_limited" && problem !== "denied") break;
       }
     }
-    const [first] = failures;
+    // The backoff must learn of a failure that counts against the limit.
+    const first = failures.find(isRationed) ?? failures[0];
     if (failures.length === 1 || codeOf(first) === "image_not_found") throw first;
     throw new CodedError("image_not_found", messageOf(first), { cause: first });
   }

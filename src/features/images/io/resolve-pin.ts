@@ -7,10 +7,13 @@ import {
   refreshAfterMs,
   toEngineTag,
 } from "../../../model/spec/index.ts";
-import { clusterVersionOf, contentImagesMinVersion } from "../../../model/state/index.ts";
+import { clusterVersionOf, contentImagesMinVersion, tasksOf } from "../../../model/state/index.ts";
+import { imageUses } from "../image-uses.ts";
 import type { PinOptions } from "../pin-images.ts";
 import type { ImageDeps } from "./image-deps.ts";
 import type { LocalImage } from "./local-images.ts";
+
+const retryRequestTimeoutMs = 5_000;
 
 /**
  * Resolves an image tag to an immutable reference: the registry's digest, else the content of this
@@ -21,6 +24,7 @@ export async function pinImage(
   image: string,
   options: PinOptions,
 ): Promise<string | undefined> {
+  if (options.policy === "always" && !options.isDryRun) retryPulls(deps, options.running ?? image);
   const fresh = await refreshPin(deps, image, options);
   if (fresh !== undefined) return fresh;
   const failures: string[] = [];
@@ -38,6 +42,23 @@ export async function pinImage(
     );
   }
   return pinned;
+}
+
+/**
+ * Asks the nodes that need an image to end its backoff. If the tag has not moved, the deploy changes
+ * nothing that they could notice. It does not wait for them: a node that misses this only retries later.
+ */
+function retryPulls({ state, peers, signal }: ImageDeps, image: string): void {
+  const services = imageUses(state.get()).get(image)?.services ?? [];
+  const tasks = services.flatMap((key) => tasksOf(state.get(), key));
+  const nodes = new Set(tasks.map(({ nodeId }) => nodeId));
+  peers
+    .fanOut(
+      peers.nodes().filter(({ id }) => nodes.has(id)),
+      (peer, options) => peers.request(peer, { kind: "retry", image }, options),
+      { signal, timeoutMs: retryRequestTimeoutMs },
+    )
+    .catch(() => undefined);
 }
 
 async function choosePin(

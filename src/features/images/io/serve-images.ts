@@ -14,9 +14,14 @@ export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {
     keep: async (image, options) => (await localImages.keep(image, options)) !== undefined,
     pack: (image, options) => localImages.pack(image, options),
     take: async (image, options) => {
+      fetcher.endBackoff(image);
       const { bytes } = await fetcher.ensure(image, options);
       if (parseImageFingerprint(image) !== undefined) await localImages.name(image, options);
       return bytes;
+    },
+    retry: async (image) => {
+      fetcher.endBackoff(image);
+      return null;
     },
     list: (_, options) => listLocalImageCopies(deps, options),
     transfers: async () => fetcher.transfers(),

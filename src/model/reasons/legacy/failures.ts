@@ -167,6 +167,7 @@ function parseMissingImage(_: Groups, message: string): Parsed {
 }
 
 const imageProblems = [
+  [/pulled: the rate limit of /, "rate_limited"],
   [/: skein registry login /, "denied"],
   [/: skein image push /, "not_pushed"],
   [/pulled: .*(?:in time|timeout|timed out)/i, "timeout"],

@@ -1,24 +1,23 @@
 // Pulls missing images and classifies pull errors.
 
 import { z } from "zod";
+import { deadline } from "../../../../../lib/async.ts";
 import { type Abortable, type Clock, messageOf, raceAbort } from "../../../../../lib/index.ts";
-import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../../../model/reasons/schemas.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
 import type { PullOptions } from "../../../container-runtime.ts";
-import { RuntimeError } from "../../../errors.ts";
+import { RationedPullError, RuntimeError } from "../../../errors.ts";
 import { pauseImage } from "../../../sandbox.ts";
 import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
-import { buildAuthConfig, isAuthError } from "./docker-login.ts";
+import { buildAuthConfig, isAuthError, isRateLimitError } from "./docker-login.ts";
 import { inspectImage } from "./incomplete-images.ts";
 import { findProgressError } from "./progress-line.ts";
-import { PullMeter, pullLineSchema } from "./pull-meter.ts";
+import { type PullLine, PullMeter, pullLineSchema } from "./pull-meter.ts";
+import { PullWatchdog, pullStallMs } from "./pull-watchdog.ts";
 
 const pullTimeoutMs = 15 * 60_000;
-/** A pull with no progress for this long is cancelled. */
-const pullStallMs = 90_000;
 
 const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
 
@@ -63,7 +62,9 @@ export class DockerImages {
       await raceAbort(this.#pauseImport, options.signal);
     }
     const volumes =
-      image === pauseImage ? [] : await ensureDockerImage(this.#engine, image, options);
+      image === pauseImage
+        ? []
+        : await ensureDockerImage(this.#engine, this.#clock, image, options);
     if (this.#cache.size >= maxCached) this.#cache.clear();
     this.#cache.set(image, { atMs: this.#clock.monotonic(), volumes });
     return volumes;
@@ -98,6 +99,7 @@ async function ensurePauseImage(engine: DockerEngine): Promise<void> {
 /** Prefers the local image, so that a registry outage does not prevent starts. */
 async function ensureDockerImage(
   engine: DockerEngine,
+  clock: Clock,
   image: string,
   { login, signal, onProgress }: PullOptions,
 ): Promise<readonly string[]> {
@@ -109,28 +111,38 @@ async function ensureDockerImage(
   if (present !== undefined) return present;
   if (isPinTag(image))
     throw imageNotFoundError(image, "it was removed, and no registry has it", undefined);
-  const timeout = timeoutSignal(pullTimeoutMs);
-  const stall = new AbortController();
-  const timer = setTimeout(() => stall.abort(), pullStallMs);
-  const combined = AbortSignal.any([signal, timeout, stall.signal]);
+  using limit = deadline(clock, { timeoutMs: pullTimeoutMs, signal });
+  const cancel = new AbortController();
+  const combined = AbortSignal.any([limit.signal, cancel.signal]);
+  const watchdog = new PullWatchdog(clock);
+  watchdog.untilStalled({ signal: combined }).then(
+    () => cancel.abort(),
+    () => undefined,
+  );
+  const meter = new PullMeter();
+  let hasManifest = false;
+  const onLine = (line: PullLine) => {
+    // Docker reports on a tag or a layer only once it has the manifest.
+    hasManifest ||= line.id !== undefined;
+    const progress = meter.read(line);
+    watchdog.read(line, { isDownloaded: progress.step === "unpacking" });
+    onProgress?.(progress);
+  };
   try {
-    return await pull(engine, image, {
-      login,
-      signal: combined,
-      onProgress: (progress) => {
-        timer.refresh();
-        onProgress?.(progress);
-      },
-    });
+    return await pull(engine, image, { login, signal: combined, onLine });
   } catch (error) {
     signal.throwIfAborted();
-    if (stall.signal.aborted || timeout.aborted) {
-      throw imageNotFoundError(image, "the registry did not respond in time", error, "timeout");
+    if (combined.aborted) {
+      const reason = "the registry did not respond in time";
+      throw imageNotFoundError(image, reason, error, { imageProblem: "timeout", hasManifest });
     }
     if (error instanceof RuntimeError && error.code === "engine_unreachable") throw error;
-    throw imageNotFoundError(image, extractEngineMessage(error), error);
+    const reason = extractEngineMessage(error);
+    // Podman may fail on a layer before it has reported any.
+    hasManifest ||= /\b(?:blobs?|layers?) |\/blobs\//i.test(reason);
+    throw imageNotFoundError(image, reason, error, { hasManifest });
   } finally {
-    clearTimeout(timer);
+    cancel.abort();
   }
 }
 
@@ -152,19 +164,18 @@ async function inspectVolumes(
 async function pull(
   engine: DockerEngine,
   image: string,
-  { login, signal, onProgress }: PullOptions,
+  { login, signal, onLine }: PullOptions & { readonly onLine: (line: PullLine) => void },
 ): Promise<readonly string[]> {
   const stream = await engine.stream(
     `The image ${image} cannot be pulled`,
     (abortSignal) => engine.docker.pull(image, { ...buildAuthConfig(image, login), abortSignal }),
     { signal, timeoutMs: pullStallMs },
   );
-  const meter = new PullMeter();
   for await (const text of readLines(stream)) {
     const line = parsePullLine(text);
     const failure = findProgressError(line);
     if (failure !== undefined) throw new Error(failure);
-    onProgress?.(meter.read(line));
+    onLine(line);
   }
   signal.throwIfAborted();
   const volumes = await inspectVolumes(engine, image, { signal });
@@ -173,7 +184,7 @@ async function pull(
   return volumes;
 }
 
-function parsePullLine(text: string): z.infer<typeof pullLineSchema> {
+function parsePullLine(text: string): PullLine {
   try {
     return pullLineSchema.parse(JSON.parse(text));
   } catch (error) {
@@ -183,30 +194,48 @@ function parsePullLine(text: string): z.infer<typeof pullLineSchema> {
 
 /** Classifies the engine's error message for a failed pull. */
 function classifyPull(engineText: string): FailureDetails["imageProblem"] {
+  if (isRateLimitError(engineText)) return "rate_limited";
   if (isAuthError(engineText)) return "denied";
   if (/timeout|timed out/i.test(engineText)) return "timeout";
   return engineText.includes("dial tcp") ? "unreachable" : undefined;
 }
 
+type PullFailure = {
+  readonly imageProblem?: FailureDetails["imageProblem"];
+  /** Whether the registry had served the manifest before the pull failed. */
+  readonly hasManifest?: boolean;
+};
+
 export function imageNotFoundError(
   image: string,
   reason: string,
   cause: unknown,
-  imageProblem = classifyPull(reason),
+  { imageProblem = classifyPull(reason), hasManifest = false }: PullFailure = {},
 ): RuntimeError {
-  const details = {
+  const registry = registryOf(image);
+  const isLimited = imageProblem === "rate_limited";
+  const problem = isLimited ? `the rate limit of ${registry} is reached (${reason})` : reason;
+  const details: FailureDetails = {
     image: withoutPin(image),
-    summary: `The image ${withoutPin(image)} cannot be pulled: ${reason}`,
+    summary: `The image ${withoutPin(image)} cannot be pulled: ${problem}`,
     ...(imageProblem && { imageProblem }),
-    ...(imageProblem === "denied" && { registry: registryOf(image) }),
+    ...((isLimited || imageProblem === "denied") && { registry }),
   };
-  const remedy =
-    imageProblem === "denied"
-      ? ` If it is private, give the cluster credentials for its registry: skein registry login ${registryOf(image)}`
-      : "";
-  return new RuntimeError(
+  const login = `skein registry login ${registry}`;
+  let advice = "";
+  if (isLimited) {
+    advice = ` To raise the limit, give the cluster credentials: ${login}`;
+  } else if (imageProblem === "denied") {
+    advice = ` If it is private, give the cluster credentials for its registry: ${login}`;
+  }
+  const remedy = hasManifest && imageProblem === undefined ? layerRemedy : undefined;
+  const PullError = isLimited || hasManifest ? RationedPullError : RuntimeError;
+  return new PullError(
     "image_not_found",
-    `The image ${image} is not on this machine and cannot be pulled: ${reason}.${remedy}`,
-    { cause, reason: "image_unavailable", details },
+    `The image ${image} is not on this machine and cannot be pulled: ${problem}.${advice}`,
+    { cause, reason: "image_unavailable", details: { ...details, ...(remedy && { remedy }) } },
   );
 }
+
+const layerRemedy =
+  "check that the registry serves the image's layers, and that the node has disk space for them. The node tries again within 30 minutes, or when you restart the service";

@@ -24,6 +24,11 @@ export function isAuthError(reason: string): boolean {
   );
 }
 
+/** Matches by text, for the same reason. Such a message may mention authentication too. */
+export function isRateLimitError(reason: string): boolean {
+  return /too ?many ?requests|rate limit/i.test(reason);
+}
+
 /**
  * Verifies credentials through the engine, which has the certificates and proxy settings used for
  * pulls.

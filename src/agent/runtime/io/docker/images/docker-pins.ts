@@ -14,7 +14,7 @@ import type { PinImageOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import { engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
-import { buildAuthConfig, isAuthError } from "./docker-login.ts";
+import { buildAuthConfig, isAuthError, isRateLimitError } from "./docker-login.ts";
 
 /** Short, so that an unresponsive registry does not block a deployment. */
 const registryTimeoutMs = 5_000;
@@ -97,7 +97,7 @@ async function queryRegistry(
 /** Registries deny access to a repository that does not exist. */
 function isNotServed(error: unknown): boolean {
   const reason = extractEngineMessage(error);
-  if (/too ?many ?requests/i.test(reason)) return false;
+  if (isRateLimitError(reason)) return false;
   return isAuthError(reason) || /(?:manifest|name) unknown|not found/i.test(reason);
 }
 

@@ -10,6 +10,8 @@ export const pullLineSchema = progressLineSchema.extend({
     .nullish(),
 });
 
+export type PullLine = z.infer<typeof pullLineSchema>;
+
 type Layer = { readonly bytes: number; readonly size: number; readonly isDownloaded: boolean };
 
 /**
@@ -19,7 +21,7 @@ type Layer = { readonly bytes: number; readonly size: number; readonly isDownloa
 export class PullMeter {
   readonly #layers = new Map<string, Layer>();
 
-  read({ id = "", status, progressDetail }: z.infer<typeof pullLineSchema>): PullProgress {
+  read({ id = "", status, progressDetail }: PullLine): PullProgress {
     const { current = 0, total = 0 } = progressDetail ?? {};
     const before = this.#layers.get(id);
     switch (status) {

@@ -1,0 +1,140 @@
+import t, { type Test } from "tap";
+import { startAgent } from "../../../src/agent/index.ts";
+import type { ImageStore } from "../../../src/agent/runtime/image-store.ts";
+import { imageNotFoundError } from "../../../src/agent/runtime/io/docker/images/docker-images.ts";
+import { describeFailureForAlert } from "../../../src/features/alerts/describe-failure.ts";
+import { startImages } from "../../../src/features/images/io/start-images.ts";
+import { Cell, serviceKey } from "../../../src/lib/index.ts";
+import { type StoredValue, storedValueKey } from "../../../src/model/state/index.ts";
+import { startSchedulerLoop } from "../../../src/scheduler/scheduler-loop.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { virtualCluster } from "../../daemon/virtual-cluster.ts";
+import { reportEntry } from "../../model/state/reports.ts";
+
+const minuteMs = 60_000;
+const image = `a.test/web:1@sha256:${"1".repeat(64)}`;
+const failures = {
+  layer: () => imageNotFoundError(image, "unknown blob", undefined, { hasManifest: true }),
+  limit: () => imageNotFoundError(image, "toomanyrequests", undefined),
+  missing: () => imageNotFoundError(image, "manifest unknown", undefined),
+};
+
+/** One node with the real agent, scheduler and image fetcher, and three replicas whose pull fails. */
+async function deployFailing(t: Test, fault: keyof typeof failures) {
+  const cluster = virtualCluster(t, "a");
+  const { clock, state, observations, submit, signal } = cluster;
+  const context = await cluster.open("a");
+  const { self, runtime, logger, random, resources } = context;
+  const registry = { pulls: 0, isFailing: true };
+  let isPresent = false;
+  const found = { id: "1", fingerprint: "1", platform: "linux/amd64", size: 1, createdAtMs: 0 };
+  const find: ImageStore["find"] = async () =>
+    isPresent ? { ...found, layers: [], tags: [], digests: [] } : undefined;
+  Object.assign(runtime, { images: { find } });
+  const images = startImages(context, {
+    pin: async () => image,
+    pull: async () => {
+      registry.pulls += 1;
+      if (registry.isFailing) throw failures[fault]();
+      isPresent = true;
+    },
+  });
+  const passed = async () => ({ kind: "passed" as const });
+  const shared = { state, observations, clock, logger };
+  const agent = await startAgent({
+    ...shared,
+    self,
+    runtime,
+    clusterId: "c1",
+    ensureImage: images.ensure,
+    saveState: async () => undefined,
+    probes: { http: passed, tcp: passed },
+    isSettled: new Cell(true),
+    drained: () => true,
+    drainChanged: new Cell(0),
+  });
+  resources.use(agent);
+  const report = () => {
+    const own = { runtime: "docker", tasks: agent.statuses.get(), appliedIndex: state.get().index };
+    observations.set({
+      members: new Map([[self, { status: "alive", sinceMs: 0, incarnation: 0 }]]),
+      reports: new Map([reportEntry("a", own)]),
+    });
+  };
+  report();
+  resources.defer(agent.statuses.subscribe(report));
+  resources.use(await startSchedulerLoop({ ...shared, isLeader: new Cell(true), submit, random }));
+  const mode = { kind: "replicated", replicas: 3 } as const;
+  const specs = [serviceSpec({ mode, template: template({ image }) })];
+  await submit({ kind: "put_services", specs, nowMs: clock.now() });
+  const countRunning = () => agent.statuses.get().filter(({ phase }) => phase === "running").length;
+  return { clock, state, submit, signal, registry, images, countRunning };
+}
+
+t.test("a layer that cannot be fetched costs four pulls in an hour, and recovers", async (t) => {
+  const { clock, state, registry, countRunning } = await deployFailing(t, "layer");
+  const tasks = new Set<string>();
+  state.subscribe(() => {
+    for (const id of state.get().tasks.keys()) tasks.add(id);
+  });
+  await clock.advance(60 * minuteMs);
+  t.equal(registry.pulls, 4);
+  t.ok(tasks.size > 30, `the backoff has outlived ${tasks.size} tasks`);
+  registry.isFailing = false;
+  await clock.advance(5 * minuteMs);
+  t.equal(countRunning(), 3);
+  t.equal(registry.pulls, 5);
+});
+
+t.test("an image that is pushed late is pulled soon", async (t) => {
+  const { clock, registry, countRunning } = await deployFailing(t, "missing");
+  await clock.advance(3 * minuteMs);
+  registry.isFailing = false;
+  await clock.advance(2 * minuteMs);
+  t.equal(countRunning(), 3);
+});
+
+type Deployed = Awaited<ReturnType<typeof deployFailing>>;
+
+const userActions: Record<string, (deployed: Deployed) => Promise<unknown>> = {
+  "a new login": async ({ state }) => {
+    const login: StoredValue = {
+      kind: "login",
+      name: "a.test",
+      labels: {},
+      current: 1,
+      versions: [],
+    };
+    state.set({ ...state.get(), values: new Map([[storedValueKey(login), login]]) });
+  },
+  "`--pull always`": ({ images, signal }) => {
+    const options = { namespace: "shop", policy: "always", running: image, isDryRun: false };
+    return images.pin("a.test/web:1", { ...options, signal });
+  },
+  "a restart": ({ submit, clock }) =>
+    submit({ kind: "steer_service", action: "restart", service: serviceKey("shop", "web"), nowMs: clock.now() }),
+};
+
+for (const [name, act] of Object.entries(userActions)) {
+  t.test(`${name} does not wait out the backoff`, async (t) => {
+    const deployed = await deployFailing(t, "limit");
+    const { clock, registry } = deployed;
+    await clock.advance(8 * minuteMs);
+    registry.isFailing = false;
+    await clock.advance(minuteMs);
+    t.equal(registry.pulls, 3, "the node is waiting");
+    await act(deployed);
+    await clock.advance(2 * minuteMs);
+    t.equal(deployed.countRunning(), 3);
+  });
+}
+
+t.test("the alert for a rate limit offers a login", async (t) => {
+  const { message, details = {} } = failures.limit();
+  const alert = describeFailureForAlert(
+    { reason: "image_unavailable", message, details },
+    { audience: undefined, template: undefined, node: "a", isRepeated: true },
+  );
+  t.match(alert.predicate(1), "the rate limit of a.test is reached");
+  t.match(JSON.stringify(alert.actions), "skein registry login a.test");
+});
