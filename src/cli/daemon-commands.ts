@@ -5,6 +5,7 @@ import type { DaemonFlags } from "../node/settings.ts";
 import { addOptions, clientAction, localAction, withSession } from "./command-action.ts";
 import { stringList, yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
+import { requireLinux } from "./session/require-linux.ts";
 
 /** Adds `skein daemon`, `install`, `uninstall` and `node add`. Each is loaded only when it runs. */
 export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
@@ -91,6 +92,7 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
     .option("--log-level <LEVEL>", "debug, info, warn or error (default: info)")
     .exitOverride()
     .action(async (flags: DaemonFlags) => {
+      requireLinux();
       const { readSettings } = await import("../node/settings.ts");
       const { runDaemon } = await import("../daemon/run-daemon.ts");
       const settings = readSettings(flags, process.env);

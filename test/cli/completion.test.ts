@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import t from "tap";
 import { complete } from "../../src/cli/completion/complete.ts";
+import { completionScripts } from "../../src/cli/completion/scripts.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { notLong } from "../tier.ts";
@@ -67,13 +68,16 @@ const env = {
 };
 
 const shells = {
-  bash: ["bash --norc", "source <(skein completion bash)"],
+  // `SKEIN_BASH` names another bash, such as a build of macOS's 3.2.
+  bash: [`${process.env["SKEIN_BASH"] ?? "bash"} --norc`, 'eval "$(skein completion bash)"'],
+  "bash without compopt": ["bash --norc", 'enable -n compopt; eval "$(skein completion bash)"'],
   zsh: ["zsh -f", "autoload compinit; compinit -Du; source <(skein completion zsh)"],
   fish: ["fish --no-config", "skein completion fish | source"],
 };
 
 for (const [name, [start = "", setUp]] of Object.entries(shells)) {
-  const skip = notLong ?? (!existsSync(`/usr/bin/${name}`) && `needs Debian's ${name}`);
+  const [program] = name.split(" ");
+  const skip = notLong ?? (!existsSync(`/usr/bin/${program}`) && `needs Debian's ${program}`);
   t.test(`Tab completes in ${name}, on a terminal`, { skip }, async (t) => {
     const shell = spawn("script", ["-qc", start, "/dev/null"], { cwd: directory, env });
     t.teardown(() => shell.kill());
@@ -90,8 +94,9 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
     };
     shell.stdin.write(`${setUp}\n`);
     t.equal(await type("skein nod\tdr\t"), "skein node drain");
+    // Without compopt, no space follows a file name.
     t.equal(
-      await type("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
+      await type("skein up -f comp\t --pull=al\t--sca\tw\t3 deb\t"),
       "skein up -f compose.yaml --pull=always --scale web=3 debug",
     );
     t.equal(
@@ -101,6 +106,10 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
     );
   });
 }
+
+t.test("the bash script uses no negative index, which bash 3.2 lacks", async (t) => {
+  t.notMatch(completionScripts.bash, /\[-\d/);
+});
 
 t.test(
   "completion times out silently if the daemon never responds",

@@ -2,24 +2,30 @@
 // passes the words up to the cursor to `skein __complete`, which prints `:files` or lines of
 // `word<TAB>description`.
 
+// macOS has bash 3.2, which lacks negative indexes and `compopt`. The options are therefore fixed:
+// the function adds the space after a word itself, and bash offers files when it gets no reply.
 const bash = `_skein() {
-  local words word typed kept
+  local words last word typed kept
   # Not COMP_WORDS, which is broken at = and :. The dot keeps a last word that is empty.
   IFS=$' \\t' read -ra words <<<"\${COMP_LINE:0:COMP_POINT}."
   words=("\${words[@]//[\\"\\']/}")
-  typed=\${words[-1]%.}
-  words[-1]=$typed
+  last=$((\${#words[@]} - 1))
+  typed=\${words[last]%.}
+  words[last]=$typed
   kept=\${typed%"$2"}
   COMPREPLY=()
   while IFS=$'\\t' read -r word _; do
     case $word in
-      :files) compopt -o default; return ;;
-      *=) compopt -o nospace ;;
+      :files) compopt +o nospace 2>/dev/null; return 0 ;;
+      *=) ;;
+      *) word="$word " ;;
     esac
     COMPREPLY+=("\${word#"$kept"}")
   done < <("\${1/#\\~/$HOME}" __complete -- "\${words[@]:1}" 2>/dev/null </dev/null)
+  # Without a candidate, leave the word as it is instead of offering files.
+  [ \${#COMPREPLY[@]} != 0 ] || compopt +o default 2>/dev/null || COMPREPLY=("$2")
 }
-complete -F _skein skein
+complete -o default -o nospace -F _skein skein
 `;
 
 const zsh = `#compdef skein

@@ -16,7 +16,7 @@ export function addCompletionCommands(program: Command): void {
     .addHelpText(
       "after",
       `
-In ~/.bashrc                    source <(skein completion bash)
+In ~/.bashrc                    eval "$(skein completion bash)"
 In ~/.zshrc, after compinit     source <(skein completion zsh)
 In ~/.config/fish/config.fish   skein completion fish | source`,
     )

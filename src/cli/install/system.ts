@@ -8,6 +8,7 @@ import type { StatusView } from "../../api/contract/index.ts";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
+import { requireLinux } from "../session/require-linux.ts";
 import { installPaths } from "./paths.ts";
 
 /** systemd itself waits 90 s for a unit to stop. */
@@ -70,6 +71,7 @@ export async function fetchLocalStatus(
 }
 
 export function requireRootAndSystemd(): void {
+  requireLinux();
   // The same check as sd_booted(3).
   if (!existsSync("/run/systemd/system")) {
     throw new CliError(

@@ -36,11 +36,14 @@ export type ReleaseUpload = {
   readonly blobs: readonly LoadedBlob[];
 };
 
+/** Where a package will run, and the Node version that is pinned there. The default is Linux. */
+type UploadTarget = Pick<UpgradeStatus, "node" | "arch"> & { readonly platform?: NodeJS.Platform };
+
 export type LoadedPackage = {
   readonly version: SkeinVersion;
   readonly blob: LoadedBlob;
   /** Includes the pinned Node runtime if the node has a different one. */
-  readonly uploadFor: (target: Pick<UpgradeStatus, "node" | "arch">) => Promise<ReleaseUpload>;
+  readonly uploadFor: (target: UploadTarget) => Promise<ReleaseUpload>;
 };
 
 /** Reads a package without running any of it. The name includes its digest, so builds differ. */
@@ -73,11 +76,11 @@ export async function loadPackage(
   return {
     version: { name, rules: manifest.skein.rules },
     blob,
-    uploadFor: async ({ node: installed, arch }) => {
-      const pinned = pinnedNode(manifest, arch);
+    uploadFor: async ({ node: installed, arch, platform }) => {
+      const pinned = pinnedNode(manifest, arch, platform);
       const release = { name, package: { digest: blob.digest, size: blob.size } };
       if (pinned === installed || pinned === "") return { release, blobs: [blob] };
-      const node = await loadNode(`${nodePackage(arch)}@${pinned}`);
+      const node = await loadNode(`${nodePackage(arch, platform)}@${pinned}`);
       return {
         release: { ...release, node: { digest: node.digest, size: node.size } },
         blobs: [blob, node],

@@ -25,10 +25,11 @@ export async function upgradeLocalCli(
     (await queryPackageVersion(installed)) === newPackage.version.name
   )
     return;
-  const { arch } = process;
+  const { arch, platform } = process;
   const { release, blobs } = await newPackage.uploadFor({
     arch,
-    node: pinnedNode(readPackageManifest(root), arch),
+    platform,
+    node: pinnedNode(readPackageManifest(root), arch, platform),
   });
   await stageRelease(release, {
     directory,

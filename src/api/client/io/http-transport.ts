@@ -25,7 +25,9 @@ import { TransportError } from "./transport-error.ts";
 export type HttpTransport = ApiTransport & Required<Pick<ApiTransport, "openExecStream">>;
 
 const defaultRemedy =
-  'Is "skein daemon" running on this host? Use --host to select another node, or the socket in your own data directory.';
+  process.platform === "linux"
+    ? 'Is "skein daemon" running on this host? Use --host to select another node, or the socket in your own data directory.'
+    : "Nodes run on Linux. Select one with --host or --context, or set up servers: skein node add ssh://HOST";
 
 /** Connects to the local Unix socket. `remedy` is added to the error if no daemon responds. */
 export function socketTransport(socketPath: string, remedy = defaultRemedy): HttpTransport {

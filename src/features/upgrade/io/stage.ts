@@ -100,7 +100,8 @@ function isManagedEntry(directory: string, name: string): boolean {
 }
 
 async function addNode(root: string, tarball: Bytes | undefined): Promise<void> {
-  const node = join(root, "node_modules", nodePackage(process.arch), "bin", "node");
+  const name = nodePackage(process.arch, process.platform);
+  const node = join(root, "node_modules", name, "bin", "node");
   await mkdir(dirname(node), { recursive: true, mode: 0o755 });
   // A package may bundle it.
   await rm(node, { force: true });
