@@ -97,6 +97,7 @@ const mayImport = {
     "features/autoscale",
     "features/exec",
     "features/replication",
+    "features/secrets",
   ],
   "features/logs": ["features/events"],
   "features/services": [

@@ -8,8 +8,10 @@ import type { DaemonVariables } from "../install/variables.ts";
 import { createProgressReporter } from "../output/progress.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
+import { findAwaitedLock, formatAptScript } from "./apt.ts";
 import { type Host, lockScript } from "./inspect-host.ts";
 import { enginePackage } from "./requirements.ts";
+import type { RunOptions } from "./ssh-shell.ts";
 
 /** Not in /tmp, where many hosts do not let programs be executed. */
 const uploadPrefix = `${installPaths.copies}-upload`;
@@ -30,15 +32,14 @@ export async function installMissing({ note }: Session, host: Host): Promise<voi
   if (packages.length > 0) {
     note(`${host.name}: installing ${packages.join(", ")}\n`);
     // Docker only recommends AppArmor's tools, but starts no container without them.
-    const recommends = lacksEngine ? "" : "--no-install-recommends";
-    // An update fails if any source does. The installation then reports what it cannot get.
-    await change(
-      host,
-      `${lockScript}
-export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
-(detached apt-get update) || true
-detached apt-get install -y --no-remove -o DPkg::Lock::Timeout=300 ${recommends} ${packages.join(" ")}`,
-    );
+    const script = formatAptScript(packages, { withRecommends: lacksEngine });
+    let reportedLock: string | undefined;
+    const onOutput = (output: string) => {
+      const lock = findAwaitedLock(output);
+      if (lock !== reportedLock) note(`${host.name}: waiting for apt: ${lock}\n`);
+      reportedLock = lock;
+    };
+    await change(host, `${lockScript}\n${script}`, { onOutput });
   }
   const engine = lacksEngine ? "docker" : host.stoppedEngine;
   if (engine === undefined) return;
@@ -81,11 +82,11 @@ ${lockScript}
 ${exports.join("\n")}
 detached "$upload/bin/skein" install
 rm -rf ${uploadPrefix}.??????`;
-  await change(host, script, upload());
+  await change(host, script, { input: upload() });
 }
 
-async function change(host: Host, script: string, input: Iterable<Uint8Array> = []): Promise<void> {
-  await host.shell.run(`${detachedFunction}\n${script}`, { input }).catch((cause: unknown) => {
+async function change(host: Host, script: string, options: RunOptions = {}): Promise<void> {
+  await host.shell.run(`${detachedFunction}\n${script}`, options).catch((cause: unknown) => {
     throw new CliError("failed", `Cannot set up ${host.url}:\n${messageOf(cause)}`, { cause });
   });
 }

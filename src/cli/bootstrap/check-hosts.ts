@@ -1,6 +1,7 @@
 // Decides from their facts whether hosts can become nodes.
 
 import type { NodeView } from "../../api/contract/index.ts";
+import { dockerSnapProblem } from "../install/docker-snap.ts";
 import type { Findings } from "./findings.ts";
 import { type Host, isMember, needsInstall } from "./inspect-host.ts";
 import type { AddRequest } from "./request.ts";
@@ -50,6 +51,10 @@ export function checkHost(host: Host, request: AddRequest, findings: Findings): 
       url,
       `It was removed from its cluster. To add it as a new node, move ${host.dataDirectory} away, except for skein-pools.`,
     );
+  if (host.hasDockerSnap) {
+    if (isMember(host)) findings.warn(url, dockerSnapProblem);
+    else findings.refuse(url, dockerSnapProblem);
+  }
   if (!host.hasBtrfs) findings.warn(url, "The kernel lacks btrfs, which replicated volumes need.");
   checkPackages(host, request.flags.installMissing === true, findings);
   if (!isMember(host)) checkPorts(host, request, findings);

@@ -6,6 +6,7 @@ import { findNetworkHints, type HostNetworks, hintFiles } from "../../node/host-
 import { isEngineInterface } from "../../node/identity/advertise-address.ts";
 import { defaultNodeName, type Settings } from "../../node/settings.ts";
 import { parseKernelRoutes, parseRouteTables } from "../../proxy/discovery/host-routes.ts";
+import { dockerSnapTest } from "../install/docker-snap.ts";
 import { installPaths } from "../install/paths.ts";
 import { enginePackage, type Requirement, requirements } from "./requirements.ts";
 import type { SshShell } from "./ssh-shell.ts";
@@ -27,6 +28,8 @@ export type HostFacts = {
   readonly missing: readonly Requirement[];
   /** The unit of a container engine that is installed but does not respond. */
   readonly stoppedEngine: string | undefined;
+  /** The node would use Docker from a snap. */
+  readonly hasDockerSnap: boolean;
   readonly dataDirectory: string;
   readonly clusterId: string | undefined;
   /** A daemon has run here, so a cluster may have admitted it before it saved its credentials. */
@@ -78,7 +81,8 @@ cat /proc/net/tcp /proc/net/tcp6 | awk '$4 == "0A" { sub(/.*:/, "", $2); print "
 has apt-get && echo "has apt"
 { grep -qw btrfs /proc/filesystems || modprobe -qn btrfs; } && echo "has btrfs"
 ${requirements.map(({ debianPackage, test }) => `${test} || echo "missing ${debianPackage}"`).join("\n")}
-if has dockerd; then
+if ${dockerSnapTest}; then echo "has snap"
+elif has dockerd; then
   systemctl -q is-active docker.service docker.socket ||
     timeout 20 docker version >/dev/null || echo "stopped docker"
 elif has podman; then
@@ -126,6 +130,7 @@ export async function inspectHost(shell: Host["shell"], settings: Settings): Pro
       .filter(({ debianPackage }) => all("missing").includes(debianPackage))
       .filter(({ debianPackage }) => needsEngine || debianPackage !== enginePackage),
     stoppedEngine: needsEngine ? first("stopped") : undefined,
+    hasDockerSnap: needsEngine && has("snap"),
     dataDirectory: first("data") ?? settings.dataDirectory,
     clusterId: first("cluster"),
     hasIdentity: has("identity"),

@@ -9,7 +9,7 @@ import { codeOf } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
-type RunOptions = {
+export type RunOptions = {
   /** The script's standard input. */
   readonly input?: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
   /** Called with all output so far. */

@@ -5,6 +5,7 @@ import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Option } from "commander";
 import {
+  dockerSocketPath,
   engineSocketPath,
   podmanSocketPath,
   startPodmanHint,
@@ -12,6 +13,11 @@ import {
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
+import {
+  lacksNeedrestartException,
+  needrestartException,
+  needrestartExceptionPath,
+} from "../../lib/io/needrestart.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { requestOverSocket } from "../../lib/io/socket-request.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
@@ -30,6 +36,7 @@ import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { checkOldProxyLimit, warnOfLostConnections } from "../upgrade/connection-warnings.ts";
+import { dockerSnapProblem, dockerSnapTest } from "./docker-snap.ts";
 import { findVersionChange, refuseDowngrade } from "./downgrade.ts";
 import { chooseDefaultGroup, groupExistsNote, planGroupCreation } from "./operator-group.ts";
 import { installPaths } from "./paths.ts";
@@ -41,6 +48,7 @@ import {
 } from "./program-copy.ts";
 import { proposePrivateRange } from "./propose-range.ts";
 import { applySteps, formatSteps, type InstallStep, planFileWrite } from "./steps.ts";
+import { planSudoLink } from "./sudo-path.ts";
 import {
   execProgram,
   fetchLocalStatus,
@@ -92,7 +100,7 @@ export async function install(
   const given = parseEnvironmentFile(formatEnvironmentFile(desired));
   const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, given);
   const paths = resolveNodePaths(settings.dataDirectory);
-  await checkPrerequisites(settings, given);
+  await checkPrerequisites(session, settings, given);
   if (unit !== undefined) rejectDataDirChange(setup.variables, paths);
   await rejectUnmanagedDaemon(paths.apiSocket, signal);
   const range = await chooseRangeOfNewCluster(session, settings, { mayAsk: !dryRun });
@@ -122,6 +130,7 @@ export async function install(
   const isStartDue = changes.length > 0 || !wasRunning;
   const steps = [
     ...changes,
+    ...(await planHostAdaptations(session)),
     ...(await planEnable()),
     ...(isStartDue ? [planStart(paths, signal)] : []),
   ];
@@ -182,7 +191,11 @@ async function warnOfVersionChange(session: Session, root: string, paths: Paths)
   await warnOfLostConnections({ ...session, client }, changes);
 }
 
-async function checkPrerequisites(settings: Settings, variables: DaemonVariables): Promise<void> {
+async function checkPrerequisites(
+  session: Session,
+  settings: Settings,
+  variables: DaemonVariables,
+): Promise<void> {
   const { runtime, operator, dataDirectory } = settings;
   assertNotRemoved(dataDirectory);
   if (operator !== undefined && !(await succeeds("getent", "passwd", operator))) {
@@ -193,6 +206,12 @@ async function checkPrerequisites(settings: Settings, variables: DaemonVariables
   }
   if (runtime === "process") return;
   const socketPath = engineSocketPath(variables["DOCKER_HOST"]);
+  if (socketPath === dockerSocketPath && (await succeeds("sh", "-c", dockerSnapTest))) {
+    // A node that already runs on the snap must still be able to upgrade.
+    if (loadCredentials(dataDirectory) === undefined)
+      throw new CliError("usage", dockerSnapProblem);
+    session.note(`warning: ${dockerSnapProblem}\n`);
+  }
   const signal = AbortSignal.timeout(enginePingTimeoutMs);
   await requestOverSocket(socketPath, { method: "GET", path: "/_ping", signal }).catch(async () => {
     const remedy = await suggestEngineRemedy(socketPath);
@@ -234,6 +253,14 @@ function planJoinToken(settings: Settings, isJoinKept: boolean): readonly Instal
   const token = requireJoinToken(settings, isJoinKept ? kept : "");
   decodeToken(token);
   return planFileWrite(installPaths.joinToken, token, 0o600);
+}
+
+/** Plans what the host's other programs need to know of Skein. None of it restarts the daemon. */
+async function planHostAdaptations(session: Session): Promise<readonly InstallStep[]> {
+  const exception = lacksNeedrestartException()
+    ? planFileWrite(needrestartExceptionPath, needrestartException, 0o644)
+    : [];
+  return [...exception, ...(await planSudoLink(session))];
 }
 
 async function planEnable(): Promise<readonly InstallStep[]> {

@@ -6,6 +6,8 @@ export const installPaths = {
   copies: "/usr/local/lib/skein",
   /** A link to the active copy. */
   command: "/usr/local/bin/skein",
+  /** A link to `command`, only on hosts whose sudo would not find that. */
+  sudoCommand: "/usr/bin/skein",
   unit: serviceUnit,
   dropIns: `${serviceUnit}.d`,
   settings: "/etc/skein/daemon.env",

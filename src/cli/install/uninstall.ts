@@ -8,6 +8,7 @@ import { Keepalived } from "../../features/public-address/io/keepalived.ts";
 import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { messageOf } from "../../lib/index.ts";
 import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
+import { needrestartExceptionPath } from "../../lib/io/needrestart.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
@@ -46,6 +47,7 @@ import { installPaths } from "./paths.ts";
 import { planPoolCleanup } from "./pool-cleanup.ts";
 import { type MemberIds, RuntimeResources } from "./runtime-resources.ts";
 import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
+import { planSudoLinkRemoval } from "./sudo-path.ts";
 import {
   execProgram,
   fetchLocalStatus,
@@ -301,10 +303,12 @@ async function planServiceRemoval(): Promise<readonly InstallStep[]> {
       apply: () => removeWithFolder(installPaths.settings),
     });
   }
+  steps.push(...(await planSudoLinkRemoval()));
   const isLinked = (await readlink(installPaths.command).catch(() => "")).startsWith(
     `${installPaths.copies}/`,
   );
   const paths = [
+    needrestartExceptionPath,
     installPaths.run,
     installPaths.cache,
     ...(isLinked ? [installPaths.command] : []),

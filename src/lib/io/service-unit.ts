@@ -2,6 +2,9 @@ import { existsSync } from "node:fs";
 
 export const serviceUnit = "/etc/systemd/system/skein.service";
 
+/** The unit of the engine in Ubuntu's Docker snap. */
+export const dockerSnapUnit = "snap.docker.dockerd.service";
+
 /** A daemon with this data directory has its sockets in /run/skein. */
 export const systemDataDirectory = "/var/lib/skein";
 

@@ -63,6 +63,11 @@ const cases: readonly {
   readonly findings: readonly (readonly [severity: string, message: RegExp, remedy: RegExp])[];
 }[] = [
   {
+    title: "an engine that cannot see the data directory is reported",
+    nodes: [healthy("n1"), healthy("n2", { isDataHiddenFromEngine: true }), healthy("n3")],
+    findings: [["warning", /engine on n2 cannot see the data directory/, /replace the snap/]],
+  },
+  {
     title: "an MTU black hole is named in place of the daemon behind it",
     nodes: [
       ...["n1", "n2"].map((name) => withLink(name, "n3", { ...noResponse, blackHoleMtu: 1280 })),

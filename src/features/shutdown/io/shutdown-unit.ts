@@ -3,6 +3,7 @@
 
 import type { Abortable } from "../../../lib/index.ts";
 import { runCommand } from "../../../lib/io/run-command.ts";
+import { dockerSnapUnit } from "../../../lib/io/service-unit.ts";
 import { isHostStopping, readProperty } from "../../../lib/io/systemd-state.ts";
 import { shutdownLimitMs } from "../sequence.ts";
 
@@ -16,6 +17,7 @@ const neededUnits = [
   "skein.service",
   "docker.service",
   "docker.socket",
+  dockerSnapUnit,
   "containerd.service",
   "podman.service",
   "podman.socket",
@@ -41,7 +43,10 @@ export async function startShutdownUnit(
 ): Promise<void> {
   if (await isHostStopping(options)) return;
   // No shell script: systemd 252 garbles `$` and `;` in a transient unit at the next daemon-reload.
-  const command = [process.execPath, mainPath, "daemon-shutdown", "--systemd", "--host", apiSocket];
+  // After an upgrade, Node is in the data directory, where SELinux does not let systemd execute it.
+  // systemd may execute env, which then runs unconfined, as the daemon does.
+  const program = ["/usr/bin/env", process.execPath, mainPath];
+  const command = [...program, "daemon-shutdown", "--systemd", "--host", apiSocket];
   if ((await readProperty(["LoadState", unit], options)) === "loaded") {
     const isCurrent = (await readProperty(["ExecStop", unit], options)).includes(command.join(" "));
     await runCommand(["systemctl", isCurrent ? "start" : "stop", unit], options);

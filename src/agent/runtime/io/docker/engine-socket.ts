@@ -6,7 +6,7 @@ import { RuntimeError } from "../../errors.ts";
 
 type KnownEngine = { readonly program: string; readonly socketPath: string };
 
-const dockerSocketPath = "/var/run/docker.sock";
+export const dockerSocketPath = "/var/run/docker.sock";
 export const podmanSocketPath = "/run/podman/podman.sock";
 export const startPodmanHint =
   "Start Podman's API service with `sudo systemctl enable --now podman.socket`.";

@@ -35,6 +35,7 @@ export type NodeCheckResult = {
   /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
   readonly programs?: ProgramVersions | undefined;
+  readonly isDataHiddenFromEngine?: boolean | undefined;
   readonly names?: ProbeReport | undefined;
   readonly portProbe?: PortProbe | undefined;
   readonly links: readonly {
@@ -323,6 +324,7 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
       ),
     );
   }
+  if (result.isDataHiddenFromEngine) findings.push(describeHiddenData(name));
   if (result.leftovers.length > 0) {
     const names = result.leftovers.join(" ");
     findings.push({
@@ -380,6 +382,16 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     }
   }
   return findings;
+}
+
+/** Only a warning, since services with plain volumes, files and secrets run there. */
+function describeHiddenData(name: string): Finding {
+  return {
+    severity: "warning",
+    message: `The container engine on ${name} cannot see the data directory, so replicated volumes and the emptyDir volumes of pods fail there.`,
+    remedy:
+      "If Docker is a snap, drain the node, save its volumes, and replace the snap with the package docker.io or docker-ce. If the daemon runs in a container, mount the data directory at the same path as on the host.",
+  };
 }
 
 function findClockSkew(name: string, aheadMs: number | undefined, by: string): Finding[] {

@@ -27,6 +27,7 @@ import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
+import { isVisibleToTasks } from "../../../secrets/io/task-memory.ts";
 import { type ProbeReport, probeReportSchema } from "../../network/io/task-prober.ts";
 import type { ProgramVersions } from "../program-versions.ts";
 import { portProbeSchema, probePublishedPorts } from "../published-ports.ts";
@@ -66,6 +67,8 @@ const checkResultSchema = z.object({
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
   /** Not sent by 0.4. */
   programs: z.record(z.string().max(64), z.string().max(64)).optional(),
+  /** Not sent by 0.4. */
+  isDataHiddenFromEngine: z.boolean().optional(),
   /** The service discovery check. Not sent by older nodes. */
   names: probeReportSchema.optional(),
   /** Not sent by 0.2. */
@@ -187,6 +190,7 @@ export class Doctor {
         portProbe,
         storage,
         programs,
+        isDataHiddenFromEngine,
       ] = await Promise.all([
         this.#checkEngine(signal),
         this.#findLeftovers(signal),
@@ -198,6 +202,7 @@ export class Doctor {
         this.#probePublishedPorts(signal),
         this.#checkStorage(signal),
         this.#readProgramVersions(signal),
+        this.#isDataHiddenFromEngine(signal),
         this.#options.refreshWarnings({ signal }),
       ]);
       const reported = [...storage, ...warnings()].slice(0, maxWarnings);
@@ -206,6 +211,7 @@ export class Doctor {
         ...engine,
         programs: { ...engine.programs, ...programs },
         leftovers,
+        isDataHiddenFromEngine,
         diskSyncMs: diskSyncMs ?? null,
         diskFreeBytes: disk?.freeBytes ?? null,
         diskCapacityBytes: disk?.capacityBytes ?? null,
@@ -257,6 +263,14 @@ export class Doctor {
     // An unresponsive engine is reported separately.
     const names = await this.#options.runtime.listOrphans?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
+  }
+
+  async #isDataHiddenFromEngine(signal: AbortSignal): Promise<boolean> {
+    const { clock, dataDirectory, runtime } = this.#options;
+    using limit = deadline(clock, { timeoutMs: storageTimeoutMs, signal });
+    const probe = isVisibleToTasks(dataDirectory, runtime, limit);
+    // An unresponsive engine and an unwritable directory are reported separately.
+    return !(await raceAbort(probe, limit.signal).catch(() => true));
   }
 
   async #checkStorage(signal: AbortSignal): Promise<readonly NodeWarning[]> {
