@@ -18,7 +18,7 @@ export type PrintedCommand = {
 
 /** Program names that identify a command in prose. In a shell block, every line is one. */
 const programs =
-  `skein bin/skein sudo apt apt-get certutil chmod chown curl dnf docker docker-compose
+  `skein bin/skein sudo apt apt-get certutil chmod chown curl dnf docker docker-compose eval(?=.")
   firewall-cmd git gpasswd htpasswd ip iptables journalctl ln loginctl modprobe newgrp nft
   node(?=.\\S+js) npm(?!.is\\b) npx rm(?=.-) scp setcap source(?=.<) ssh sysctl systemctl timedatectl ufw
   useradd userdel usermod`.split(/\s+/);

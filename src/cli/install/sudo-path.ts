@@ -21,7 +21,7 @@ export async function planSudoLink(
   if (lstatSync(sudoCommand, { throwIfNoEntry: false }) !== undefined) return [];
   if (!searched.includes(dirname(sudoCommand)) || !isWritable(dirname(sudoCommand))) {
     note(
-      `warning: sudo does not search ${dirname(command)}. With sudo, type ${command} in full.\n`,
+      `warning: ${dirname(command)} is not on sudo's path. With sudo, type ${command} in full.\n`,
     );
     return [];
   }
