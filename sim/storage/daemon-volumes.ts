@@ -12,6 +12,7 @@ import {
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import type { VolumeDeps } from "../../src/features/volumes/io/volume-deps.ts";
 import type { Bytes } from "../../src/lib/blob-ref.ts";
+import { ClockGuard } from "../../src/lib/expiry-clock.ts";
 import type { Random } from "../../src/lib/index.ts";
 import type { PrestartHook } from "../../src/node/feature.ts";
 import type { FenceWatch } from "../../src/node/fencing/fence-watch.ts";
@@ -92,7 +93,14 @@ export function startDaemonVolumes(context: StorageContext, node: Options) {
 
   async function replicate({ store, peers, raft, fence }: ReplicationOptions): Promise<Replicator> {
     const host = { ...(await volumes.loadReplicationHost()), enforcesLease: fence.enforcesLease };
-    const replicator = startReplicator({ ...node, store, peers, host, barrier: node.catchUp });
+    const replicator = startReplicator({
+      ...node,
+      expiryClock: new ClockGuard(clock),
+      store,
+      peers,
+      host,
+      barrier: node.catchUp,
+    });
     replicatorStarted.resolve(replicator);
     startGroupPlanner({ ...node, raft });
     return replicator;

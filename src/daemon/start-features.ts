@@ -172,6 +172,7 @@ function startWorkloadFeatures(
   const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
   const backupDeps: BackupDeps = {
     ...volumes.context,
+    expiryClock: context.expiryClock,
     local: volumes.local,
     fillVolume: volumes.fillVolume,
     syncStates: fileSync.store,

@@ -4,6 +4,7 @@ import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import type { ChosenRuntime, chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
 import type { UpgradeVerification } from "../api/contract/cluster/upgrade.ts";
 import type { Gossip, GossipOptions } from "../gossip/index.ts";
+import type { ClockGuard } from "../lib/expiry-clock.ts";
 import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import type {
@@ -81,6 +82,8 @@ export type LocalContext = DaemonOptions & {
   readonly hasStarted: Cell<boolean>;
   readonly shutdown: HostShutdown;
   readonly clock: Clock;
+  /** Use it in place of `clock` to delete anything by its age. */
+  readonly expiryClock: ClockGuard;
   readonly random: Random;
   /** Owns everything that the daemon starts, and stops it in reverse order. */
   readonly resources: AsyncDisposableStack;

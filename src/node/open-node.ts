@@ -4,6 +4,7 @@ import { ClusterStore } from "../model/state/index.ts";
 import { loadCredentials } from "../transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../transport/io/pki/identity.ts";
 import type { DaemonOptions, LocalContext } from "./context.ts";
+import { openExpiryClock } from "./expiry-clock.ts";
 import { assertNoDuplicate } from "./identity/duplicate-guard.ts";
 import { enterCluster } from "./identity/enter-cluster.ts";
 import { assertNotRemoved } from "./identity/removal.ts";
@@ -49,6 +50,7 @@ export async function openNode(
     hasStarted: new Cell(false),
     shutdown: new HostShutdown(),
     clock,
+    expiryClock: await openExpiryClock({ paths, clock, logger: options.logger, resources }),
     random,
     resources,
   };

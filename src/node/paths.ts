@@ -54,6 +54,8 @@ export type Paths = {
   readonly portHistory: string;
   /** The addresses that this node has advertised and then lost. */
   readonly formerAddresses: string;
+  /** The time at which the daemon last ran, and its doubts about the clock. */
+  readonly clock: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** The configuration and pid files of keepalived. Deleted when it stops. */
@@ -131,6 +133,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     hookedPorts: join(dataDirectory, "firewall-hook.json"),
     portHistory: join(dataDirectory, "host-ports.json"),
     formerAddresses: join(dataDirectory, "former-addresses.json"),
+    clock: join(dataDirectory, "skein-clock.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

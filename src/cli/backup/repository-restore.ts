@@ -1,5 +1,6 @@
 // The steps that the restore of a whole cluster and of one namespace have in common.
 
+import { describeFutureDates } from "../../features/backups/order.ts";
 import { allServices } from "../../features/cluster-backup/io/attachments.ts";
 import { findUnplaceable } from "../../features/cluster-backup/io/rebuild/check-placement.ts";
 import type { Source } from "../../features/cluster-backup/io/rebuild/find-repositories.ts";
@@ -54,6 +55,8 @@ export async function planRestore(session: Session, request: Request, flags: Res
   const { saved, content } = request;
   const { cluster, name, id, atMs } = saved.snapshot;
   note(`Cluster ${cluster} (${name}): backup ${id} of ${formatIsoTime(atMs)}\n`);
+  const future = describeFutureDates(saved.series);
+  if (future) note(`warning: ${future}\n`);
   const nodes = await client.call("listNodes", { signal });
   const { storage = [] } = await client.call("backup", { signal });
   const volumes = await prepareVolumes(saved, { ...request, target: { storage, nodes } }, session);

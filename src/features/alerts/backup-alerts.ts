@@ -10,6 +10,7 @@ import {
 } from "../../model/state/backups/coverage-report.ts";
 import { recentDrop } from "../../model/state/backups/size-drop.ts";
 import {
+  isDatedAhead,
   isOverdue,
   type VolumeBackup,
   volumeBackups,
@@ -93,6 +94,13 @@ function* findProblems(
       reason: "backup_failed",
       cause: `The backup of ${volume} on ${node} ${isLate ? "is overdue and " : ""}has failed${quoteError(context, failure.error)}.`,
       remedy: "Fix that; the backup is retried automatically.",
+      actions: [retry],
+    };
+  } else if (isDatedAhead(status, context.nowMs)) {
+    yield {
+      reason: "backup_overdue",
+      cause: `The last backup of ${volume} on ${node} is dated in the future, so its age is unknown.`,
+      remedy: `Check the clock of ${node}. The next backup ends this alert.`,
       actions: [retry],
     };
   } else if (isLate) {

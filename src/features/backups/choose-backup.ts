@@ -3,8 +3,10 @@
 import { ApiError } from "../../api/contract/index.ts";
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
+import { isFarAhead } from "../../lib/index.ts";
 import type { StorageLocation } from "../../model/state/index.ts";
 import { type BackupSubject, isBackupOf } from "./claim-backups.ts";
+import { describeFutureDates, selectUntil } from "./order.ts";
 import { hasSiblings, replicaOf } from "./volume-snapshot.ts";
 
 type Request = BackupSubject & {
@@ -18,25 +20,27 @@ type Request = BackupSubject & {
 
 type Choice = { readonly backup: BackupView; readonly warning?: string };
 
-/** `all` has the backups of the volume and its siblings, oldest first. */
+/** `all` has the backups of the volume and its siblings, in the order of their making. */
 export function chooseBackup(all: readonly BackupView[], request: Request): Choice {
-  const { volume, location, id, atMs = Infinity } = request;
+  const { volume, location, id, atMs } = request;
   const { replica = location && replicaOf(location) } = request;
-  const matching = all.filter((each) => {
+  const candidates = all.filter((each) => {
     if (!isBackupOf(request, each)) return false;
     if (id !== undefined) return id.startsWith(each.id);
-    // Times are displayed, and typed, in whole seconds.
-    return each.replica === (replica ?? each.replica) && each.atMs - (each.atMs % 1_000) <= atMs;
+    return replica === undefined || each.replica === replica;
   });
+  const matching = id === undefined ? selectUntil(candidates, atMs) : candidates;
   const series = narrowToOwn(matching, location);
   const backup = series.findLast((each) => hasSiblings(all, each)) ?? series.at(-1);
   if (backup === undefined) throw noBackupError({ ...request, replica });
   const failed = describeFailedAttempt(backup, location);
+  const future = describeFutureDates(narrowToOwn(candidates, location));
   if (id !== undefined)
     return withWarnings(backup, [
       failed,
       backup.replica !== (replica ?? backup.replica) &&
         `backup ${backup.id} has the data of replica ${backup.replica}, not of replica ${replica}`,
+      future,
     ]);
   const newest = new Map(series.map((each) => [describeSeries(each), each]));
   if (newest.size > 1)
@@ -56,17 +60,24 @@ export function chooseBackup(all: readonly BackupView[], request: Request): Choi
       "later backups were skipped, because they lack a volume that is used with it",
     !hasSiblings(all, backup) &&
       `${backup.siblings.join(", ")} may have no backup of the same time`,
+    future,
   ]);
 }
 
 /** A listing lacks the backups that were deleted or are unreadable, and only the record shows that. */
 export function describeShortfall(
+  all: readonly BackupView[],
   chosen: BackupView,
   { volume, location, atMs = Infinity }: Pick<Request, "volume" | "location" | "atMs">,
 ): string | undefined {
   const last = location?.backup?.success;
   if (last === undefined || last.id === chosen.id) return undefined;
-  if (last.atMs <= chosen.atMs || last.atMs > atMs) return undefined;
+  const position = all.findIndex(({ id }) => id === last.id);
+  // Of a backup that is not listed, only the date is known.
+  const isLater = position === -1 ? last.atMs > chosen.atMs : position > all.indexOf(chosen);
+  const isWanted =
+    position === -1 ? last.atMs <= atMs : selectUntil(all, atMs).some(({ id }) => id === last.id);
+  if (!isLater || !isWanted) return undefined;
   return `The last recorded backup of ${volume}, ${last.id} of ${formatIsoTime(last.atMs)}, is missing, unreadable or incomplete. Backup ${chosen.id} of ${formatIsoTime(chosen.atMs)} is older.`;
 }
 
@@ -74,12 +85,21 @@ export function describeShortfall(
 export function requireRecordedBackup(
   all: readonly BackupView[],
   chosen: BackupView,
-  request: Request,
+  request: Request & { readonly nowMs: number },
 ): void {
   const { id, atMs, location } = request;
-  const isListed = all.some((backup) => backup.id === location?.backup?.success?.id);
-  if (id !== undefined || atMs !== undefined || isListed) return;
-  const shortfall = describeShortfall(chosen, request);
+  if (id !== undefined || atMs !== undefined) return;
+  const recorded = all.find((backup) => backup.id === location?.backup?.success?.id);
+  if (recorded !== undefined) {
+    // Dates alone order the listing of a node of version 0.4, and the archives that it has written.
+    const mayBeOlder = chosen.sequence === undefined && isFarAhead(chosen.atMs, request.nowMs);
+    if (!mayBeOlder || chosen.atMs <= recorded.atMs) return;
+    throw ambiguityError(
+      `Backup ${chosen.id} is dated in the future, and ${recorded.id} is the last recorded one`,
+      [chosen, recorded],
+    );
+  }
+  const shortfall = describeShortfall(all, chosen, request);
   if (shortfall)
     throw new ApiError(
       "conflict",

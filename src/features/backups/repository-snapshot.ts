@@ -11,10 +11,14 @@ export type RepositorySnapshot = {
   readonly host: string;
   /** Stored as `KEY=VALUE`. */
   readonly tags: Readonly<Record<string, string>>;
+  /** The snapshot whose unchanged files restic took over, and so an earlier one. */
+  readonly parent?: string | undefined;
+  /** Its date is in the future of the host that has listed it. */
+  readonly isDatedAhead?: boolean;
 };
 
 export type Listing = {
-  /** Oldest first. */
+  /** In the order of their making, which their dates may contradict. */
   readonly snapshots: readonly RepositorySnapshot[];
   /** The ids of snapshots that are damaged or refused. Their hosts and times are unknown. */
   readonly unreadable: readonly string[];
@@ -27,14 +31,16 @@ const snapshotListSchema = z.array(
       id: z.string(),
       time: z.string(),
       hostname: z.string().default(""),
+      parent: z.string().optional(),
       tags: z.array(z.string()).default([]),
     })
     .transform(
-      ({ id, time, hostname, tags }): RepositorySnapshot => ({
+      ({ id, time, hostname, parent, tags }): RepositorySnapshot => ({
         id: shortId(id),
         atMs: parseIsoTime(time),
         host: hostname,
         tags: Object.fromEntries(new URLSearchParams(tags.join("&"))),
+        ...(parent && { parent: shortId(parent) }),
       }),
     ),
 );
@@ -43,9 +49,8 @@ export function shortId(id: string): string {
   return id.slice(0, 8);
 }
 
-/** Oldest first. */
 export function parseSnapshots(json: string): readonly RepositorySnapshot[] {
-  return snapshotListSchema.parse(JSON.parse(json) ?? []).sort((a, b) => a.atMs - b.atMs);
+  return snapshotListSchema.parse(JSON.parse(json) ?? []);
 }
 
 export function describeUnreadable(address: string, ids: readonly string[]): string {

@@ -2,44 +2,111 @@
 
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import type { Keep } from "../../model/spec/storage/backup-keep.ts";
-import { selectAroundDrops, selectPeriodic } from "../../model/spec/storage/retention.ts";
+import {
+  periods,
+  selectAroundDrops,
+  selectPeriodic,
+  selectPlausible,
+} from "../../model/spec/storage/retention.ts";
+import { compareLogIndexes, type Position } from "./order.ts";
 import { backupsInSeries, hasSiblings, type Series } from "./volume-snapshot.ts";
 
 /** Any time since `sinceMs` stays restorable. */
 export type Retention = Pick<Keep, "thinning"> & { readonly sinceMs: number };
 export type SeriesRetention = Series & Retention;
 
-/** Limits what a clock that has jumped ahead, or a long outage, can expire at once. */
-const minKept = 3;
+type Placed = Position & { readonly cluster: string };
 
-/**
- * Given one series, oldest first, returns what is not needed to restore any time since `sinceMs`.
- * That time needs the last snapshot before it.
- */
-export function expiredSnapshots<Snapshot extends { readonly atMs: number }>(
-  series: readonly Snapshot[],
-  sinceMs: number,
-): readonly Snapshot[] {
-  return series.slice(0, -minKept).filter((_, i) => (series[i + 1]?.atMs ?? Infinity) <= sinceMs);
+/** Limits what a clock that has jumped ahead, or a long outage, can expire. */
+const minKept = 3;
+/** A repository is pruned daily, so this lets it catch up after a missed run. */
+const maxSpanPerRunMs = 2 * 86_400_000;
+
+/** The backups of a series whose dates can be believed. */
+function selectWellDated<Backup extends Position>(series: readonly Backup[]): readonly Backup[] {
+  return selectPlausible(series.filter((backup) => !backup.isDateSuspect && !backup.isDatedAhead));
 }
 
-/** The snapshots that restores to these times would use. */
-export function selectAt<Snapshot extends { readonly atMs: number }>(
-  series: readonly Snapshot[],
-  timesMs: readonly number[],
-): readonly Snapshot[] {
-  return timesMs.flatMap((timeMs) => series.findLast(({ atMs }) => atMs <= timeMs) ?? []);
+/**
+ * Given one series in order, returns what is not needed to restore any time since `sinceMs`. That
+ * time needs the last backup before it. A misdated backup is as young as the next well-dated one.
+ */
+export function expiredSnapshots<Backup extends Position>(
+  series: readonly Backup[],
+  sinceMs: number,
+): readonly Backup[] {
+  const firstNeeded = selectWellDated(series).findLast(({ atMs }) => atMs <= sinceMs);
+  if (firstNeeded === undefined) return [];
+  return series.slice(0, -minKept).slice(0, series.indexOf(firstNeeded));
+}
+
+/**
+ * The hourly, daily, weekly and monthly backups of a series. Misdated backups begin no period.
+ * Any of them may really be the last of its period, so they stay with the backup before them.
+ */
+export function selectThinned<Backup extends Position>(
+  series: readonly Backup[],
+  thinning: Retention["thinning"],
+): readonly Backup[] {
+  if (thinning === undefined) return [];
+  const wellDated = selectWellDated(series);
+  const isWellDated = new Set(wellDated);
+  const ends = new Set(selectPeriodic(wellDated, thinning));
+  const isFilling = periods.some((period) => {
+    const count = thinning[period] ?? 0;
+    return selectPeriodic(wellDated, { [period]: count }).length < count;
+  });
+  // The period of the last good date may have ended, if only misdated backups follow it.
+  const last = wellDated.at(-1);
+  if (last !== undefined && last !== series.at(-1)) ends.add(last);
+  const kept: Backup[] = [];
+  let previous: Backup | undefined;
+  for (const backup of series) {
+    if (isWellDated.has(backup)) previous = backup;
+    if (previous === undefined ? isFilling : ends.has(previous)) kept.push(backup);
+  }
+  return kept;
+}
+
+/** The backups of a series that a restore would use together with `others`, of another name. */
+export function selectPreceding<Backup extends Placed>(
+  series: readonly Backup[],
+  others: readonly Placed[],
+): readonly Backup[] {
+  const wellDated = selectWellDated(series);
+  return others.flatMap((other) => {
+    const byDate = wellDated.findLast(({ atMs }) => atMs <= other.atMs);
+    const byLog = series.findLast((backup) => (compareLogIndexes(backup, other) ?? 0) < 0);
+    // With one index, either may have been made first.
+    const tied = series.filter((backup) => compareLogIndexes(backup, other) === 0);
+    return [byDate, byLog, ...tied].filter((backup) => backup !== undefined);
+  });
+}
+
+/**
+ * The oldest of `expired` that one run may delete from a series: two days of backups or a tenth of
+ * the series, whichever is more, and never more than half. A wrong clock that nothing has detected
+ * thereby takes days to erase a history.
+ */
+export function limitDeletions<Backup extends Position>(
+  expired: readonly Backup[],
+  seriesLength: number,
+): readonly Backup[] {
+  const firstMs = expired[0]?.atMs ?? 0;
+  const inSpan = expired.filter(({ atMs }) => Math.abs(atMs - firstMs) <= maxSpanPerRunMs);
+  const allowed = Math.max(inSpan.length, seriesLength / 10);
+  return expired.slice(0, Math.ceil(Math.min(allowed, seriesLength / 2)));
 }
 
 /**
  * Finds the backups that have `expired`, and those that are `spared` whatever their age. The latter
  * keep the backups of their siblings. A series that is thinned out also stays
- * restorable at `stateTimesMs`, the times of the thinned backups of the cluster's state.
+ * restorable with `states`, the thinned backups of the cluster's state.
  */
 export function planExpiry(
   backups: readonly BackupView[],
   retentions: readonly SeriesRetention[],
-  stateTimesMs: readonly number[] = [],
+  states: readonly Placed[] = [],
 ) {
   const byInstant = Map.groupBy(backups, ({ atMs }) => atMs);
   const byVolume = Map.groupBy(backups, ({ volume }) => volume);
@@ -52,12 +119,12 @@ export function planExpiry(
     const spared = [
       ...own.filter(({ isEmpty }) => !isEmpty).slice(-1),
       ...selectAroundDrops(own),
-      ...selectPeriodic(own, thinning),
+      ...selectThinned(own, thinning),
       ...complete.slice(-1),
-      ...selectPeriodic(complete, thinning),
+      ...selectThinned(complete, thinning),
     ];
-    const forState = thinning ? selectAt(complete, stateTimesMs) : [];
-    return { old: expiredSnapshots(own, sinceMs), spared, forState };
+    const forState = thinning ? selectPreceding(complete, states) : [];
+    return { own, old: expiredSnapshots(own, sinceMs), spared, forState };
   });
   const withSiblings = (backup: BackupView) =>
     simultaneous(backup).filter(
@@ -67,6 +134,11 @@ export function planExpiry(
   const kept = new Set(
     [...spared, ...plans.flatMap(({ forState }) => forState)].flatMap(withSiblings),
   );
-  const expired = plans.flatMap(({ old }) => old).filter((backup) => !kept.has(backup));
+  const expired = plans.flatMap(({ own, old }) =>
+    limitDeletions(
+      old.filter((backup) => !kept.has(backup)),
+      own.length,
+    ),
+  );
   return { expired, spared };
 }

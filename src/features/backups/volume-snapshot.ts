@@ -2,6 +2,7 @@
 
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import { perNodeSlot, type StorageLocation } from "../../model/state/index.ts";
+import { positionOf } from "./order.ts";
 import type { RepositorySnapshot } from "./repository-snapshot.ts";
 
 /** The backups that one cluster has made of one line of data. Only they supersede each other. */
@@ -11,7 +12,10 @@ export function replicaOf({ slot, nodeName }: StorageLocation): string {
   return slot === perNodeSlot ? nodeName : String(slot);
 }
 
-export function toSnapshotLabels(backup: Omit<BackupView, "id">): Omit<RepositorySnapshot, "id"> {
+export function toSnapshotLabels(
+  backup: Omit<BackupView, "id">,
+  orderTags: RepositorySnapshot["tags"] = {},
+): Omit<RepositorySnapshot, "id"> {
   const { volume, atMs, replica, lineage, cluster, method, isEmpty, bytes, siblings } = backup;
   const tags = {
     skein: "volume",
@@ -19,6 +23,7 @@ export function toSnapshotLabels(backup: Omit<BackupView, "id">): Omit<Repositor
     lineage,
     cluster,
     method,
+    ...orderTags,
     ...pickOwnerTags(backup),
     ...(backup.isArchive && { archive: "true" }),
     ...(isEmpty && { empty: "true" }),
@@ -30,7 +35,8 @@ export function toSnapshotLabels(backup: Omit<BackupView, "id">): Omit<Repositor
 
 /** Leaves out the snapshots that are no backups of volumes. */
 export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): BackupView[] {
-  return snapshots.flatMap(({ id, atMs, host: volume, tags }) => {
+  return snapshots.flatMap((snapshot) => {
+    const { id, host: volume, tags } = snapshot;
     const { skein, replica, lineage, cluster, method = "live", empty, bytes, siblings } = tags;
     if (skein !== "volume" || !replica || !lineage || !cluster) return [];
     const content = {
@@ -42,7 +48,7 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
     const size = Number.isFinite(Number(bytes)) && { bytes: Number(bytes) };
     return {
       id,
-      atMs,
+      ...positionOf(snapshot),
       volume,
       replica,
       lineage,

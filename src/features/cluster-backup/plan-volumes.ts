@@ -8,6 +8,7 @@ import { isInsideDirectory } from "../../model/state/backups/coverage.ts";
 import { compareText, perNodeSlot, type StorageLocation } from "../../model/state/index.ts";
 import { chooseBackup, describeShortfall } from "../backups/choose-backup.ts";
 import { type BackupSubject, isBackupOf } from "../backups/claim-backups.ts";
+import { isMadeAfter, selectUntil } from "../backups/order.ts";
 
 export type SavedRecord = NonNullable<Backup["storage"]>[number];
 
@@ -18,6 +19,7 @@ type Inputs = {
   /** The cluster and time of the state's backup. */
   readonly cluster: string;
   readonly atMs: number;
+  readonly logIndex?: number | undefined;
   readonly untilMs: number | undefined;
   /** For each record with a repository, its content, or why that is unknown. */
   readonly listings: ReadonlyMap<string, readonly BackupView[] | string>;
@@ -92,7 +94,7 @@ function choose(name: string, location: StorageLocation, inputs: Inputs): Choice
   try {
     const request = { ...subject, location, repository: "Its repository", atMs: untilMs };
     const choice = chooseBackup(related, request);
-    const shortfall = describeShortfall(choice.backup, request);
+    const shortfall = describeShortfall(related, choice.backup, request);
     return { ...choice, ...(shortfall && { shortfall }) };
   } catch (error) {
     if (codeOf(error) === undefined) throw error;
@@ -135,7 +137,7 @@ function withEnclosingBackup(data: PlannedData, all: readonly PlannedData[]): Pl
   const { name, location, target, backup: own } = data;
   const outer = findEnclosing(data, all);
   if (outer?.backup === undefined) return data;
-  if (own && (own.method !== "live" || own.atMs > outer.backup.atMs)) return data;
+  if (own && (own.method !== "live" || isMadeAfter(own, outer.backup))) return data;
   const isPresent = target === "other" && outer.target === "present";
   return {
     name,
@@ -187,36 +189,27 @@ function areTied(a: PlannedData, b: PlannedData): boolean {
 export function findUnrecordedBackups(
   backups: readonly BackupView[],
   planned: readonly PlannedData[],
-  { storage, cluster, atMs, untilMs = Infinity }: Inputs,
+  inputs: Inputs,
 ): readonly BackupView[] {
-  const recorded = storage.flatMap(({ locations }) => locations);
+  const recorded = inputs.storage.flatMap(({ locations }) => locations);
   const known = new Set([...recorded, ...planned].map(({ backup }) => backup?.lineage));
-  const later = backups.filter(
-    (backup) =>
-      backup.cluster === cluster &&
-      backup.atMs > atMs &&
-      backup.atMs <= untilMs &&
-      !known.has(backup.lineage),
-  );
+  const later = selectAfterState(backups, inputs).filter(({ lineage }) => !known.has(lineage));
   return [...new Map(later.map((backup) => [backup.lineage, backup])).values()];
 }
 
+/** The backups that the saved state's cluster made after that state, until the chosen time. */
+function selectAfterState(backups: readonly BackupView[], inputs: Inputs): readonly BackupView[] {
+  const own = backups.filter(({ cluster }) => cluster === inputs.cluster);
+  return selectUntil(own, inputs.untilMs).filter((backup) => isMadeAfter(backup, inputs));
+}
+
 /** Adds the replicas that first wrote after the state was saved, which would otherwise start empty. */
-function withLaterData(
-  record: SavedRecord,
-  { listings, cluster, atMs, untilMs = Infinity }: Inputs,
-): SavedRecord {
-  const listing = listings.get(record.name);
+function withLaterData(record: SavedRecord, inputs: Inputs): SavedRecord {
+  const listing = inputs.listings.get(record.name);
   if (typeof listing !== "object") return record;
   const known = record.locations.filter(({ hasData }) => hasData);
-  const slots = listing
-    .filter(
-      (each) =>
-        each.volume === record.name &&
-        each.cluster === cluster &&
-        each.atMs > atMs &&
-        each.atMs <= untilMs,
-    )
+  const slots = selectAfterState(listing, inputs)
+    .filter(({ volume }) => volume === record.name)
     .map(({ replica }) => Number(replica))
     .filter((slot) => Number.isInteger(slot) && !known.some((each) => each.slot === slot));
   const added = [...new Set(slots)].map((slot) => ({
@@ -236,7 +229,9 @@ function withTearWarning(data: PlannedData, all: readonly PlannedData[]): Planne
     ({ location, backup }) =>
       location.nodeId === nodeId &&
       location.users.some((user) => users.includes(user)) &&
-      (backup?.atMs ?? 0) > (data.backup?.atMs ?? Infinity),
+      backup &&
+      data.backup &&
+      isMadeAfter(backup, data.backup),
   );
   return later
     ? { warning: `it is older than the backup of ${later.name}, which is used with it`, ...data }

@@ -1,13 +1,14 @@
 // Decides which backups of the cluster's state expire.
 
-import { selectPeriodic } from "../../model/spec/storage/retention.ts";
 import type { RepositorySnapshot } from "../backups/repository-snapshot.ts";
 import {
   expiredSnapshots,
+  limitDeletions,
   planExpiry,
   type Retention,
   type SeriesRetention,
-  selectAt,
+  selectPreceding,
+  selectThinned,
 } from "../backups/retention.ts";
 import { parseVolumeBackups } from "../backups/volume-snapshot.ts";
 import { clusterHost, parseStateSnapshots } from "./snapshots.ts";
@@ -25,19 +26,11 @@ export function expiredClusterSnapshots(
     ({ host, tags }) => host === clusterHost && tags["cluster"] === cluster,
   );
   const states = parseStateSnapshots(own);
-  const periodic = selectPeriodic(states, thinning);
-  const data = planExpiry(
-    parseVolumeBackups(snapshots),
-    volumes,
-    periodic.map(({ atMs }) => atMs),
-  );
-  const forData = selectAt(
-    states,
-    data.spared.map(({ atMs }) => atMs),
-  );
-  const expired = new Set(expiredSnapshots(states, sinceMs)).difference(
-    new Set([...periodic, ...forData]),
-  );
+  const periodic = selectThinned(states, thinning);
+  const data = planExpiry(parseVolumeBackups(snapshots), volumes, periodic);
+  const kept = new Set([...periodic, ...selectPreceding(states, data.spared)]);
+  const old = expiredSnapshots(states, sinceMs).filter((state) => !kept.has(state));
+  const expired = new Set(limitDeletions(old, states.length));
   const used = new Set(
     states.flatMap((each) => (expired.has(each) ? [] : [...each.attachments.values()])),
   );

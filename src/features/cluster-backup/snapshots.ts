@@ -1,6 +1,7 @@
 // How a cluster's backups are laid out in a repository. Each is one snapshot of the state, which
 // refers to attachments: snapshots of images and synced files that all backups of a cluster share.
 
+import { type Position, positionOf } from "../backups/order.ts";
 import type { RepositorySnapshot } from "../backups/repository-snapshot.ts";
 
 /** No volume has this name. */
@@ -16,9 +17,8 @@ export type SavedNamespaces = {
   readonly idle: readonly string[];
 };
 
-export type StateSnapshot = {
+export type StateSnapshot = Position & {
   readonly id: string;
-  readonly atMs: number;
   readonly cluster: string;
   /** The cluster's name, or those of some nodes. */
   readonly name: string;
@@ -46,21 +46,16 @@ export function parseStateSnapshots(
   snapshots: readonly RepositorySnapshot[],
 ): readonly StateSnapshot[] {
   const byId = new Map(snapshots.map((each) => [each.id, each]));
-  return snapshots.flatMap(
-    ({
-      id,
-      atMs,
-      host,
-      tags: { kind, cluster, name = "", bytes, uses = "", active, idle = "" },
-    }) => {
-      if (host !== clusterHost || kind !== "state" || cluster === undefined) return [];
-      const used = uses.split(".").flatMap((each) => byId.get(each) ?? []);
-      const attachments = new Map(used.map((each) => [each.tags["key"] ?? "", each]));
-      const state = { id, atMs, cluster, name, bytes: Number(bytes), attachments };
-      if (active === undefined) return state;
-      return { ...state, namespaces: { active: splitNames(active), idle: splitNames(idle) } };
-    },
-  );
+  return snapshots.flatMap((snapshot) => {
+    const { id, host, tags } = snapshot;
+    const { kind, cluster, name = "", bytes, uses = "", active, idle = "" } = tags;
+    if (host !== clusterHost || kind !== "state" || cluster === undefined) return [];
+    const used = uses.split(".").flatMap((each) => byId.get(each) ?? []);
+    const attachments = new Map(used.map((each) => [each.tags["key"] ?? "", each]));
+    const state = { id, ...positionOf(snapshot), cluster, name, bytes: Number(bytes), attachments };
+    if (active === undefined) return state;
+    return { ...state, namespaces: { active: splitNames(active), idle: splitNames(idle) } };
+  });
 }
 
 function splitNames(tag: string): readonly string[] {

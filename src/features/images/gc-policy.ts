@@ -25,10 +25,12 @@ export type ImageRecord = z.infer<typeof imageRecordSchema>;
 /**
  * Returns the images unused for a day and, above the size limit, the least recently used ones. Each
  * is kept for at least an hour, since it may have been fetched for a service about to be deployed.
+ * The day is counted on the expiry clock. The hour is not, so that a wrong clock fills no disk.
  */
 export function selectExpiredImages(
   records: readonly ImageRecord[],
   nowMs: number,
+  expiryNowMs: number,
 ): readonly ImageRecord[] {
   const ageOf = ({ unusedSinceMs = nowMs }: ImageRecord) => nowMs - unusedSinceMs;
   const unused = records.filter(({ unusedSinceMs }) => unusedSinceMs !== undefined);
@@ -38,7 +40,9 @@ export function selectExpiredImages(
   for (const record of unused.sort((a, b) => ageOf(a) - ageOf(b))) {
     if (record.origin !== "found" && !seen.has(record.id)) bytes += record.size;
     seen.add(record.id);
-    if (ageOf(record) >= (bytes > maxUnusedBytes ? hourMs : retentionMs)) due.push(record);
+    const isExpired = expiryNowMs - (record.unusedSinceMs ?? nowMs) >= retentionMs;
+    const isEvicted = bytes > maxUnusedBytes && ageOf(record) >= hourMs;
+    if (isExpired || isEvicted) due.push(record);
   }
   return due;
 }

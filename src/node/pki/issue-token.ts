@@ -1,8 +1,15 @@
 import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
-import { rejectionError } from "../../api/contract/problem.ts";
+import { ApiError, rejectionError } from "../../api/contract/problem.ts";
 import { tokenView } from "../../api/views/token-view.ts";
+import type { ExpiryClock } from "../../lib/expiry-clock.ts";
 import type { Abortable } from "../../lib/index.ts";
-import { type ActorOrigin, clusterVersionOf, type Token } from "../../model/state/index.ts";
+import { expiredTokenRetentionMs } from "../../model/state/cluster-state.ts";
+import {
+  type ActorOrigin,
+  type ClusterState,
+  clusterVersionOf,
+  type Token,
+} from "../../model/state/index.ts";
 import { caFingerprint } from "../../transport/io/pki/credentials.ts";
 import { encodeToken } from "../../transport/token.ts";
 import type { NodeContext } from "../context.ts";
@@ -21,8 +28,9 @@ export async function issueToken(
     state,
     trust,
     tokenClock,
+    expiryClock,
     submit,
-  }: Pick<NodeContext, "self" | "state" | "trust" | "tokenClock" | "submit">,
+  }: Pick<NodeContext, "self" | "state" | "trust" | "tokenClock" | "expiryClock" | "submit">,
   { ttlMs, uses, ...spec }: TokenSpec,
   options: Partial<ActorOrigin> & Abortable,
 ): Promise<CreatedToken> {
@@ -32,6 +40,7 @@ export async function issueToken(
   const isKey = role === "admin" && clusterVersionOf(state.get()) >= 2;
   const { secret, stored } = generateTokenSecret({ isKey });
   const nowMs = tokenClock.now();
+  refuseEarlyPruning(state.get(), nowMs, expiryClock);
   const expiresAtMs = nowMs + ttlMs;
   const root = findActiveRoot({ state, trust });
   const token: Token = {
@@ -60,4 +69,22 @@ export async function issueToken(
     // Passed in the environment, because `ps` shows arguments to all users.
     joinCommand: role === "node" ? `SKEIN_TOKEN=${text} skein daemon --join ${address}` : "",
   };
+}
+
+/** Storing a token deletes those that expired a week before its date, which must then be right. */
+export function refuseEarlyPruning(
+  { tokens }: Pick<ClusterState, "tokens">,
+  nowMs: number,
+  expiryClock: ExpiryClock,
+): void {
+  const doubt = expiryClock.findDoubt();
+  if (doubt === undefined) return;
+  const trustedMs = expiryClock.now();
+  for (const { id, expiresAtMs } of tokens.values()) {
+    if (expiresAtMs <= trustedMs || expiresAtMs > nowMs - expiredTokenRetentionMs) continue;
+    throw new ApiError(
+      "conflict",
+      `A new token would delete the token ${id} as expired, but ${doubt}. Correct the clock. If it is right, revoke that token first.`,
+    );
+  }
 }

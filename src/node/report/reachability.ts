@@ -45,6 +45,8 @@ export type NodeReachability = {
    * How far this node's wall clock is ahead of the closest peer's. Undefined until a peer responds.
    */
   readonly clockAheadMs: ReadableCell<number | undefined>;
+  /** How far it is ahead of each peer that responded in the last round. */
+  readonly clockOffsetsMs: ReadableCell<readonly number[]>;
 };
 
 /**
@@ -57,6 +59,7 @@ export function watchReachability(
   const { self, network, state, clock, logger, signal } = options;
   const isDialOutOnly = new Cell(false);
   const clockAheadMs = new Cell<number | undefined>(undefined);
+  const clockOffsetsMs = new Cell<readonly number[]>([]);
   const dialBack = serveUnary(options, dialBackProtocol, async (_, { from, signal: cancelled }) => {
     const address = state.get().nodes.get(from)?.address;
     const port = address === undefined ? "unknown" : await probePort(address, cancelled);
@@ -84,6 +87,7 @@ export function watchReachability(
     const results = (await Promise.all(peers.map(queryPeer))).filter((each) => each !== undefined);
     // Use the smallest offset: if one peer agrees with this clock, the others are wrong.
     const differences = results.flatMap(({ aheadMs }) => aheadMs ?? []);
+    clockOffsetsMs.set(differences);
     clockAheadMs.set(differences.sort((a, b) => Math.abs(a) - Math.abs(b))[0]);
     const ports = results.map(({ port }) => port).filter((port) => port !== "unknown");
     if (ports.length === 0) return false;
@@ -98,7 +102,10 @@ export function watchReachability(
   async function run(): Promise<void> {
     while (!signal.aborted) {
       // Without peers, the last measurement may be out of date.
-      if (network.connected.get().size === 0) clockAheadMs.set(undefined);
+      if (network.connected.get().size === 0) {
+        clockOffsetsMs.set([]);
+        clockAheadMs.set(undefined);
+      }
       await whenCell(network.connected, ({ size }) => size > 0, { signal });
       const isKnown = await probe();
       const isSkewed = Math.abs(clockAheadMs.get() ?? 0) >= clockSkewWarningMs;
@@ -118,5 +125,5 @@ export function watchReachability(
 
   // Rejects only when aborted.
   run().catch(() => undefined);
-  return { isDialOutOnly, clockAheadMs };
+  return { isDialOutOnly, clockAheadMs, clockOffsetsMs };
 }

@@ -11,6 +11,7 @@ import { raftTimings } from "../../raft/index.ts";
 import { startAckLoop } from "../acks/ack-loop.ts";
 import { createLagCheck } from "../consensus/log-head.ts";
 import type { NodeContext } from "../context.ts";
+import { judgeClocks } from "../expiry-clock.ts";
 import type { Warnings } from "../feature.ts";
 import type { PortHistory } from "../ports/port-history.ts";
 import type { Scheduling } from "../start-scheduler.ts";
@@ -59,7 +60,7 @@ export async function startReporting(
   context: NodeContext,
   sources: ReportSources,
 ): Promise<NodeWarnings> {
-  const { self, state, store, raft, gossip, proxy, tokenClock, clock, logger, resources } = context;
+  const { self, state, store, raft, gossip, proxy, clock, logger, resources } = context;
   const { agent, routes, meter } = sources;
   const info = await context.runtime.info({ signal: context.signal });
   const signal = abortOnDispose(resources);
@@ -70,7 +71,7 @@ export async function startReporting(
     signal: AbortSignal.any([signal, context.signal]),
   });
   const { clockAheadMs, isDialOutOnly } = reachability;
-  resources.defer(clockAheadMs.subscribe(() => tokenClock.setSkew(clockAheadMs.get())));
+  shareClockOffsets(context, reachability);
   const mtuWarnings = watchPathMtu({
     ...context,
     unreached: () => gossip.unreached(),
@@ -125,6 +126,15 @@ export async function startReporting(
     }),
   );
   return { warnings, componentWarnings };
+}
+
+/** Tells the clocks for tokens and for expiry how this node's clock differs from the others. */
+function shareClockOffsets(
+  { tokenClock, expiryClock, observations, resources }: NodeContext,
+  { clockAheadMs, clockOffsetsMs }: ReturnType<typeof watchReachability>,
+): void {
+  resources.defer(clockAheadMs.subscribe(() => tokenClock.setSkew(clockAheadMs.get())));
+  expiryClock.compareWith(() => judgeClocks(clockOffsetsMs.get(), observations.get()));
 }
 
 /** The fields of the report that do not change while the daemon runs. */

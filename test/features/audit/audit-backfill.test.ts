@@ -14,6 +14,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import type { MemberStatus, Observations } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { clusterOf } from "../../builders.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 const { signal } = new AbortController();
 const dayMs = 86_400_000;
@@ -55,7 +56,13 @@ async function cluster(t: Test) {
   const observations = new Cell<Observations>({ members: statuses, reports: new Map() });
   const open = async (name: string) => {
     const options = { directory: join(directory, name), self: nodeId(name) };
-    const journal = await openEventJournal({ ...options, limits, clock: systemClock, logger });
+    const journal = await openEventJournal({
+      ...options,
+      limits,
+      clock: systemClock,
+      expiryClock: trustClock(systemClock),
+      logger,
+    });
     t.teardown(() => journal[Symbol.asyncDispose]());
     return journal;
   };
@@ -112,7 +119,14 @@ t.test("records are kept for a year, within the size limit", async (t) => {
   t.equal(auditLimits.fileBytes * auditLimits.maxFiles, 64 * 2 ** 20);
   const directory = t.testdir();
   const small = { ...limits, maxFiles: 4 };
-  const options = { directory, self: nodeId("n1"), limits: small, clock: systemClock, logger };
+  const options = {
+    directory,
+    self: nodeId("n1"),
+    limits: small,
+    clock: systemClock,
+    expiryClock: trustClock(systemClock),
+    logger,
+  };
   await using journal = await openEventJournal(options);
   await write(journal, [
     ...records(1, 7, startMs - 367 * dayMs),

@@ -9,6 +9,7 @@ import { volumeBackups } from "../../../src/model/state/backups/volume-backups.t
 import { putSecret, volume } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { trustClock } from "../../trusted-clock.ts";
 import { update } from "../cluster-backup/fixtures.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 import { ScriptedRestic } from "./scripted-restic.ts";
@@ -61,7 +62,14 @@ export async function createBackedUpNode(t: Test) {
 
   const { context, local, fillVolume } = a;
   const readSecret = async () => Buffer.from("password");
-  const deps = { ...context, local, fillVolume, voters: () => [], readSecret };
+  const deps = {
+    ...context,
+    local,
+    fillVolume,
+    voters: () => [],
+    readSecret,
+    expiryClock: trustClock(clock),
+  };
   const backup: BackupView = {
     id: "00000001",
     atMs: 0,

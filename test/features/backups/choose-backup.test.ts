@@ -115,6 +115,7 @@ t.test("an older backup than the recorded one is taken only on request", async (
       volume: "data",
       repository: "/mnt",
       location,
+      nowMs: 9_000,
       ...fields,
     });
   t.throws(() => check(at(1)), /last recorded backup of data, 2 .* --snapshot 1/);

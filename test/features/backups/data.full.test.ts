@@ -28,6 +28,7 @@ import { volumeBackups } from "../../../src/model/state/backups/volume-backups.t
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { trustClock } from "../../trusted-clock.ts";
 import { archiveOf, createVolumeFixture } from "../volumes/volume-fixture.ts";
 
 const timeout = 600_000;
@@ -74,7 +75,14 @@ async function arrange(t: Test, name: string, mounts: MountSpec[]) {
   settle();
   const { context, local, fillVolume } = a;
   const readSecret = async () => Buffer.from("password");
-  const deps = { ...context, local, fillVolume, voters: () => [], readSecret };
+  const deps = {
+    ...context,
+    local,
+    fillVolume,
+    voters: () => [],
+    readSecret,
+    expiryClock: trustClock(context.clock),
+  };
   const backups = new NodeBackups(deps);
   const restore = async (volume: string, replace: boolean) => {
     const [backup] = parseVolumeBackups(await repository.snapshots({}, options));

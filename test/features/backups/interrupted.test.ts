@@ -5,6 +5,7 @@ import { defaultReplication as replication } from "../../../src/model/spec/stora
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
+import { trustClock } from "../../trusted-clock.ts";
 import { createPoolFixture } from "../volumes/pool-fixture.ts";
 
 /** Returns the failure that the cluster has recorded after a backup that could not finish. */
@@ -20,6 +21,7 @@ async function failBackup(t: Test, meanwhile?: "move" | "conversion") {
     local: a.local,
     fillVolume: a.fillVolume,
     voters: () => [],
+    expiryClock: trustClock(a.context.clock),
     readSecret: async () => {
       if (meanwhile === "conversion") convert();
       if (meanwhile === "move") {

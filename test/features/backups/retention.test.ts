@@ -35,6 +35,13 @@ t.test("daily pruning leaves the last backups of days and months", async (t) => 
     const { expired } = planExpiry(all, [{ ...series, thinning, sinceMs: (hour - 1) * hourMs }]);
     all = all.filter((backup) => !expired.includes(backup));
   }
+  // One run deletes at most half of a series, so the last day takes a few.
+  for (let run = 0; run < 4; run += 1) {
+    const { expired } = planExpiry(all, [
+      { ...series, thinning, sinceMs: (100 * 24 - 1) * hourMs },
+    ]);
+    all = all.filter((backup) => !expired.includes(backup));
+  }
   t.strictSame(
     all.map(({ atMs }) => new Date(atMs).toISOString().slice(5, 13)),
     ["02-28T23", "03-31T23", "04-09T23", "04-10T22", "04-10T23", "04-11T00"],

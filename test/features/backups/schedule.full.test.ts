@@ -9,6 +9,7 @@ import { volumeBackups } from "../../../src/model/state/backups/volume-backups.t
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
+import { trustClock } from "../../trusted-clock.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 
 const [hourMs, timeout] = [3_600_000, 600_000];
@@ -44,6 +45,7 @@ t.test(
         local,
         fillVolume,
         voters: () => [],
+        expiryClock: trustClock(clock),
         readSecret: async () => Buffer.from("password"),
       });
     const options = { signal: new AbortController().signal, report: () => undefined };

@@ -12,6 +12,7 @@ import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, MemberStatus, Observations } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { clusterNode, clusterOf } from "../../builders.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 const everything: EventSelection = {
   sinceMs: 0,
@@ -41,6 +42,7 @@ async function cluster(t: Test, names: readonly string[]) {
       directory: path,
       self,
       clock,
+      expiryClock: trustClock(clock),
       logger: silentLogger,
     });
     t.teardown(() => journal[Symbol.asyncDispose]());
@@ -227,6 +229,7 @@ t.test("events that a peer attributes to another node are ignored", async (t) =>
     directory: join(directory, "liar"),
     self: nodeId("n1"),
     clock,
+    expiryClock: trustClock(clock),
     logger: silentLogger,
   });
   t.teardown(() => other[Symbol.asyncDispose]());

@@ -16,6 +16,7 @@ import type { Explanations } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode, serviceSpec } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 const { signal } = new AbortController();
@@ -34,7 +35,13 @@ const log = commands.map((command, i) => ({
 
 /** Starts the store, journal and recorder of one daemon run. */
 async function startRecorder(t: Test, directory: string, clock = new VirtualClock()) {
-  const journal = await openEventJournal({ directory, self: n1, clock, logger: silentLogger });
+  const journal = await openEventJournal({
+    directory,
+    self: n1,
+    clock,
+    expiryClock: trustClock(clock),
+    logger: silentLogger,
+  });
   t.teardown(() => journal[Symbol.asyncDispose]());
   const store = new ClusterStore();
   const name = "n1";

@@ -16,6 +16,7 @@ import {
 } from "../../../src/features/events/journal-limits.ts";
 import { type Clock, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 const self = nodeId("n1");
 const { signal } = new AbortController();
@@ -52,6 +53,7 @@ async function open(
     directory,
     self,
     clock: clockAt(nowMs),
+    expiryClock: trustClock(clockAt(nowMs)),
     logger: silentLogger,
     limits: { ...defaultJournalLimits, ...limits },
   });
@@ -209,7 +211,13 @@ t.test("opening and reading touch only the files that they need", async (t) => {
   }
   const warnings: unknown[] = [];
   const logger = { ...silentLogger, warn: (fields: unknown) => warnings.push(fields) };
-  const options = { directory, self, clock: clockAt(2_000), logger };
+  const options = {
+    directory,
+    self,
+    clock: clockAt(2_000),
+    expiryClock: trustClock(clockAt(2_000)),
+    logger,
+  };
   await using journal = await openEventJournal(options);
   t.strictSame(warnings, []);
   t.equal(journal.lastIndex, 30);
@@ -265,6 +273,7 @@ t.test("a disk error does not throw", async (t) => {
     directory: join(directory, "nowhere"),
     self,
     clock: systemClock,
+    expiryClock: trustClock(systemClock),
     logger: silentLogger,
   });
   blocked.observe([observed], { index: 1 });

@@ -24,6 +24,7 @@ import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 const dayMs = 86_400_000;
 const built = (id: string) => `web:1@content:${id.repeat(64)}`;
@@ -70,6 +71,7 @@ async function createNode(t: Test, clusterVersion = 3) {
     platform: async () => "linux/amd64",
     catchUp: async () => undefined,
     clock: { ...systemClock, now: () => world.nowMs },
+    expiryClock: trustClock({ now: () => world.nowMs }),
   };
   return {
     ...{ names, world, deps, signal },

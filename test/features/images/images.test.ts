@@ -115,7 +115,7 @@ t.test("unused images expire after a day, or after an hour above the size limit"
     unusedSinceMs: hours && -hours * 3_600_000,
   });
   const due = (...records: ImageRecord[]) =>
-    selectExpiredImages(records, 0).map(({ name }) => name);
+    selectExpiredImages(records, 0, 0).map(({ name }) => name);
   t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
   t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
   t.strictSame(due(record("fresh", 0.5, 9)), []);

@@ -29,6 +29,7 @@ import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { trustClock } from "../../trusted-clock.ts";
 
 type LogRequest = Parameters<typeof logHandlers.logs.handle>[0];
 
@@ -50,7 +51,7 @@ export function startLogCluster(t: Test) {
     const deps = { self, state, observations, runtime, clock, logger, network: hub.join(self) };
     const directory = join(root, name);
     const files = new SavedLogFiles(directory, logger);
-    const store = new SavedLogStore(deps, files);
+    const store = new SavedLogStore({ state, expiryClock: trustClock(clock) }, files);
     const saver = new LogSaver(deps, store);
     runtime.setRemovalHook((container) => saver.beginSave(container));
     const taskLogs = new TaskLogs({ ...deps, saver });

@@ -19,6 +19,14 @@ export const backupViewSchema = z.object({
   id: z.string(),
   /** The time of the data. */
   atMs: z.number(),
+  /** Counts the backups of the volume in its repository. Absent before version 0.5. */
+  sequence: z.number().optional(),
+  /** The index of its cluster's Raft log at that time. Absent before version 0.5. */
+  logIndex: z.number().optional(),
+  /** Its node's clock had just been stepped, or differed from the others. */
+  isDateSuspect: z.boolean().optional(),
+  /** `atMs` is in the future. */
+  isDatedAhead: z.boolean().optional(),
   volume: z.string(),
   /** `volume`, `synced`, `path` or `image`. Absent in backups of version 0.3, which are volumes. */
   kind: z.string().optional(),

@@ -1,8 +1,10 @@
 // Implements `skein restore --from URL --list`, which needs no daemon.
 
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
+import { describeFutureDates, selectUntil } from "../../../features/backups/order.ts";
 import { describeUnreadable } from "../../../features/backups/repository-snapshot.ts";
 import { parseVolumeBackups } from "../../../features/backups/volume-snapshot.ts";
+import { orderStates } from "../../../features/cluster-backup/io/rebuild/read-state.ts";
 import {
   parseStateSnapshots,
   type StateSnapshot,
@@ -38,17 +40,20 @@ export async function listRepository(
     ({ attachments: _attachments, ...state }) => state,
   );
   const clusterId = allStates.findLast(({ name }) => name === cluster)?.cluster ?? cluster;
-  const isSelected = (backup: State | BackupView) =>
-    backup.cluster.startsWith(clusterId) && backup.atMs - (backup.atMs % 1_000) <= untilMs;
-  const states = allStates.filter(isSelected);
-  const data = parseVolumeBackups(snapshots)
-    .filter(isSelected)
-    .filter((backup) => namespace === undefined || belongsTo(namespace, backup));
+  const isSelected = (backup: State | BackupView) => backup.cluster.startsWith(clusterId);
+  const states: State[] = [];
+  for (const own of Map.groupBy(allStates.filter(isSelected), (state) => state.cluster).values())
+    states.push(...selectUntil(await orderStates(session, repository, own), untilMs));
+  const data = selectUntil(parseVolumeBackups(snapshots).filter(isSelected), untilMs).filter(
+    (backup) => namespace === undefined || belongsTo(namespace, backup),
+  );
   const entries = [
     ...states.flatMap((state) => toStateEntries(state, namespace)),
     ...data.map(toDataEntry),
   ];
   show(session, { states, data, unreadable }, () => formatEntries(entries));
+  const future = describeFutureDates([...states, ...data]);
+  if (future) session.note(`warning: ${future}\n`);
   if (unreadable.length === 0) return;
   session.note(`warning: ${describeUnreadable(repository.address, unreadable)}\n`);
   session.setExitCode(1);

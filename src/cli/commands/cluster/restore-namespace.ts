@@ -1,6 +1,7 @@
 // Implements `skein restore --from URL -n NAMESPACE`, for a cluster that keeps running.
 
 import type { RouteResponse } from "../../../api/contract/routes.ts";
+import { isMadeAfter } from "../../../features/backups/order.ts";
 import {
   readState,
   type SavedState,
@@ -76,7 +77,10 @@ function describeMissingState(
   const isSameSeries =
     status?.repository === repository.address && status.cluster === snapshot.cluster;
   const last = isSameSeries ? status.success : undefined;
-  if (last === undefined || series.some(({ id, atMs }) => id === last.id || atMs > last.atMs))
-    return undefined;
+  if (last === undefined || series.some(({ id }) => id === last.id)) return undefined;
+  // The settings were read before the listing, so the leader may have made another backup since.
+  const newest = series.at(-1);
+  const recorded = { ...last, cluster: snapshot.cluster, logIndex: status?.index };
+  if (newest !== undefined && isMadeAfter(newest, recorded)) return undefined;
   return `${repository.address} lacks the last backup of the cluster's state, ${last.id} of ${formatIsoTime(last.atMs)}.`;
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../lib/index.ts";
 import type { AppliedEntry, ClusterState, StoreObserver } from "../../../model/state/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import { auditLimits, deriveAuditEvents } from "../index.ts";
+import { deriveAuditEvents } from "../index.ts";
 
 /** Writes user commands to the audit journal as this node applies them. */
 export class AuditJournalWriter implements StoreObserver {
@@ -18,10 +18,8 @@ export class AuditJournalWriter implements StoreObserver {
   applied(entry: AppliedEntry): void {
     // After a restart, the Raft log is replayed from the last snapshot.
     if (entry.after.index <= this.journal.lastIndex) return;
-    const now = this.#clock.now();
-    const timeMs = entry.atMs ?? now;
-    if (timeMs >= now - auditLimits.retentionMs)
-      this.journal.record(deriveAuditEvents(entry, { timeMs }));
+    const timeMs = entry.atMs ?? this.#clock.now();
+    if (!this.journal.isExpired(timeMs)) this.journal.record(deriveAuditEvents(entry, { timeMs }));
   }
 
   restored(_before: ClusterState, after: ClusterState): void {

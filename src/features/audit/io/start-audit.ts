@@ -20,7 +20,7 @@ const retryMaxMs = 300_000;
 
 /** Opens the audit journal and returns its store listener. Must be called before Raft starts. */
 export async function openAudit(context: LocalContext): Promise<AuditJournalWriter> {
-  const { self, paths, state, clock, logger, resources } = context;
+  const { self, paths, state, clock, expiryClock, logger, resources } = context;
   const journal = resources.use(
     await openEventJournal({
       directory: join(paths.audit, format),
@@ -28,6 +28,7 @@ export async function openAudit(context: LocalContext): Promise<AuditJournalWrit
       isDurable: true,
       self,
       clock,
+      expiryClock,
       logger: logger.child({ part: "audit" }),
     }),
   );

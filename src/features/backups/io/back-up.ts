@@ -24,6 +24,7 @@ import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { hasTaskEnded, nodesSharing } from "../../volumes/io/volume-locks.ts";
 import type { Batch } from "../batches.ts";
 import { BackupError } from "../errors.ts";
+import { type Moment, readMoment, toOrderTags } from "../order.ts";
 import { backupsInSeries, parseVolumeBackups, replicaOf } from "../volume-snapshot.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import { checkNestedPaths } from "./host-paths.ts";
@@ -37,10 +38,10 @@ import type { Repository } from "./repository.ts";
 export type BackupOptions = Reporting & { readonly init?: boolean | undefined };
 
 /** The files of a batch at one instant. The signal aborts when they no longer are. */
-type Source = Abortable & {
-  readonly atMs: number;
-  pinnedPathOf?(volume: string): Promise<string> | string;
-};
+type Source = Abortable &
+  Moment & {
+    pinnedPathOf?(volume: string): Promise<string> | string;
+  };
 
 type Prepared = Awaited<ReturnType<typeof prepare>>;
 
@@ -144,7 +145,7 @@ async function prepare(
   };
   const earlier = await repository.list({ host: volume, waitsForLock: true }, options);
   const parent = backupsInSeries(parseVolumeBackups(earlier.snapshots), labels).at(-1)?.id;
-  return { volume, member, status, repository, labels, parent };
+  return { volume, member, status, repository, labels, parent, earlier: earlier.snapshots };
 }
 
 /** Only the leader creates the cluster's repository: a rebuild would find no data in another one. */
@@ -190,24 +191,23 @@ async function openSource(
   held: AsyncDisposableStack,
   { signal, report }: Reporting,
 ): Promise<Source> {
-  const { clock } = deps;
   if (group !== undefined) {
     assert(deps.pools, "a primary has pools");
     // A backup has every write before its time, and a snapshot can take seconds.
-    const atMs = clock.now();
+    const moment = readMoment(deps);
     const pinned = held.use(await deps.pools.pinSnapshot(group, undefined, { signal }));
-    return { signal, atMs, pinnedPathOf: (volume) => pinned.pathOf(volume) };
+    return { signal, ...moment, pinnedPathOf: (volume) => pinned.pathOf(volume) };
   }
   if (method === "live") {
     const intact = whileIntact(deps, volumes, { signal: abortOnDispose(held) });
-    return { signal: AbortSignal.any([signal, intact]), atMs: clock.now() };
+    return { signal: AbortSignal.any([signal, intact]), ...readMoment(deps) };
   }
   const lock = held.use(
     await deps.locks.acquire({ ...scopeOf(deps, volumes), purpose: "backed up" }, { signal }),
   );
   report({ step: "stopping", volume: volumes[0] ?? "", services: lock.services });
   await lock.waitUntilStopped();
-  return { signal: lock.signal, atMs: clock.now() };
+  return { signal: lock.signal, ...readMoment(deps) };
 }
 
 /** False if a volume is lost, or is locked for anything that may replace its files. */
@@ -261,7 +261,12 @@ async function upload(deps: BackupDeps, prepared: Prepared, source: Source, opti
   options.report({ step: "uploading", volume });
   const onProgress = (progress: { bytes: number }) =>
     options.report({ step: "uploading", volume, ...progress });
-  const backup = await uploadData(deps, { ...prepared, labels, pinnedPath, onProgress }, source);
+  const orderTags = toOrderTags(prepared.earlier, source);
+  const backup = await uploadData(
+    deps,
+    { ...prepared, labels, orderTags, pinnedPath, onProgress },
+    source,
+  );
   const { id, bytes } = backup;
   const wasInUse = isUnlocked && (!isIdle || hasWriter(deps, member));
   const isLive = wasInUse && clusterVersionOf(deps.state.get()) >= dataBackupMinVersion;

@@ -1,4 +1,5 @@
 import type { BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable, NodeId } from "../../../lib/index.ts";
 import type { FillVolume } from "../../volumes/io/fill-directory.ts";
 import type { VolumeContext } from "../../volumes/io/find-volumes.ts";
@@ -12,6 +13,7 @@ type SyncStates = {
 
 /** The dependencies of the backups feature. */
 export type BackupDeps = VolumeContext & {
+  readonly expiryClock: ExpiryClock;
   readonly local: LocalVolumes;
   readonly fillVolume: FillVolume;
   /** Absent on a node without a container engine. */

@@ -114,7 +114,7 @@ export async function* restoreBackup(
   const subject = toBackupSubject(context.state.get(), params.volume);
   const request = { ...body, ...subject, repository, location };
   const choice = chooseBackup(all, request);
-  requireRecordedBackup(all, choice.backup, request);
+  requireRecordedBackup(all, choice.backup, { ...request, nowMs: context.clock.now() });
   yield { step: "chosen", volume, node: node.name, repository, presentData, ...choice };
   if (body.dryRun) return;
   const { backup } = choice;

@@ -92,8 +92,11 @@ export async function runMaintenance(
   options: Abortable,
 ) {
   const { spec, readResults, record } = maintenance;
+  // A prune that is left out stays due.
   const findDue = () =>
-    steps.filter((step) => isDue(readResults()[step], intervalsMs[step], deps.clock.now()));
+    steps
+      .filter((step) => step !== "prune" || deps.expiryClock.findDoubt() === undefined)
+      .filter((step) => isDue(readResults()[step], intervalsMs[step], deps.clock.now()));
   if (findDue().length === 0) return undefined;
   await using lock = await lockForMaintenance(deps, spec.repository, options);
   const { signal } = lock;
@@ -129,7 +132,12 @@ async function prune(deps: BackupDeps, run: Run, options: Abortable) {
   const users = repositoryUsers(deps.state.get(), status);
   if ([run, ...users].every(({ spec }) => keepsForever(spec))) return;
   const snapshots = await listVerified(deps, run, options);
-  await repository.forget(findExpired(snapshots, retentionsOf(users, deps.clock.now())), options);
+  // The check and the listing may have taken hours.
+  if (deps.expiryClock.findDoubt() !== undefined) return;
+  await repository.forget(
+    findExpired(snapshots, retentionsOf(users, deps.expiryClock.now())),
+    options,
+  );
   await repository.prune(options);
 }
 

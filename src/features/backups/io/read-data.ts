@@ -24,6 +24,7 @@ type Upload = {
   readonly member: VolumeBackup;
   readonly repository: Repository;
   readonly labels: Omit<BackupView, "id" | "isEmpty">;
+  readonly orderTags: Readonly<Record<string, string>>;
   readonly parent: string | undefined;
   /** The directory of a pooled volume in its snapshot. */
   readonly pinnedPath: string | undefined;
@@ -80,7 +81,13 @@ export async function uploadData(
   }
   const [path = "", ...extraPaths] = paths;
   const onProgress = (bytes: number) => upload.onProgress({ bytes, totalBytes: content.bytes });
-  const request = { ...toSnapshotLabels(content), path, extraPaths, parent, onProgress };
+  const request = {
+    ...toSnapshotLabels(content, upload.orderTags),
+    path,
+    extraPaths,
+    parent,
+    onProgress,
+  };
   return { ...content, ...(await repository.backup(request, options)) };
 }
 
@@ -98,7 +105,7 @@ async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abo
     }
   }
   const stored = await upload.repository.write(
-    toSnapshotLabels(content),
+    toSnapshotLabels(content, upload.orderTags),
     readWithProgress,
     options,
   );

@@ -13,6 +13,7 @@ import { isAtLeast } from "../../../lib/supported-versions.ts";
 import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
 import { type Credentials, parseCredentials, redactCredentials } from "../credentials.ts";
 import { BackupError } from "../errors.ts";
+import { orderSnapshots } from "../order.ts";
 import {
   describeUnreadable,
   type Listing,
@@ -163,7 +164,7 @@ export class Repository {
     const flags = [...(host ? [`--host=${host}`] : []), ...(waitsForLock ? [] : ["--no-lock"])];
     const result = await this.#runUnlocked(["snapshots", "--json", ...flags], options);
     if (result.status === 0 && result.stderr === "")
-      return { snapshots: parseSnapshots(result.stdout), unreadable: [] };
+      return { snapshots: this.#order(parseSnapshots(result.stdout)), unreadable: [] };
     if (result.status !== 0 && !/snapshot\W+[\da-f]{8}/.test(result.stderr))
       throw this.#toError(result);
     const { snapshots, unreadable } = await this.#compareWithFiles(options);
@@ -271,6 +272,10 @@ export class Repository {
     await this.#run(["check", `--read-data-subset=${subset.part}/${subset.parts}`], options);
   }
 
+  #order(snapshots: Listing["snapshots"]): Listing["snapshots"] {
+    return orderSnapshots(snapshots, this.#options.clock.now());
+  }
+
   /** The full ids of the snapshots, readable or not. */
   async #listFiles(options: Abortable): Promise<readonly string[]> {
     return (
@@ -287,7 +292,7 @@ export class Repository {
     // Another node may have deleted some meanwhile.
     const after = new Set(await this.#listFiles(options));
     return {
-      snapshots: snapshots.sort((a, b) => a.atMs - b.atMs),
+      snapshots: this.#order(snapshots),
       unreadable: before.filter((id) => after.has(id) && !loaded.has(shortId(id))).map(shortId),
     };
   }

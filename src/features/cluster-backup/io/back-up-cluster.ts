@@ -78,7 +78,7 @@ async function maintain(
   options: Abortable,
 ) {
   if (status.failure) return;
-  const sinceMs = status.digest === undefined ? -Infinity : deps.clock.now() - spec.keepMs;
+  const sinceMs = status.digest === undefined ? -Infinity : deps.expiryClock.now() - spec.keepMs;
   const retention = { cluster: status.cluster, sinceMs, thinning: spec.thinning };
   let current = status;
   const start = { atMs: status.sinceMs };

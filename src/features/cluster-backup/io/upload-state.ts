@@ -1,12 +1,14 @@
 // Writes one backup of the cluster's state to a repository.
 
 import type { StateUpload } from "../../../api/contract/cluster/cluster-backup.ts";
+import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
 import type { BackupSpec } from "../../../model/spec/storage/protection-spec.ts";
 import { backupSpecs } from "../../../model/state/backups/volume-backups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { BackupError } from "../../backups/errors.ts";
 import type { Repository } from "../../backups/io/repository.ts";
+import { readMoment, toOrderTags } from "../../backups/order.ts";
 import type { ExportedImage } from "../../images/io/export-image.ts";
 import { generateBackupKeys } from "../../secrets/io/passphrase.ts";
 import { clusterHost, parseStateSnapshots, stateTags } from "../snapshots.ts";
@@ -18,6 +20,7 @@ import { listSavedNamespaces } from "./state/select-namespace.ts";
 
 export type UploadDeps = Pick<NodeContext, "state" | "clock"> &
   Pick<BackupContext, "client"> & {
+    readonly expiryClock: ExpiryClock;
     readonly exportImage: (image: string, options: Abortable) => Promise<ExportedImage>;
     /** Called with undefined when an upload has ended. */
     readonly reportUpload?: (upload: StateUpload | undefined) => void;
@@ -27,11 +30,12 @@ type Deps = UploadDeps & { readonly repository: Repository };
 
 /** Content that no node can provide is listed in `omitted`, so that it does not block the rest. */
 export async function uploadState(deps: Deps, spec: BackupSpec, { signal }: Abortable) {
-  const { repository, client, state, clock } = deps;
+  const { repository, client, state } = deps;
   const omitted: string[] = [];
   const note = (text: string) => void omitted.push(text.trim());
   const { lock, seed } = generateBackupKeys();
-  const atMs = clock.now();
+  const moment = readMoment(deps);
+  const { atMs } = moment;
   const before = state.get();
   const content = await collectBackup({ client, note, signal }, lock);
   if (!content.isConfirmed)
@@ -75,7 +79,11 @@ export async function uploadState(deps: Deps, spec: BackupSpec, { signal }: Abor
   const name =
     before.name ?? [...before.nodes.values().take(3)].map((node) => node.name).join(", ");
   const namespaces = listSavedNamespaces(content);
-  const tags = stateTags({ cluster, name, bytes: document.length, namespaces }, ids);
+  const states = snapshots.filter((snapshot) => snapshot.tags["kind"] === "state");
+  const tags = {
+    ...stateTags({ cluster, name, bytes: document.length, namespaces }, ids),
+    ...toOrderTags(states, moment),
+  };
   const written = await repository.write({ host: clusterHost, tags, atMs }, () => [document], {
     signal,
   });

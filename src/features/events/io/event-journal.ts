@@ -1,15 +1,7 @@
 // The append-only, rotating journal in which a node stores events and audit records.
 
 import { type FileHandle, open, rm } from "node:fs/promises";
-import {
-  Cell,
-  type Clock,
-  codeOf,
-  type Logger,
-  messageOf,
-  type NodeId,
-  type ReadableCell,
-} from "../../../lib/index.ts";
+import { Cell, codeOf, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import { syncDirectory } from "../../../lib/io/atomic-file.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "../event.ts";
 import {
@@ -22,16 +14,7 @@ import {
 import { journalFilePath, readRecords } from "./journal-files.ts";
 import { encodeLine, type JournalRecord } from "./journal-line.ts";
 import { countEvent, loadJournal } from "./journal-load.ts";
-
-export type EventJournalOptions = {
-  readonly directory: string;
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly limits?: JournalLimits;
-  /** Syncs each batch to disk. Otherwise a power loss can lose the latest events. */
-  readonly isDurable?: boolean;
-};
+import type { EventJournalOptions } from "./journal-options.ts";
 
 /** A line in the write queue. `atMs` is set for events. */
 type QueuedLine = { readonly line: string; readonly atMs?: number };
@@ -85,6 +68,11 @@ export class EventJournal implements AsyncDisposable {
 
   get gaps(): readonly JournalGap[] {
     return this.#gaps;
+  }
+
+  /** Whether an event of that time would be deleted at once, as when a new node replays the log. */
+  isExpired(timeMs: number): boolean {
+    return timeMs < this.#options.expiryClock.now() - this.#limits.retentionMs;
   }
 
   async open(): Promise<void> {
@@ -282,7 +270,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   async #dropOld(): Promise<void> {
-    const now = this.#options.clock.now();
+    const now = this.#options.expiryClock.now();
     this.#gaps = this.#gaps.filter(({ atMs }) => atMs >= now - this.#limits.retentionMs);
     const dropped = filesToDrop(this.#files, this.#limits, now);
     this.#files = this.#files.filter((file) => !dropped.includes(file));

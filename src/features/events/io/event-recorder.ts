@@ -13,7 +13,6 @@ import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Explanations } from "../../../scheduler/index.ts";
 import {
-  defaultJournalLimits,
   deriveCommittedEvents,
   type EventDraft,
   MemberWatch,
@@ -78,7 +77,7 @@ export class EventRecorder {
     const now = this.#options.clock.now();
     const timeMs = atMs ?? ("nowMs" in command ? command.nowMs : now);
     // A new node replays old entries. Skip those that are already past retention.
-    if (timeMs < now - defaultJournalLimits.retentionMs) return;
+    if (this.journal.isExpired(timeMs)) return;
     this.journal.record(
       deriveCommittedEvents({ before, after, command }, { timeMs, asker: actor }),
     );

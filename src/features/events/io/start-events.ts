@@ -11,7 +11,7 @@ import { EventRecorder } from "./event-recorder.ts";
  * starts.
  */
 export async function startEvents(
-  { self, settings, version, paths, store, clock, logger, resources }: LocalContext,
+  { self, settings, version, paths, store, clock, expiryClock, logger, resources }: LocalContext,
   audit: StoreObserver,
 ): Promise<EventRecorder> {
   const journal = resources.use(
@@ -19,6 +19,7 @@ export async function startEvents(
       directory: paths.events,
       self,
       clock,
+      expiryClock,
       logger: logger.child({ part: "events" }),
     }),
   );

@@ -1,6 +1,7 @@
 // The dependencies shared by the modules of the images feature.
 
 import type { PinImageOptions, PullOptions } from "../../../agent/runtime/index.ts";
+import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -25,6 +26,7 @@ export type Registries = {
 };
 
 export type ImageDeps = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {
+  readonly expiryClock: ExpiryClock;
   readonly localImages: LocalImages;
   readonly peers: ImagePeers;
   readonly registries: Registries;

@@ -35,12 +35,15 @@ export async function pruneLocalImages(
   deps: ImageDeps,
   options: Abortable & { readonly which: "expired" | "unused"; readonly isDryRun?: boolean },
 ): Promise<ImageCopy[]> {
-  const { ledger, clock, logger } = deps;
+  const { ledger, clock, expiryClock, logger } = deps;
   if (ledger.all().length === 0) return [];
   await deps.catchUp(options);
   await markUnused(deps, options);
   const unused = ledger.all().filter(({ unusedSinceMs }) => unusedSinceMs !== undefined);
-  const due = options.which === "unused" ? unused : selectExpiredImages(unused, clock.now());
+  const due =
+    options.which === "unused"
+      ? unused
+      : selectExpiredImages(unused, clock.now(), expiryClock.now());
   const removed: ImageCopy[] = [];
   for (const records of Map.groupBy(due, ({ id }) => id).values()) {
     const last = await removeNames(deps, records, options);

@@ -1,6 +1,7 @@
 // Keeps a node's saved logs within their limits.
 
 import type { ContainerLogLine } from "../../../agent/runtime/index.ts";
+import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -9,7 +10,7 @@ import { isSameNamespace } from "./namespace-identity.ts";
 import { chargedBytes, pickEviction, retention } from "./retention.ts";
 import type { SavedLog, SavedLogStorage, StoredLog } from "./saved-log.ts";
 
-type Deps = Pick<NodeContext, "state" | "clock">;
+type Deps = Pick<NodeContext, "state"> & { readonly expiryClock: ExpiryClock };
 
 export class SavedLogStore {
   readonly #deps: Deps;
@@ -50,7 +51,7 @@ export class SavedLogStore {
     for (const log of await this.list()) {
       options.signal.throwIfAborted();
       const state = this.#deps.state.get();
-      const isExpired = this.#deps.clock.now() - log.removedAtMs > retention.maxAgeMs;
+      const isExpired = this.#deps.expiryClock.now() - log.removedAtMs > retention.maxAgeMs;
       // A node that replays the Raft log passes through states from before the namespace.
       const isCaughtUp = state.index >= log.removedAtIndex;
       const isOrphaned = isCaughtUp && !isSameNamespace(state, log.namespace);

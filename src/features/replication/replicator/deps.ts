@@ -1,5 +1,6 @@
 // The replicator's dependencies, including the calls from a primary to its standbys.
 
+import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable, Clock, Logger, NodeId, ReadableCell } from "../../../lib/index.ts";
 import type { ClusterState, Observations, Outcome } from "../../../model/state/index.ts";
 import type { GroupCommand } from "../../../model/state/replication/group-commands.ts";
@@ -50,6 +51,7 @@ export type ReplicatorDeps = {
   readonly host: ReplicationHost;
   readonly peers: ReplicationPeers;
   readonly clock: Clock;
+  readonly expiryClock: ExpiryClock;
   readonly logger: Logger;
   readonly submit: (command: GroupCommand, options: Abortable) => Promise<Outcome>;
   /** Resolves once `state` has everything that was committed before the call. */

@@ -173,7 +173,8 @@ export class LocalCopy {
     const pinned = Array.from(this.#pins, ({ snapshot }) => snapshot.uuid);
     const known = roleOf(group, this.deps.self) === undefined ? [] : this.bases;
     const bases = known ?? pool.snapshots().map(({ uuid }) => uuid);
-    this.#deleting = select(planRetention(pool, group, { pinned, bases }));
+    const expiryNowMs = this.deps.expiryClock.now();
+    this.#deleting = select(planRetention(pool, group, { pinned, bases }, expiryNowMs));
     try {
       if (this.#deleting.length > 0) await pool.deleteSnapshots(this.#deleting, options);
     } finally {

@@ -31,19 +31,17 @@ export interface Replicator extends LocalPools, AsyncDisposable {
 
 const barrierTimeoutMs = 5_000;
 
-export function startReplicator({
-  self,
-  state,
-  observations,
-  store,
-  host,
-  peers,
-  clock,
-  logger,
-  submit,
-  barrier,
-}: ReplicatorDeps): Replicator {
-  const deps = { self, state, observations, store, host, peers, clock, logger, submit, barrier };
+/** The dependencies are spread into controllers, which must not get the daemon's `signal`. */
+function pickDeps(context: ReplicatorDeps): ReplicatorDeps {
+  const { self, state, observations, peers, submit, barrier } = context;
+  const { store, host, clock, expiryClock, logger } = context;
+  const cluster = { self, state, observations, peers, submit, barrier };
+  return { ...cluster, store, host, clock, expiryClock, logger };
+}
+
+export function startReplicator(context: ReplicatorDeps): Replicator {
+  const deps = pickDeps(context);
+  const { self, state, store, clock, barrier } = deps;
   const isCurrent = new Cell(false);
   const report = new Cell<ReplicationReport | undefined>(undefined);
   const copies = new Map<string, LocalCopy>();

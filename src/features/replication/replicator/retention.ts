@@ -1,6 +1,10 @@
 // Decides which snapshots a pool keeps. Every copy applies the same rule to its own snapshots.
 
-import { selectPeriodEnds, selectPeriodic } from "../../../model/spec/storage/retention.ts";
+import {
+  selectPeriodEnds,
+  selectPeriodic,
+  selectPlausible,
+} from "../../../model/spec/storage/retention.ts";
 import { originOf } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import type { Pool, Snapshot } from "../pool.ts";
@@ -42,6 +46,7 @@ export function planRetention(
   pool: Pick<Pool, "snapshots" | "liveEpoch">,
   group: VolumeGroup,
   uuids: { readonly pinned: readonly string[]; readonly bases: readonly string[] },
+  expiryNowMs: number,
 ): Partial<Record<"expired" | "history" | "bases", readonly Snapshot[]>> {
   if (!isWritable(group) || isAhead(pool, group)) return {};
   const snapshots = pool.snapshots();
@@ -57,7 +62,12 @@ export function planRetention(
   const origin = findSnapshot(snapshots, originOf(group));
   // A diverged snapshot has the time at which its node returned, not that of its data.
   const timed = snapshots.filter(({ hold }) => hold !== "diverged");
-  const history = new Set([...selectHistory(timed, group), ...selectRecent(timed)]);
+  // Wrong dates begin periods of their own, which would displace the real history. So the policy
+  // is also applied without the dates that go back, and without those that are ahead.
+  const readings = [timed, selectPlausible(timed), timed.filter(({ atMs }) => atMs <= expiryNowMs)];
+  const history = new Set(
+    readings.flatMap((list) => [...selectHistory(list, group), ...selectRecent(list)]),
+  );
   const deletable = snapshots.filter(({ hold, uuid }) => hold === undefined && !spared.has(uuid));
   return Object.groupBy(deletable, (snapshot) => {
     if (snapshot === origin || uuids.bases.includes(snapshot.uuid)) return "bases";

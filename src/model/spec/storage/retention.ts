@@ -35,6 +35,17 @@ export function selectPeriodEnds<Copy extends { readonly atMs: number }>(
   return ends.slice(Math.max(0, ends.length - count));
 }
 
+/** Given the oldest first, leaves out each copy that is dated before an earlier one. */
+export function selectPlausible<Copy extends { readonly atMs: number }>(
+  copies: readonly Copy[],
+): Copy[] {
+  const plausible: Copy[] = [];
+  for (const copy of copies) {
+    if (copy.atMs >= (plausible.at(-1) ?? copy).atMs) plausible.push(copy);
+  }
+  return plausible;
+}
+
 /** The hourly, daily, weekly and monthly copies. */
 export function selectPeriodic<Copy extends { readonly atMs: number }>(
   copies: readonly Copy[],

@@ -3,7 +3,7 @@
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { isOverdue } from "./volume-backups.ts";
+import { isDatedAhead, isOverdue } from "./volume-backups.ts";
 
 const paused = nodeWarning(
   "backups_paused",
@@ -53,9 +53,12 @@ export function clusterBackupWarnings(
   if (isPaused) return [clusterBackup?.isRehearsal ? held : paused];
   if (spec === undefined || status === undefined) return [];
   const { failure, omitted, check, prune } = status;
+  const lateness = isDatedAhead(status, nowMs)
+    ? "is dated in the future, so a clock was or is wrong"
+    : "is overdue";
   const problems = [
     failure && `has failed. ${failure.error}`,
-    !failure && isOverdue(spec, status, nowMs) && "is overdue",
+    !failure && isOverdue(spec, status, nowMs) && lateness,
     omitted && `is incomplete. ${omitted}`,
     check?.error && `did not pass its check. ${check.error}`,
     prune?.error && `was not pruned. ${prune.error}`,

@@ -1,5 +1,6 @@
 // Tracks a sharp drop in the size of a volume's backups, for its alert.
 
+import { elapsedMs } from "../../../lib/index.ts";
 import { isSharpDrop } from "../../spec/storage/retention.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { clusterVersionOf, retentionMinVersion } from "../fsm/cluster-version.ts";
@@ -11,7 +12,7 @@ export const dropAlertMs = 3 * 86_400_000;
 const minBytes = 64 * 1024;
 
 export function recentDrop(status: BackupStatus | undefined, nowMs: number): BackupStatus["drop"] {
-  return status?.drop && nowMs - status.drop.atMs < dropAlertMs ? status.drop : undefined;
+  return status?.drop && elapsedMs(status.drop.atMs, nowMs) < dropAlertMs ? status.drop : undefined;
 }
 
 /** The `drop` to record with a new backup. It ends when the data is back. */

@@ -1,6 +1,6 @@
 // Lists the data that has off-site backups, and says when a backup is overdue.
 
-import type { NodeId } from "../../../lib/index.ts";
+import { isFarAhead, type NodeId } from "../../../lib/index.ts";
 import { nextDueMs, parseCron } from "../../spec/index.ts";
 import type { BackupSpec } from "../../spec/storage/protection-spec.ts";
 import { volumesWithSource } from "../claims/claims.ts";
@@ -120,7 +120,18 @@ function formerSpecsOn(state: ClusterState, node: NodeId): readonly BackupSpec[]
   return hasBackups ? [spec] : [];
 }
 
-/** Whether a backup was due more than an hour ago, and none has succeeded since. */
+/** Whether the last backup is dated in the future. */
+export function isDatedAhead(
+  status: Pick<BackupStatus, "success"> | undefined,
+  nowMs: number,
+): boolean {
+  return status?.success !== undefined && isFarAhead(status.success.atMs, nowMs);
+}
+
+/**
+ * Whether a backup was due more than an hour ago, and none has succeeded since. One that is dated in
+ * the future says nothing about that, and would hide a schedule that has stopped.
+ */
 export function isOverdue(
   { cron, timezone }: Pick<BackupSpec, "cron" | "timezone">,
   status: Pick<BackupStatus, "sinceMs" | "success"> | undefined,
@@ -128,6 +139,7 @@ export function isOverdue(
 ): boolean {
   const parsed = parseCron(cron);
   if (status === undefined || parsed.kind !== "valid") return false;
+  if (isDatedAhead(status, nowMs)) return true;
   const dueMs = nextDueMs(parsed.cron, timezone, status.success?.atMs ?? status.sinceMs);
   return dueMs !== undefined && nowMs > dueMs + graceMs;
 }

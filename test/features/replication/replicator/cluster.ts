@@ -27,6 +27,7 @@ import {
 } from "../../../../src/model/state/replication/group-commands.ts";
 import type { OperationRequest } from "../../../../src/model/state/replication/volume-group.ts";
 import { VirtualClock } from "../../../agent/virtual-clock.ts";
+import { trustClock } from "../../../trusted-clock.ts";
 import { MemoryPoolStore } from "../memory-pool.ts";
 import { database, n1, n2, n3, PlannedCluster, writer } from "../planner/planned-cluster.ts";
 
@@ -113,6 +114,7 @@ export class TestNode {
       store,
       observations: this.#cluster.observations,
       clock: this.#cluster.clock,
+      expiryClock: trustClock(this.#cluster.clock),
       logger: silentLogger,
       barrier: async () => this.#reach(self),
       submit: async (command) => {

@@ -8,7 +8,11 @@ const { group } = new PlannedCluster().protect();
 const [minute, hour, day] = [60, 3_600, 86_400];
 
 /** Takes a snapshot at each of these seconds, prunes after each, and returns the times that remain. */
-function retain(times: readonly number[], snapshots = group.policy.snapshots): readonly number[] {
+function retain(
+  times: readonly number[],
+  snapshots = group.policy.snapshots,
+  trustedUntil = Infinity,
+): readonly number[] {
   let kept: readonly Snapshot[] = [];
   const pool = { snapshots: () => kept, liveEpoch: () => 1 };
   const policy = { ...group.policy, snapshots };
@@ -17,7 +21,12 @@ function retain(times: readonly number[], snapshots = group.policy.snapshots): r
       ...kept,
       { epoch: 1, sequence, atMs: time * 1_000, uuid: `${sequence}`, volumes: ["data"] },
     ];
-    const { expired } = planRetention(pool, { ...group, policy }, { pinned: [], bases: [] });
+    const { expired } = planRetention(
+      pool,
+      { ...group, policy },
+      { pinned: [], bases: [] },
+      Math.min(trustedUntil, time) * 1_000,
+    );
     kept = kept.filter((each) => !expired?.includes(each));
   }
   return kept.map(({ atMs }) => atMs / 1_000);
@@ -45,8 +54,10 @@ t.test(
 
 t.test("a jump of the clock neither erases the history nor stops pruning", async (t) => {
   for (const jump of [400 * day, -400 * day]) {
-    const kept = retain([...every(hour, 0, 6 * hour), ...every(5, jump, jump + 30 * minute)]);
-    t.same(kept.slice(0, 6), every(hour, hour, 6 * hour));
+    const times = [...every(hour, 0, 6 * hour), ...every(5, jump, jump + 30 * minute)];
+    // The expiry clock stands still from the jump on.
+    const kept = retain(times, group.policy.snapshots, 6 * hour);
+    t.same(kept.slice(0, 7), every(hour, 0, 6 * hour));
     t.ok(kept.length < 25);
   }
 });
@@ -77,7 +88,7 @@ function listDeletable(cluster: PlannedCluster, liveEpoch = 1): readonly number[
     volumes: ["data"],
   }));
   const pool = { snapshots: () => snapshots, liveEpoch: () => liveEpoch };
-  const plan = planRetention(pool, cluster.group, { pinned: [], bases: [] });
+  const plan = planRetention(pool, cluster.group, { pinned: [], bases: [] }, Infinity);
   return Object.values(plan)
     .flat()
     .map(({ sequence }) => sequence)

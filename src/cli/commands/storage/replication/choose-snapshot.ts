@@ -1,7 +1,9 @@
 // Resolves a time or id to one snapshot. Where two could be meant, the user has to choose.
 
 import type { SnapshotView } from "../../../../api/contract/storage/replication.ts";
+import { selectUntil } from "../../../../features/backups/order.ts";
 import { formatLocalTime } from "../../../../lib/format-time.ts";
+import { isFarAhead } from "../../../../lib/index.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { formatPastTime } from "./format-protection.ts";
 
@@ -37,7 +39,12 @@ export function chooseSnapshotById({ volume, snapshots, nowMs }: Choices, text: 
 /** The last snapshot that is not later than `atMs`. Times count in whole seconds, as they are shown. */
 export function chooseSnapshotByTime({ volume, snapshots, nowMs }: Choices, atMs: number) {
   const time = formatLocalTime(atMs, nowMs);
-  const earlier = snapshots.filter(({ at }) => Math.floor(Date.parse(at) / 1_000) * 1_000 <= atMs);
+  const dated = snapshots.map((snapshot) => ({
+    snapshot,
+    atMs: Date.parse(snapshot.at),
+    isDatedAhead: isFarAhead(Date.parse(snapshot.at), nowMs),
+  }));
+  const earlier = selectUntil(dated, atMs).map(({ snapshot }) => snapshot);
   const last = earlier.at(-1);
   if (last === undefined) {
     const oldest = snapshots[0] ? ` The oldest is ${describeSnapshot(snapshots[0], nowMs)}.` : "";

@@ -1,6 +1,7 @@
 // Implements `skein volume snapshot` and `snapshots`.
 
 import type { SnapshotView } from "../../../../api/contract/storage/replication.ts";
+import { describeFutureDates } from "../../../../features/backups/order.ts";
 import { formatIsoTime, formatLocalTime } from "../../../../lib/format-time.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { formatAge, formatTable } from "../../../output/table.ts";
@@ -78,6 +79,8 @@ export async function listSnapshots(
     const kind = ["backup", ...(each.isEmpty ? ["empty"] : []), ...origin].join(", ");
     rows.push([each.id, ...times(formatIsoTime(each.atMs)), kind, repository]);
   }
+  const future = describeFutureDates(backups);
+  if (future) session.note(`warning: ${future}\n`);
   show(session, { snapshots, ...stored }, () =>
     formatTable(["ID", "TIME", "AGE", "KIND", "WHERE"], rows),
   );

@@ -1,9 +1,11 @@
 // Chooses a backup of a cluster's state in a repository, and reads it.
 
 import { buffer } from "node:stream/consumers";
+import { z } from "zod";
 import { formatIsoTime } from "../../../../lib/format-time.ts";
-import { CodedError } from "../../../../lib/index.ts";
+import { type Abortable, CodedError } from "../../../../lib/index.ts";
 import type { Repository } from "../../../backups/io/repository.ts";
+import { orderUnnumberedStates, type Position, selectUntil } from "../../../backups/order.ts";
 import { describeUnreadable } from "../../../backups/repository-snapshot.ts";
 import { parseStateSnapshots, type SavedNamespaces, type StateSnapshot } from "../../snapshots.ts";
 import { parseBackup, restoreError } from "../state/backup-format.ts";
@@ -25,21 +27,23 @@ export type Selection = {
 export type StateDocument = NonNullable<Awaited<ReturnType<typeof readDocument>>>;
 export type SavedState = Awaited<ReturnType<typeof readState>>;
 
-/** Reads the newest complete backup that matches. `series` has all of its cluster, oldest first. */
+/** Reads the newest complete backup that matches. `series` has all of its cluster, in order. */
 export async function readState(context: Context, repository: Repository, selection: Selection) {
   const { signal } = context;
-  const { untilMs = Infinity, id, namespace } = selection;
+  const { untilMs, id, namespace } = selection;
   const { address } = repository;
   await repository.open({ signal });
   const listing = await repository.list({}, { signal });
   const all = parseStateSnapshots(listing.snapshots);
   if (all.length === 0 && listing.unreadable.length > 0)
     throw new CodedError("failed", describeUnreadable(address, listing.unreadable));
-  const series = selectCluster(all, { ...selection, address });
-  // Times are displayed, and typed, in whole seconds.
-  const matching = series.filter(
-    (each) => each.atMs - (each.atMs % 1_000) <= untilMs && each.id === (id ?? each.id),
+  const series = await orderStates(
+    context,
+    repository,
+    selectCluster(all, { ...selection, address }),
   );
+  const matching =
+    id === undefined ? selectUntil(series, untilMs) : series.filter((each) => each.id === id);
   const read = (snapshot: StateSnapshot) => readDocument(context, repository, snapshot);
   const document = await findNewest(matching, namespace, read);
   if (document) return { ...document, repository, listing, series, read };
@@ -67,6 +71,26 @@ async function findNewest(
     if (idle.includes(namespace)) remains ??= document;
   }
   return remains;
+}
+
+/** Completes the order of one cluster's states. For those of 0.3 and 0.4, it has to read a few. */
+export function orderStates<State extends Position & { readonly id: string }>(
+  options: Abortable,
+  repository: Repository,
+  states: readonly State[],
+): Promise<readonly State[]> {
+  return orderUnnumberedStates(states, ({ id }) => readLogIndex(repository, id, options));
+}
+
+/** An earlier state that is damaged must not prevent the restore of another. */
+async function readLogIndex(repository: Repository, id: string, { signal }: Abortable) {
+  try {
+    const bytes = await repository.read(id, buffer, { signal });
+    return z.object({ index: z.int() }).parse(JSON.parse(bytes.toString())).index;
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
 }
 
 /** Returns undefined for the remainder of an upload, which the cluster never counted as a backup. */

@@ -7,6 +7,7 @@ import { isOutsideCluster } from "../../../../model/state/backups/rehearsal.ts";
 import { claimNameOf, claimSpecsOf } from "../../../../model/state/claims/claim-mounts.ts";
 import { serviceKeyOf } from "../../../../model/state/index.ts";
 import { namedStorageWithoutClaims } from "../../../../model/state/volumes/storage-mounts.ts";
+import { selectUntil } from "../../../backups/order.ts";
 import { allServices } from "../attachments.ts";
 import type { BackupContent } from "../state/backup-format.ts";
 
@@ -50,7 +51,7 @@ type Restore = {
 /** The last backup of each piece of shared storage that an admin has included. */
 export function findSharedBackups(
   backups: readonly BackupView[],
-  { content, namespace, cluster, rules, untilMs = Infinity }: Restore,
+  { content, namespace, cluster, rules, untilMs }: Restore,
 ): readonly BackupView[] {
   const used = new Set(listSharedStorage(content).map(({ name }) => name));
   return rules.flatMap(({ name, isOff, shared }) => {
@@ -59,9 +60,9 @@ export function findSharedBackups(
     const isSelected = namespace === undefined || record !== undefined || used.has(name);
     const status = shared?.status ?? onShare?.backup;
     if (isOff || !isSelected || status === undefined) return [];
-    const own = backups.filter(
-      ({ volume, lineage, atMs }) =>
-        volume === name && lineage === status.lineage && atMs <= untilMs,
+    const own = selectUntil(
+      backups.filter(({ volume, lineage }) => volume === name && lineage === status.lineage),
+      untilMs,
     );
     // A rebuilt cluster continues the lineage, and may have no backup of its own yet.
     return own.findLast((backup) => backup.cluster === cluster) ?? own.at(-1) ?? [];
