@@ -123,4 +123,28 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     find: "recordedPolicy(state, { volumes }),",
     replace: "undefined,",
   },
+  {
+    name: "orders backups by their dates",
+    section: "invariant 7",
+    seeds: 30,
+    file: "features/backups/order.ts",
+    find: "return interleave([...byName.values()].map(orderOneName));",
+    replace: "return marked.toSorted((a, b) => a.atMs - b.atMs);",
+  },
+  {
+    name: "puts every unnumbered backup before the numbered ones",
+    section: "invariant 7",
+    seeds: 100,
+    file: "features/backups/order.ts",
+    find: "sequence: unaware?.sequence ?? 0,",
+    replace: "sequence: 0,",
+  },
+  {
+    name: "trusts a clock that has just been stepped",
+    section: "invariant 8",
+    seeds: 100,
+    file: "lib/expiry-clock.ts",
+    find: "Math.abs(offsetMs - this.#offsetMs) > maxClockSkewMs",
+    replace: "false",
+  },
 ];

@@ -14,6 +14,7 @@ import {
   seedExistingData,
   volumeCommands,
 } from "./actions.ts";
+import { runBackupWorld } from "./backups/world.ts";
 import { isReachable } from "./cluster.ts";
 import { StorageContext, type StorageRunOptions } from "./context.ts";
 import { formOf } from "./project.ts";
@@ -74,6 +75,7 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   context.trace.line(() => "all outages have ENDED");
   await recover(scenario);
   runProtectionWorld(context, hasClaims);
+  await runBackupWorld(context);
   return context.counts;
 }
 

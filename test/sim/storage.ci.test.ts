@@ -27,7 +27,15 @@ const protectionSteps = [
   "deletion of a released volume",
   "upgrade",
 ];
+const backupEvents = [
+  ...["leader", "follower"].flatMap((role) => [`${role} steps ahead`, `${role} steps back`]),
+  "old and new writers",
+  "prune held",
+  "expiry",
+  "rebuild",
+];
 const rareEvents = [
+  ...backupEvents.map((name) => `backups: ${name}`),
   ...Object.keys(volumeCommands).map((name) => `volume ${name}`),
   ...waits.map((name) => `wait: ${name}`),
   ...protectionSteps.map((name) => `protection: ${name}`),
@@ -69,5 +77,5 @@ t.test("each planted bug violates its invariant", { skip: notFull ?? false }, as
   );
   for (const { bug, failure } of searches)
     t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-  t.equal(new Set(searches.map(({ bug }) => bug.section)).size, 7, "six invariants and liveness");
+  t.equal(new Set(searches.map(({ bug }) => bug.section)).size, 9, "eight invariants and liveness");
 });
