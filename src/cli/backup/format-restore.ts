@@ -11,8 +11,11 @@ export function describePlan(data: PlannedData): string {
   return `  ${data.name} from ${data.location.nodeName}: ${describeSource(data)}\n`;
 }
 
-function describeSource({ location, target, backup, problem, warning, within }: PlannedData) {
+function describeSource(data: PlannedData) {
+  const { location, target, targetNode, backup, problem, warning, within } = data;
   if (target === "present") return "still in the cluster, and kept as it is";
+  if (target === "unconfirmed")
+    return `recorded on ${targetNode}, which is down or too old to confirm that; left as it is`;
   if (target === "other") return "the cluster has other data in its place, which is kept";
   if (backup === undefined) {
     const startsEmpty = location.slot === perNodeSlot && !location.backup?.success;
@@ -20,6 +23,7 @@ function describeSource({ location, target, backup, problem, warning, within }: 
   }
   const parts = [
     `backup ${backup.id} of ${formatIsoTime(backup.atMs)}`,
+    target === "missing" && `its files are missing on ${targetNode}`,
     within && `as part of ${within}`,
     wasReadInUse(backup) && "read while in use, so check a database in it",
     warning,

@@ -7,10 +7,14 @@ import type { Source } from "../../features/cluster-backup/io/rebuild/find-repos
 import { prepareVolumes } from "../../features/cluster-backup/io/rebuild/prepare-volumes.ts";
 import type { SavedState } from "../../features/cluster-backup/io/rebuild/read-state.ts";
 import { prepareAttachments } from "../../features/cluster-backup/io/rebuild/restore-attachments.ts";
-import { restoreVolumes } from "../../features/cluster-backup/io/rebuild/restore-volumes.ts";
+import {
+  restoreMissingData,
+  restoreVolumes,
+} from "../../features/cluster-backup/io/rebuild/restore-volumes.ts";
 import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
-import type { PlannedData } from "../../features/cluster-backup/plan-volumes.ts";
+import type { PlannedData, SavedRecord } from "../../features/cluster-backup/plan-volumes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
+import { codeOf } from "../../lib/index.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { type Session, show } from "../session/session.ts";
@@ -59,7 +63,8 @@ export async function planRestore(session: Session, request: Request, flags: Res
   if (future) note(`warning: ${future}\n`);
   const nodes = await client.call("listNodes", { signal });
   const { storage = [] } = await client.call("backup", { signal });
-  const volumes = await prepareVolumes(saved, { ...request, target: { storage, nodes } }, session);
+  const target = { storage, nodes, disks: await inspectDisks(session, content, storage) };
+  const volumes = await prepareVolumes(saved, { ...request, target }, session);
   for (const data of volumes.data) note(describePlan(data));
   for (const backup of volumes.sharedBackups) note(describeSharedPlan(backup));
   const attachments = await prepareAttachments(session, { ...saved, content });
@@ -96,13 +101,35 @@ export async function planRestore(session: Session, request: Request, flags: Res
   return { ...request, point: { cluster, id, untilMs }, attachments, volumes, state, shortfalls };
 }
 
+/** Asks the nodes about the saved data of which the cluster has a record. */
+async function inspectDisks(
+  { client, signal }: Session,
+  { storage: saved = [] }: BackupContent,
+  recorded: readonly SavedRecord[],
+) {
+  const batchSize = 200;
+  const known = new Set(recorded.map(({ name }) => name));
+  const names = saved.map(({ name }) => name).filter((name) => known.has(name));
+  const disks = [];
+  try {
+    for (let start = 0; start < names.length; start += batchSize) {
+      const body = { names: names.slice(start, start + batchSize) };
+      disks.push(...(await client.call("inspectData", { body, signal })).data);
+    }
+  } catch (error) {
+    // A daemon before version 0.5 cannot ask. The plan then calls the data unconfirmed.
+    if (codeOf(error) !== "not_found") throw error;
+  }
+  return disks;
+}
+
 /** The signs that later backups were taken than those in the plan. An unreadable one may be any. */
 function listShortfalls(
   { namespace, stateShortfall }: Request,
   volumes: Volumes,
 ): readonly string[] {
   const older = volumes.data.flatMap(({ target, shortfall }) =>
-    target === "vacant" ? (shortfall ?? []) : [],
+    target === "vacant" || target === "missing" ? (shortfall ?? []) : [],
   );
   // A namespace may come from an earlier state, which need not know all later data.
   const unrecorded = namespace === undefined ? volumes.unrecorded.map(describeUnrecorded) : [];
@@ -134,6 +161,13 @@ function holdGlobalServices({ services }: BackupContent, data: readonly PlannedD
   );
 }
 
+/** A service waits for a directory that is gone, but would start on one that was emptied. */
+function refuseEmptyStart(left: readonly PlannedData[]): void {
+  const failed = left.filter(({ backup }) => backup !== undefined);
+  if (failed.length === 0) return;
+  throw new CliError("failed", `${failed.map(describeLeft).join("")}No service was restored.`);
+}
+
 /** Fails as the restore would if a backup is missing, so that a script can watch for that. */
 export function showDryRun(
   session: Session,
@@ -143,7 +177,9 @@ export function showDryRun(
   const data = volumes.data.map(({ location, ...rest }) => ({ ...rest, node: location.nodeName }));
   const isIncomplete =
     shortfalls.length > 0 ||
-    data.some(({ hadBackup, target }) => hadBackup && target !== "present");
+    data.some(
+      ({ hadBackup, target }) => (hadBackup && target !== "present") || target === "unconfirmed",
+    );
   const verdict = isIncomplete ? "Some backups would not be restored." : "The checks have passed.";
   show(session, { ...point, data, ...extra }, () => `${verdict} Nothing was changed.\n`);
   if (isIncomplete) session.setExitCode(1);
@@ -157,8 +193,10 @@ export function showDryRun(
 export async function runRestore(session: Session, plan: Plan) {
   const { content, namespace, shortfalls } = plan;
   await plan.attachments.storeImages();
+  const stillMissing = await restoreMissingData(session, plan.volumes);
+  refuseEmptyStart(stillMissing);
   const changes = await plan.state.store({ loadsData: true });
-  const left = await restoreVolumes(session, plan.volumes);
+  const left = [...stillMissing, ...(await restoreVolumes(session, plan.volumes))];
   for (const data of left) session.note(describeLeft(data));
   const { sharedBackups } = plan.volumes;
   for (const backup of sharedBackups) session.note(describeSharedLeft(backup));

@@ -1,7 +1,7 @@
 // Decides from which backup each piece of restored storage comes back.
 
 import type { Backup } from "../../api/contract/index.ts";
-import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
+import type { BackupView, DiskStatus } from "../../api/contract/storage/volume-backups.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import { networkShareId } from "../../model/spec/index.ts";
 import { isInsideDirectory } from "../../model/state/backups/coverage.ts";
@@ -27,6 +27,8 @@ type Inputs = {
   readonly target: {
     readonly storage: readonly SavedRecord[];
     readonly nodes: readonly { readonly id: string; readonly name: string }[];
+    /** What the nodes of that storage have found on their disks, if they have answered. */
+    readonly disks: readonly { name: string; nodeId: string; status: DiskStatus }[];
   };
 };
 
@@ -50,8 +52,12 @@ export type PlannedData = Choice & {
   /**
    * What the target has in its place: nothing, this data, or a record of `other` or lost data.
    * With `no_node`, it is a global service's, and no node has the name of its own.
+   * If the target has a record of this data, its node is asked: the files are `present`, they are
+   * `missing`, or it does not answer and they are `unconfirmed`.
    */
-  readonly target: "vacant" | "present" | "other" | "no_node";
+  readonly target: "vacant" | "present" | "missing" | "unconfirmed" | "other" | "no_node";
+  /** The node on which the target has recorded this data. */
+  readonly targetNode?: string;
 };
 
 /**
@@ -72,7 +78,7 @@ export function planVolumes(inputs: Inputs) {
       .filter((each) => each === lost.find(({ nodeId }) => nodeId === each.nodeId))
       .map((location): PlannedData => {
         const chosen = { name, location, ...choose(name, location, inputs) };
-        return { ...chosen, target: inspectTarget(chosen, inputs) };
+        return { ...chosen, ...inspectTarget(chosen, inputs) };
       });
   });
   all.sort((a, b) => compareText(a.name, b.name));
@@ -106,16 +112,25 @@ function choose(name: string, location: StorageLocation, inputs: Inputs): Choice
 function inspectTarget(
   { name, location, backup }: Omit<PlannedData, "target">,
   { target }: Inputs,
-): PlannedData["target"] {
+): Pick<PlannedData, "target" | "targetNode"> {
   const { locations = [] } = target.storage.find((record) => record.name === name) ?? {};
   const lineage = (backup ?? location.backup)?.lineage;
-  const intact = locations.filter(({ lost }) => lost === undefined);
-  if (lineage && intact.some((known) => known.backup?.lineage === lineage)) return "present";
-  if (location.identity && intact.some(({ identity }) => identity === location.identity))
-    return "present";
+  const onMembers = locations.filter(({ lost }) => lost === undefined || lost === "missing");
+  const same =
+    onMembers.find((known) => lineage && known.backup?.lineage === lineage) ??
+    onMembers.find(({ identity }) => identity && identity === location.identity);
+  if (same !== undefined) {
+    const disk = target.disks.find((found) => found.name === name && found.nodeId === same.nodeId);
+    const targetNode = same.nodeName;
+    if (disk === undefined) return { target: same.lost ? "other" : "unconfirmed", targetNode };
+    if (disk.status !== "empty") return { target: disk.status, targetNode };
+    return { target: backup && !backup.isEmpty ? "missing" : "present", targetNode };
+  }
   if (location.slot === perNodeSlot && !target.nodes.some(({ id }) => id === location.nodeId))
-    return "no_node";
-  return locations.length === 0 || awaitsRestore(locations, location) ? "vacant" : "other";
+    return { target: "no_node" };
+  return {
+    target: locations.length === 0 || awaitsRestore(locations, location) ? "vacant" : "other",
+  };
 }
 
 export function awaitsRestore(current: SavedRecord["locations"], saved: StorageLocation): boolean {
@@ -134,15 +149,22 @@ function withNewNodes(record: SavedRecord, { target }: Inputs): SavedRecord {
 
 /** A directory's own backup is better if it is newer, or if its writers were stopped for it. */
 function withEnclosingBackup(data: PlannedData, all: readonly PlannedData[]): PlannedData {
-  const { name, location, target, backup: own } = data;
+  const { name, location, target, targetNode, backup: own } = data;
   const outer = findEnclosing(data, all);
   if (outer?.backup === undefined) return data;
+  // The backup of the outer directory is not loaded, because it would replace files that exist.
+  if (target === "missing" && outer.target !== "missing") {
+    if (own) return data;
+    const problem = `It is only in backup ${outer.backup.id} of ${outer.name}, which still exists. Restore that with --as NAME, and copy the files.`;
+    return { ...data, problem, hadBackup: true };
+  }
   if (own && (own.method !== "live" || isMadeAfter(own, outer.backup))) return data;
   const isPresent = target === "other" && outer.target === "present";
   return {
     name,
     location,
     target: isPresent ? "present" : target,
+    ...(targetNode && { targetNode }),
     backup: outer.backup,
     within: outer.name,
   };

@@ -338,7 +338,7 @@ function isLocked({ volumeLocks = [] }: ClusterState, name: string): boolean {
 }
 
 /** A location with the identity of one of its sources. Each anonymous volume has its own. */
-function withSourceIdentity(location: StorageLocation, source: string): StorageLocation {
+export function withSourceIdentity(location: StorageLocation, source: string): StorageLocation {
   const identity = location.imageVolumes?.find(({ name }) => name === source)?.identity;
   return identity === undefined ? location : { ...location, identity };
 }

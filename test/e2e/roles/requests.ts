@@ -322,6 +322,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   getClusterBackup: "admin",
   updateClusterBackup: "admin",
   backupAllData: "admin",
+  inspectData: "admin",
   checkBackupSupport: "admin",
   restoreStorage: "admin",
   backupAutomations: "admin",

@@ -222,7 +222,7 @@ t.test("a rebuild reports the backup of shared storage", needsRestic, async (t) 
   const request = {
     content: saved.content,
     given: { from: repository.address, credentials: "password" },
-    target: { storage: [], nodes: [] },
+    target: { storage: [], nodes: [], disks: [] },
     untilMs: undefined,
   };
   const plan = await prepareVolumes(saved, request, options);

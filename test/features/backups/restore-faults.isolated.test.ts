@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import t, { type Test } from "tap";
+import type { StorageState } from "../../../src/agent/runtime/index.ts";
 import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
 import { listBackups, restoreBackup } from "../../../src/features/backups/io/backup-requests.ts";
 import type { RestoreRequest } from "../../../src/features/backups/io/download.ts";
+import { inspectData } from "../../../src/features/backups/io/inspect-data.ts";
 import { manifestName } from "../../../src/features/backups/io/snapshot-layout.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
 import { assert } from "../../../src/lib/index.ts";
@@ -136,4 +138,23 @@ t.test("a restic that is too old opens no repository, and begins no restore", as
   writeFileSync(`${restic.address}/restic`, "#!/bin/sh\necho restic 0.13.1");
   await t.rejects(restic.repository.open(options), /0\.13\.1 is too old/);
   await t.rejects(restore("data"), /^On a, restic 0\.13\.1 is too old/);
+});
+
+t.test("a node says what is on its disk, whatever the record says", async (t) => {
+  const { a, deps, backups, hostPath } = await arrange(t);
+  const context = { ...deps, backups: serveBackups(deps, async () => backups) };
+  const inspect = async (found: StorageState | undefined | Error, name = hostPath) => {
+    a.store.probe = async () => {
+      if (found instanceof Error) throw found;
+      return found;
+    };
+    const { data } = await inspectData(context, { ...options, body: { names: [name] } });
+    return data[0]?.status;
+  };
+  t.equal(await inspect({ identity: hostPath }), "present");
+  t.equal(await inspect(undefined), "missing");
+  t.equal(await inspect({ identity: hostPath, isEmpty: true }), "present", "a task has emptied it");
+  t.equal(await inspect(new Error("the engine is down")), undefined);
+  await a.local.markIncomplete("data");
+  t.equal(await inspect({ identity: "data" }, "data"), "missing", "a restore was interrupted");
 });

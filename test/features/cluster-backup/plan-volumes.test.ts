@@ -1,5 +1,5 @@
 import t from "tap";
-import type { BackupView } from "../../../src/api/contract/storage/volume-backups.ts";
+import type { BackupView, DiskStatus } from "../../../src/api/contract/storage/volume-backups.ts";
 import {
   findTiedData,
   findUnrecordedBackups,
@@ -46,7 +46,7 @@ function plan(backups: readonly BackupView[], { locations, ...options }: Options
   const inputs: Inputs = {
     storage: names.map((name) => record(name, locations)),
     claims: new Map(),
-    target: { storage: [], nodes: [] },
+    target: { storage: [], nodes: [], disks: [] },
     cluster: status.cluster,
     atMs: 1_500,
     untilMs: 99_000,
@@ -57,6 +57,8 @@ function plan(backups: readonly BackupView[], { locations, ...options }: Options
   const unrecorded = findUnrecordedBackups(backups, result.data, inputs).map(({ id }) => id);
   return { ...result, unrecorded, ids: result.data.map((each) => each.backup?.id) };
 }
+
+const onDisk = (name: string, found: DiskStatus) => ({ name, nodeId: "n1", status: found });
 
 const backedUp = {
   ...location,
@@ -116,8 +118,9 @@ t.test("a volume that is younger than the saved state is reported", async (t) =>
 
 t.test("only a vacant place is filled", async (t) => {
   const targetWith = (...locations: SavedRecord["locations"]) =>
-    plan([backup("db", 1)], { target: { storage: [record("db", locations)], nodes: [] } }).data[0]
-      ?.target;
+    plan([backup("db", 1)], {
+      target: { storage: [record("db", locations)], nodes: [], disks: [onDisk("db", "present")] },
+    }).data[0]?.target;
   t.equal(targetWith(), "vacant");
   t.equal(targetWith({ ...location, lost: "restored" }), "vacant");
   t.equal(targetWith(location), "present");
@@ -125,11 +128,41 @@ t.test("only a vacant place is filled", async (t) => {
   t.equal(targetWith({ ...location, lost: "node_removed" }), "other", "a standby may be newer");
 });
 
+t.test("recorded data counts as present only if its node has found it", async (t) => {
+  const planWith = (found: DiskStatus | undefined, { isEmpty = false, isLost = false } = {}) => {
+    const storage = [record("db", [{ ...location, ...(isLost && { lost: "missing" }) }])];
+    const disks = found ? [onDisk("db", found)] : [];
+    return plan([backup("db", 1, { isEmpty })], { target: { storage, nodes: [], disks } }).data[0];
+  };
+  t.has(planWith("missing"), { target: "missing", targetNode: "n1", backup: { id: "db1" } });
+  t.equal(planWith("missing", { isLost: true })?.target, "missing", "the cluster has noticed it");
+  t.equal(planWith("empty")?.target, "missing", "its files were deleted");
+  t.equal(planWith("empty", { isEmpty: true })?.target, "present", "it never had files");
+  t.equal(planWith("other")?.target, "other");
+  t.equal(planWith(undefined)?.target, "unconfirmed");
+});
+
+t.test("a missing directory is not loaded over the one around it", async (t) => {
+  const storage = ["/srv", "/srv/db"].map((name) => record(name));
+  const planInner = (outer: DiskStatus) => {
+    const disks = [onDisk("/srv", outer), onDisk("/srv/db", "missing")];
+    return plan([backup("/srv", 1)], { storage, target: { storage, nodes: [], disks } }).data[1];
+  };
+  t.has(planInner("missing"), { target: "missing", within: "/srv" });
+  t.match(planInner("present"), { backup: undefined, problem: /only in backup/, hadBackup: true });
+});
+
+t.test("the log index, not the date, says whether data is younger than the state", async (t) => {
+  const idsFor = (only: BackupView) => plan([only], { locations: [], logIndex: 50 }).ids;
+  t.same(idsFor(backup("db", 1, { logIndex: 51 })), ["db1"], "its clock was behind");
+  t.same(idsFor(backup("db", 9, { logIndex: 49 })), [], "its clock was ahead, and it was reset");
+});
+
 t.test("a global service's data goes to the node of the same name", async (t) => {
   const planOn = (name: string) =>
     plan([backup("db", 2, { replica: "n1" })], {
       locations: [{ ...backedUp, slot: 0 }],
-      target: { storage: [], nodes: [{ id: "new", name }] },
+      target: { storage: [], nodes: [{ id: "new", name }], disks: [] },
     }).data;
   t.has(planOn("n1"), [{ target: "vacant", location: { nodeId: "new" }, backup: { id: "db2" } }]);
   t.has(planOn("n2"), [{ target: "no_node" }]);

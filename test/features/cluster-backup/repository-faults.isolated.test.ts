@@ -150,7 +150,12 @@ t.test("a rebuild names the files and repositories that it cannot get", async (t
     const storage = [{ name: "data", kind: "volume" as const, locations: [location] }];
     const content = { ...saved.content, values, storage };
     const given = { from: restic.address, credentials: "key" };
-    const request = { content, given, target: { storage: [], nodes: [] }, untilMs: undefined };
+    const request = {
+      content,
+      given,
+      target: { storage: [], nodes: [], disks: [] },
+      untilMs: undefined,
+    };
     return (await prepareVolumes({ ...saved, content }, request, options)).problems.join();
   };
   t.match(await findProblems([]), "No saved state has the secret");

@@ -174,7 +174,7 @@ t.test(
     const plan = async () => {
       const saved = await readState(options, states, {});
       const given = { from: states.address, credentials: "states" };
-      const target = { storage: [], nodes: [] };
+      const target = { storage: [], nodes: [], disks: [] };
       return await prepareVolumes(saved, { ...saved, given, target, untilMs: undefined }, options);
     };
 

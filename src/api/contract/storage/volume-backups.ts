@@ -60,6 +60,12 @@ export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
   presentData: z.string().optional(),
 });
 
+/**
+ * What a node has in the place of recorded data. `empty` is the recorded directory without files or
+ * tasks. `other` is anything that a restore must not replace unasked.
+ */
+export const diskStatusSchema = z.enum(["present", "empty", "missing", "other"]);
+
 const name = z.string().min(1).max(256).optional();
 const flag = z.boolean().optional();
 const params = z.object({ volume: dataName });
@@ -75,6 +81,7 @@ const backupSourceSchema = z.strictObject({
 });
 
 export type BackupView = z.infer<typeof backupViewSchema>;
+export type DiskStatus = z.infer<typeof diskStatusSchema>;
 export type BackupStep = z.infer<typeof backupStepSchema>;
 export type BackupSource = z.infer<typeof backupSourceSchema>;
 
@@ -82,7 +89,7 @@ export const routes = {
   listVolumeBackups: {
     method: "POST",
     path: "/v1/volumes/:volume/backups/list",
-    summary: "List a volume's backups in its repository, oldest first",
+    summary: "List a volume's backups in its repository, in the order of their making",
     params,
     body: backupSourceSchema,
     response: z.object({ repository: z.string(), backups: z.array(backupViewSchema) }),
@@ -106,6 +113,17 @@ export const routes = {
     summary: "Back up all data that has backups; each failure is a step `failed` with a `warning`",
     response: backupStepSchema,
     stream: true,
+  },
+  inspectData: {
+    method: "POST",
+    path: "/v1/backup/off-site/inspect",
+    summary: "Ask the nodes whether recorded data is still on their disks",
+    /** The names of storage records. */
+    body: z.strictObject({ names: z.array(z.string().min(1).max(4_096)).max(1_000) }),
+    /** It lacks the nodes that have not answered. */
+    response: z.object({
+      data: z.array(z.object({ name: z.string(), nodeId: z.string(), status: diskStatusSchema })),
+    }),
   },
   restoreVolumeBackup: {
     method: "POST",

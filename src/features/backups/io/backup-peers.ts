@@ -6,8 +6,10 @@ import {
   backupStepSchema,
   backupViewSchema,
   dataName,
+  diskStatusSchema,
 } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, Wakeup } from "../../../lib/index.ts";
+import { serveUnary, unaryProtocol } from "../../../transport/rpc.ts";
 import { serveVolumeRpc } from "../../volumes/io/volume-rpc.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import type { NodeBackups } from "./node-backups.ts";
@@ -45,11 +47,21 @@ const protocols = {
   },
 };
 
+const inspectProtocol = unaryProtocol({
+  id: "/skein/data-inspect/1",
+  request: z.object({ name: z.string() }),
+  response: diskStatusSchema,
+  timeoutMs: 20_000,
+});
+
 /** The dependencies of the backup commands. */
 export type BackupContext = BackupDeps & { readonly backups: ReturnType<typeof serveBackups> };
 
 export function serveBackups(deps: BackupDeps, load: () => Promise<NodeBackups>) {
   return {
+    inspect: serveUnary(deps, inspectProtocol, async ({ name }, options) =>
+      (await import("./inspect-data.ts")).inspectOwnData(deps, name, options),
+    ),
     list: serveVolumeRpc(deps, protocols.list, async function* (request, options) {
       const backups = await (await load()).list(request, options);
       while (backups.length > 0) yield backups.splice(0, backupsPerResponse);

@@ -15,7 +15,12 @@ import {
   restoreSpecOf,
   volumeBackups,
 } from "../../../model/state/backups/volume-backups.ts";
-import { type ClusterNode, describeLoss, nodeName } from "../../../model/state/index.ts";
+import {
+  type ClusterNode,
+  describeLoss,
+  nodeName,
+  recordNameOf,
+} from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { findNode, listNodeVolumes, refuseExistingVolume } from "../../volumes/io/find-volumes.ts";
 import { asApiError, isNodeDown } from "../../volumes/io/volume-rpc.ts";
@@ -24,6 +29,7 @@ import { isBackupOf, toBackupSubject } from "../claim-backups.ts";
 import { chooseRestoreTarget } from "../restore-target.ts";
 import { filterOwnBackups } from "../tenant-backups.ts";
 import type { BackupContext } from "./backup-peers.ts";
+import { askNode } from "./inspect-data.ts";
 import type { ListRequest } from "./node-backups.ts";
 import type { RepositoryAccess } from "./open-repository.ts";
 
@@ -138,13 +144,19 @@ async function inspectTarget(
   node: ClusterNode,
   options: Abortable,
 ) {
+  const record = recordNameOf(context.state.get(), name);
+  const own = locationsOfData(context.state.get(), name).find(({ nodeId }) => nodeId === node.id);
+  const onDisk = own && (await askNode(context, { name: record, nodeId: node.id }, options));
+  const isGone = onDisk === "missing" || onDisk === "empty";
   if (!name.includes("/")) {
     const [view] = await listNodeVolumes(context, node, { name }, options);
-    return { mayExist: !!view, presentData: view && describeReplacement(context, view, node) };
+    return {
+      mayExist: !!view,
+      presentData: view && !isGone ? describeReplacement(context, view, node) : undefined,
+    };
   }
-  const own = locationsOfData(context.state.get(), name).find(({ nodeId }) => nodeId === node.id);
   const mayExist = own !== undefined || name.startsWith("/");
-  return { mayExist, presentData: own && !own.lost ? "deleted" : undefined };
+  return { mayExist, presentData: own && !own.lost && !isGone ? "deleted" : undefined };
 }
 
 /** What a restore does with the volume's present data, if it has any. */

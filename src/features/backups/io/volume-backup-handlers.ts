@@ -33,6 +33,12 @@ export const volumeBackupHandlers: Handlers<"volumeBackups", BackupContext> = {
       yield* (await import("./back-up-all.ts")).backUpAllData(context, request);
     },
   },
+  inspectData: {
+    permission: { role: "admin" },
+    audit: "none",
+    handle: async (request, context) =>
+      await (await import("./inspect-data.ts")).inspectData(context, request),
+  },
   restoreVolumeBackup: {
     permission: { role: "deploy", authorize, filter },
     audit: ({ params, body }, { volume, node, backup, presentData }) =>

@@ -24,22 +24,41 @@ type Report = (text: string) => void;
 const progressIntervalMs = 30_000;
 
 /**
- * One at a time, so that each volume can go beside those that it is tied to. Returns
- * the data that is left out.
+ * Loads the data whose record has outlived its files. Call it before the services are restored,
+ * which would start on an emptied directory. Returns the data that is left out.
  */
+export async function restoreMissingData(
+  context: Context,
+  plan: Plan,
+): Promise<readonly PlannedData[]> {
+  const missing = plan.data.filter(({ target }) => target === "missing");
+  const { load = [], left = [] } = Object.groupBy(missing, ({ backup }) =>
+    backup ? "load" : "left",
+  );
+  return [...left, ...(await loadAll(context, plan, load))];
+}
+
+/** Loads the data that the restored records wait for. Returns the data that is left out. */
 export async function restoreVolumes(
   context: Context,
   plan: Plan,
 ): Promise<readonly PlannedData[]> {
-  const { signal, note } = context;
   const locationsOf = await fetchLocations(context);
   const { load = [], left = [] } = Object.groupBy(plan.data, (data) => {
     const { name, location, target, backup, hadBackup } = data;
     if (awaitsRestore(locationsOf(name), location)) return backup ? "load" : "left";
+    if (target === "present" || target === "missing" || target === "unconfirmed") return "done";
     // It was found on its host, or restored by an earlier run, and may have newer writes.
-    const isThere = target === "present" || (target === "vacant" && locationsOf(name).length > 0);
+    const isThere = target === "vacant" && locationsOf(name).length > 0;
     return !isThere && (backup || hadBackup) ? "left" : "done";
   });
+  return [...left, ...(await loadAll(context, plan, load))];
+}
+
+/** One at a time, so that each volume can go beside those that it is tied to. Returns the failures. */
+async function loadAll(context: Context, plan: Plan, load: readonly PlannedData[]) {
+  const { signal, note } = context;
+  const failed: PlannedData[] = [];
   for (const [i, data] of load.entries()) {
     const report = (text: string) => note(`[${i + 1}/${load.length}] ${data.name}: ${text}\n`);
     try {
@@ -48,10 +67,10 @@ export async function restoreVolumes(
     } catch (error) {
       signal.throwIfAborted();
       report("failed");
-      left.push({ ...data, problem: messageOf(error) });
+      failed.push({ ...data, problem: messageOf(error) });
     }
   }
-  return left;
+  return failed;
 }
 
 async function fetchLocations({ client, signal }: Context) {
@@ -80,17 +99,15 @@ async function restoreData(context: Context, plan: Plan, data: PlannedData, repo
   const body = { ...plan.sources.get(name), id: backup?.id, replica: backup?.replica, lineage };
   const outer = findEnclosing(data, plan.data);
   if (outer === undefined) {
-    const node =
-      location.slot === perNodeSlot
-        ? location.nodeName
-        : await findNodeOf(context, findTiedData(data, plan.data));
+    const fixedNode = location.slot === perNodeSlot ? location.nodeName : data.targetNode;
+    const node = fixedNode ?? (await findNodeOf(context, findTiedData(data, plan.data)));
     return await download(context, { params, body: { ...body, node } }, report);
   }
   const node = await findNodeOf(context, [outer]);
   if (node === undefined) throw new Error(`It is inside ${outer.name}, which is not restored.`);
   if (within === undefined) {
     // It replaces only files that this run has put there.
-    const replace = outer.target === "vacant";
+    const replace = outer.target === "vacant" || outer.target === "missing";
     return await download(context, { params, body: { ...body, node, replace } }, report);
   }
   const locationsOf = await fetchLocations(context);
