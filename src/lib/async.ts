@@ -81,7 +81,7 @@ export async function withTimeout<T>(
   return await work(limit.signal);
 }
 
-class TimeoutError extends Error {
+export class TimeoutError extends Error {
   override readonly name = "TimeoutError";
 
   constructor(timeoutMs: number) {

@@ -83,6 +83,7 @@ const fixtures = {
   }),
   "cluster-backup.env": "RESTIC_PASSWORD=secret\n",
   "data/row": "1\n",
+  "db-password.txt": "secret\n",
   "dump.sql": "select 1;\n",
   hook: "#!/bin/sh\ncat >/dev/null\n",
   "html/index.html": "hello\n",

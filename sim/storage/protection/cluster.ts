@@ -102,7 +102,12 @@ export class ProtectionCluster extends FakeCluster {
       });
     return {
       ...copies,
-      backup: { ...defaultBackup, repository: `/${repository}`, secret: repository },
+      backup: {
+        ...defaultBackup,
+        repository: `/${repository}`,
+        secret: repository,
+        before: { command: `dump ${repository}` },
+      },
     };
   }
 }

@@ -52,6 +52,8 @@ function checkBackup(state: ClusterState, volume: string, repository: string): v
   const backup = findBackup(state, volume);
   if (backup?.spec.repository !== `/${repository}`)
     fail(`${volume} is not backed up to /${repository}`);
+  if (backup.spec.before?.command !== `dump ${repository}`)
+    fail(`${volume} has lost the command before its backups`);
   if (findStoredValue(state, { kind: "secret", name: repository }) === undefined)
     fail(`the secret of ${volume} was deleted`);
   if (!backupSecretsOn(state, backup.location.nodeId).includes(repository))

@@ -7,6 +7,9 @@ export type ContainerPathStat = {
   readonly kind: "file" | "folder" | "link" | "other";
   /** For a symlink: the fully resolved absolute path in the container. */
   readonly target?: string | undefined;
+  readonly bytes?: number | undefined;
+  /** The time of its last change, at the file system's precision. Only for comparisons. */
+  readonly modifiedAt?: string | undefined;
 };
 
 /**

@@ -6,6 +6,7 @@ import { describeRemedies } from "../../features/cluster-backup/io/state/restore
 import type { PlannedData } from "../../features/cluster-backup/plan-volumes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { perNodeSlot } from "../../model/state/index.ts";
+import { summarizeLiveRead } from "./format-dump.ts";
 
 export function describePlan(data: PlannedData): string {
   return `  ${data.name} from ${data.location.nodeName}: ${describeSource(data)}\n`;
@@ -25,14 +26,10 @@ function describeSource(data: PlannedData) {
     `backup ${backup.id} of ${formatIsoTime(backup.atMs)}`,
     target === "missing" && `its files are missing on ${targetNode}`,
     within && `as part of ${within}`,
-    wasReadInUse(backup) && "read while in use, so check a database in it",
+    summarizeLiveRead(backup),
     warning,
   ];
   return parts.filter(Boolean).join("; ");
-}
-
-export function wasReadInUse({ method }: BackupView): boolean {
-  return method === "live";
 }
 
 export function describeHeld(shared: readonly SharedStorage[]): string {

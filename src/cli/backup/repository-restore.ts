@@ -18,6 +18,7 @@ import { codeOf } from "../../lib/index.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { type Session, show } from "../session/session.ts";
+import { describeDump } from "./format-dump.ts";
 import {
   describeLeft,
   describeOccupied,
@@ -198,6 +199,11 @@ export async function runRestore(session: Session, plan: Plan) {
   const changes = await plan.state.store({ loadsData: true });
   const left = [...stillMissing, ...(await restoreVolumes(session, plan.volumes))];
   for (const data of left) session.note(describeLeft(data));
+  for (const { name, backup, target } of plan.volumes.data) {
+    const isRestored = target === "vacant" && !left.some((data) => data.backup === backup);
+    if (backup?.command && isRestored)
+      session.note(describeDump(backup, backup.kind === "path" ? backup.volume : name));
+  }
   const { sharedBackups } = plan.volumes;
   for (const backup of sharedBackups) session.note(describeSharedLeft(backup));
   const services = new Set<string>(allServices(content).map(serviceKeyOf));

@@ -60,15 +60,19 @@ function addBackup(program: Command): void {
         collect,
       )
       .option("--stop", "with --include: stop its tasks while it is read")
+      .option("--live", "with --include: accept that a database in it is read while it runs")
       .option("--now", "take an off-site backup now")
       .option("--status", "show the off-site backup")
       .option("--resume", "let a rebuilt cluster back up, notify and write to shared storage")
       .option("--off", "turn the off-site backup off"),
     async (session, [file], options) => {
       const { to, secret, cron, timezone, keep, now, status, resume, off } = options;
-      const { data, include, exclude, stop } = options;
-      if (stop && !include)
-        throw new CliError("usage", "--stop applies to single volumes. Add --include NAME.");
+      const { data, include, exclude, stop, live } = options;
+      if ((stop || live) && !include)
+        throw new CliError(
+          "usage",
+          `${stop ? "--stop" : "--live"} applies to single volumes. Add --include NAME.`,
+        );
       const setting = to ?? secret ?? cron ?? timezone ?? keep ?? data ?? include ?? exclude;
       const modes = [file, setting, now, status, resume, off];
       if (

@@ -23,11 +23,15 @@ export function formatCoverage(rows: readonly CoverageRow[], nowMs: number): str
   return `\n${formatTable(headings, cells)}${formatRemedies(rows)}`;
 }
 
+function lacksBackup({ state }: CoverageRow): boolean {
+  return state === "uncovered" || state === "unsafe";
+}
+
 /** Data without a backup comes first. */
 function formatRemedies(rows: readonly CoverageRow[]): string {
   const affected = rows
     .filter(({ remedy }) => remedy)
-    .sort((a, b) => Number(b.state === "uncovered") - Number(a.state === "uncovered"));
+    .sort((a, b) => Number(lacksBackup(b)) - Number(lacksBackup(a)));
   const lines = [...Map.groupBy(affected, ({ remedy }) => remedy)].map(([remedy, group]) => {
     const names = [...new Set(group.map(({ volume }) => volume))];
     const more = names.length > maxNames ? ` and ${names.length - maxNames} more` : "";

@@ -9,6 +9,7 @@ import {
   boolean,
   bytes,
   choice,
+  command,
   duration,
   integer,
   pairs,
@@ -106,7 +107,7 @@ export const xBackupKeys: SectionSchema = {
   to: supported(
     text,
     "'s3:https://s3.example.com/shop'",
-    "The repository, without credentials: `s3:https://HOST/BUCKET`, `sftp:USER@HOST:/PATH`, or an absolute path on the volume's node. Without it, `cron`, `timezone` and `stop` apply to the cluster's backup of this volume.",
+    "The repository, without credentials: `s3:https://HOST/BUCKET`, `sftp:USER@HOST:/PATH`, or an absolute path on the volume's node. Without it, the other keys except `keep` apply to the cluster's backup of this volume.",
   ),
   secret: supported(
     text,
@@ -124,6 +125,27 @@ export const xBackupKeys: SectionSchema = {
     boolean,
     "true",
     "Stops the tasks of a volume without snapshots while it is read. Default false.",
+  ),
+  before: supported(
+    command,
+    "pg_dumpall -U postgres -f /data/dump.sql",
+    "A command that runs in the volume's container before each backup, so that a database can write a dump into the volume. A string is a script for `/bin/sh`. If it fails, so does the backup.",
+  ),
+  dump: supported(
+    text,
+    "/data/dump.sql",
+    "The file that `before` writes, as a path in the container. The backup fails unless it is new and not empty, and a restore names it.",
+  ),
+  service: supported(
+    text,
+    "db",
+    "The service that runs `before`. Required if several write to the volume.",
+  ),
+  timeout: supported(duration(1_000), "2h", "Ends `before`, and fails the backup. Default 30m."),
+  live: supported(
+    boolean,
+    "true",
+    "Accepts that a database in the volume is read while it runs, and so ends the alert `backup_unsafe`. Default false.",
   ),
 };
 

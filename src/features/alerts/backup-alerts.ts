@@ -8,6 +8,11 @@ import {
   findUnchosenGaps,
   namespaceOfData,
 } from "../../model/state/backups/coverage-report.ts";
+import {
+  databaseNames,
+  describeDatabaseRemedy,
+  findUnsafeDatabase,
+} from "../../model/state/backups/live-database.ts";
 import { recentDrop } from "../../model/state/backups/size-drop.ts";
 import {
   isDatedAhead,
@@ -79,9 +84,10 @@ function detectBackupGap({ state }: AlertContext): AlertCandidate[] {
 
 function* findProblems(
   context: AlertContext,
-  { volume, spec, status }: VolumeBackup,
+  backup: VolumeBackup,
   node: string,
 ): Iterable<Problem> {
+  const { volume, spec, status } = backup;
   const { failure, check, prune } = status ?? {};
   const isLate = isOverdue(spec, status, context.nowMs);
   const retry = commandAction(
@@ -108,6 +114,15 @@ function* findProblems(
       reason: "backup_overdue",
       cause: `The backup of ${volume} on ${node} is more than an hour overdue.`,
       remedy: `Check that ${node} is up, and that it can upload the data between two backups.`,
+      actions: [retry],
+    };
+  }
+  const database = findUnsafeDatabase(backup);
+  if (database) {
+    yield {
+      reason: "backup_unsafe",
+      cause: `The backup of ${volume} on ${node} has read the files of ${databaseNames[database.type]} while they were in use, so it may be corrupt.`,
+      remedy: `${describeDatabaseRemedy(context.state, backup, database)}.`,
       actions: [retry],
     };
   }

@@ -64,6 +64,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   backup_failed: durable,
   backup_overdue: durable,
   backup_missing: durable,
+  backup_unsafe: durable,
   backup_shrank: durable,
   backup_check_failed: durable,
   backup_prune_failed: durable,

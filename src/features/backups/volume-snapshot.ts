@@ -25,6 +25,8 @@ export function toSnapshotLabels(
     method,
     ...orderTags,
     ...pickOwnerTags(backup),
+    ...(backup.database && { database: backup.database }),
+    ...(backup.command && toCommandTags(backup.command)),
     ...(backup.isArchive && { archive: "true" }),
     ...(isEmpty && { empty: "true" }),
     ...(bytes !== undefined && { bytes: String(bytes) }),
@@ -44,6 +46,8 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
       isEmpty: empty !== undefined,
       siblings: parseSiblings(siblings),
       ...(tags["archive"] && { isArchive: true }),
+      ...(tags["database"] && { database: tags["database"] }),
+      ...parseCommandTags(tags),
     };
     const size = Number.isFinite(Number(bytes)) && { bytes: Number(bytes) };
     return {
@@ -58,6 +62,14 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
       ...size,
     };
   });
+}
+
+function toCommandTags({ task, container, dump }: NonNullable<BackupView["command"]>) {
+  return { task, ...(container && { container }), ...(dump && { dump }) };
+}
+
+function parseCommandTags({ task, container, dump }: RepositorySnapshot["tags"]) {
+  return task ? { command: toCommandTags({ task, container, dump }) } : {};
 }
 
 function pickOwnerTags({

@@ -24,6 +24,7 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "backup_failed",
   "backup_overdue",
   "backup_missing",
+  "backup_unsafe",
   "backup_shrank",
   "no_backend",
   "job_overdue",

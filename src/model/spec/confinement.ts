@@ -227,6 +227,9 @@ const schedulingRules: FieldRules<SchedulingSpec> = {
   toleratesCordon: "allowed",
 };
 
+/** It runs only in a service whose own spec has it, so it gains nothing over `command`. */
+const backupCommandRules = allow("command", "dump", "container", "timeoutMs");
+
 export const specRules: FieldRules<ServiceSpec> = {
   namespace: "owned",
   name: "owned",
@@ -282,8 +285,13 @@ export const specRules: FieldRules<ServiceSpec> = {
         keepMs: "checked",
         thinning: { hourly: "checked", daily: "checked", weekly: "checked", monthly: "checked" },
         stops: "checked",
+        before: backupCommandRules,
+        acceptsLive: "checked",
       },
-      coverage: allow("isOff", "cron", "timezone", "stops"),
+      coverage: {
+        before: backupCommandRules,
+        ...allow("isOff", "cron", "timezone", "stops", "acceptsLive"),
+      },
       export: {
         directory: () => "`x-export.directory`",
         ...allow("cron", "timezone", "keep", "stops"),

@@ -139,13 +139,13 @@ function describeBackup({ backup }: ProtectedVolumeView, nowMs: number): Phrase 
   return problem ? { text: `${age}, ${problem}`, tone: "warning" } : { text: age, tone: "plain" };
 }
 
-/** Of several replicas, shows one that is failing, or else the one with the oldest backup. */
+/** Of several replicas, shows one that is failing or unsafe, or else the one with the oldest backup. */
 function describeCoverage(
   replicas: NonNullable<StorageRecordView["coverage"]>,
   nowMs: number,
 ): Pick<VolumeRow, "backup" | "backupAdvice"> | undefined {
   const byAge = replicas.toSorted((a, b) => (a.lastBackup?.atMs ?? 0) - (b.lastBackup?.atMs ?? 0));
-  const worst = byAge.find(({ state }) => state === "failing") ?? byAge[0];
+  const worst = byAge.find(({ state }) => isBackupProblem(state)) ?? byAge[0];
   if (worst === undefined) return undefined;
   const { state, lastBackup, method, note, remedy } = worst;
   const words = [
@@ -156,10 +156,14 @@ function describeCoverage(
   return {
     backup: {
       text: words.filter(Boolean).join(", "),
-      tone: state === "failing" ? "warning" : "plain",
+      tone: isBackupProblem(state) ? "warning" : "plain",
     },
     backupAdvice: [note, remedy].filter(Boolean).join(". "),
   };
+}
+
+function isBackupProblem(state: string): boolean {
+  return state === "failing" || state === "unsafe";
 }
 
 export function hasVolumeProblem({ id, state, backup }: VolumeRow, mirror: Mirror): boolean {

@@ -1,4 +1,5 @@
 import t from "tap";
+import { maskSpecValues } from "../../../src/api/server/rbac/mask-spec.ts";
 import { renderManifest, renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { specForRelease } from "../../../src/features/services/legacy-views.ts";
 import { formatSpecDiff } from "../../../src/model/spec/index.ts";
@@ -41,6 +42,8 @@ t.test("the protection keys round-trip through export", async (t) => {
     "x-copies: {count: 1, every: 25s, max_loss: 1m, failover: manual}",
     "x-backup: {to: /b, secret: other}",
     "x-backup: false",
+    "x-backup: {before: 'dump -u $$USER', dump: /data/d.sql, service: web, timeout: 2h}",
+    "x-backup: {to: /b, secret: key, before: [dump, --all], live: true}",
     "x-backup: {cron: '@hourly', timezone: UTC, stop: true}",
     "x-copies: 3, x-backup: {to: /b, secret: key, cron: '@daily', timezone: Asia/Tokyo, keep: 7d, stop: true}",
     "x-backup: {to: /b, secret: key, keep: 3650d}",
@@ -63,6 +66,21 @@ t.test("a diff names the protection keys as the file does", async (t) => {
   ]);
 });
 
+t.test("a command before a backup is hidden from diffs and viewers", async (t) => {
+  for (const command of ["dump -phunter2", "[dump, -phunter2]"]) {
+    const spec = compile(`x-backup: {before: ${command}}`);
+    matchWhole(t, formatSpecDiff(compile(""), spec), [/x-backup before/]);
+    t.notMatch(
+      JSON.stringify([formatSpecDiff(compile(""), spec), maskSpecValues(spec)]),
+      /hunter2/,
+    );
+  }
+});
+
+t.test("another tool's `x-backup` with `service` or `dump` is still ignored", async (t) => {
+  t.equal(settings("x-backup: {service: restic, dump: true}"), undefined);
+});
+
 t.test("protection is hidden from old clients, and never dropped for old daemons", async (t) => {
   const spec = compile("x-copies: 2, x-backup: {to: /b, secret: key}");
   t.strictSame(specForRelease(spec, frozenRelease("0.2"))?.volumes, { shop_data: {} });
@@ -80,6 +98,10 @@ t.test("invalid protection keys are rejected, without quoting a password", async
     ["x-copies: {every: 1m, max_loss: 1m}", "at least 120s"],
     ["x-backup: {secret: key}", "`x-backup.to` must be"],
     ["x-backup: {stop: true, keep: 1d}", "needs a repository"],
+    ["x-backup: {before: ''}", "`x-backup.before` must be a command"],
+    ["x-backup: {before: dump, dump: d.sql}", "must be the absolute path"],
+    ["x-backup: {before: dump, dump: /data/../d.sql}", "must be the absolute path"],
+    ["x-backup: {to: /b, secret: key, dump: /data/d.sql}", "no effect without `before`"],
     ["x-backup: {cron: often}", "a schedule"],
     ["x-backup: {to: /b}", "must name the secret"],
     ["x-backup: {to: /b, secret: hunter2!}", "must name the secret"],

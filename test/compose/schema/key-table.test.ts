@@ -63,7 +63,8 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   "x-export": (values) => manifests.volume({ "x-export": { cron: "@daily", ...values } }),
   "x-copies": (values) => manifests.volume({ "x-copies": values }),
   "x-snapshots": (values) => manifests.volume({ "x-snapshots": values }),
-  "x-backup": (values) => manifests.volume({ "x-backup": { to: "/b", secret: "a", ...values } }),
+  "x-backup": (values) =>
+    manifests.volume({ "x-backup": { to: "/b", secret: "a", before: "dump", ...values } }),
   mount_tmpfs: (values) =>
     service({ volumes: [{ type: "tmpfs", target: "/data", tmpfs: values }] }),
   device: (values) => service({ devices: [{ source: "/dev/null", ...values }] }),

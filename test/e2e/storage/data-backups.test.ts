@@ -82,6 +82,12 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   t.equal(await inTask(1, "cat site/page"), "second", "the restored merge base avoids a conflict");
   t.equal(await readRows(1), rows);
 
+  await inTask(1, "echo 15 > one/PG_VERSION");
+  await skein("volume backup shop/app");
+  t.match(await skein("backup --status"), /shop\/app .* unsafe .*--include shop\/app --live/s);
+  await skein("backup --include shop/app --live");
+  t.match(await skein("backup --status"), /shop\/app .* backed up/, "the risk is accepted");
+
   await skein("backup --include shop/app --stop");
   const [stopped] = JSON.parse(await skein("volume backup shop/app --json")).backups;
   t.has(stopped, { method: "stopped", kind: "image", namespace: "shop" });

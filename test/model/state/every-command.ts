@@ -105,6 +105,7 @@ const script: Script = {
       { change: { kind: "restore", from: { cluster: "old", id: "0a1b2c3d", untilMs: 1 }, spec } },
       { change: { kind: "resume" } },
       { change: { kind: "cover", isOn: true, rules: [{ name: "/srv/media", stops: true }] } },
+      { change: { kind: "cover", rules: [{ name: "/srv/cache", acceptsLive: true }] } },
       { change: { kind: "request" } },
       { change: { kind: "record", status } },
       { change: { kind: "configure", data: { isOn: false }, resetsData: true } },

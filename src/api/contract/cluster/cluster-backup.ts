@@ -27,7 +27,7 @@ const view = clusterBackupSchema.omit({ requestedIndex: true }).extend({
   coverage: z.array(coverageRowSchema).optional(),
   upload: stateUploadSchema.optional(),
 });
-const spec = backupSpec.omit({ stops: true });
+const spec = backupSpec.omit({ stops: true, before: true, acceptsLive: true });
 
 export type StateUpload = z.infer<typeof stateUploadSchema>;
 export type CoverageRow = z.infer<typeof coverageRowSchema>;

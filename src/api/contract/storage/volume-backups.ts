@@ -47,11 +47,24 @@ export const backupViewSchema = z.object({
   isArchive: z.boolean().optional(),
   /** The size of its files. Absent in backups of version 0.3. */
   bytes: z.number().optional(),
+  /** Set if the volume's command ran before it was read. */
+  command: z
+    .object({
+      /** Where it ran: `NAMESPACE/SERVICE`, with `.SLOT` if there were several replicas. */
+      task: z.string(),
+      /** Set unless it is the main container. */
+      container: z.string().optional(),
+      /** The file that it wrote, as a path in that container. */
+      dump: z.string().optional(),
+    })
+    .optional(),
+  /** `postgres`, `mysql`, `sqlite` or `mongodb`, if the files of one were read while in use. */
+  database: z.string().optional(),
   /** The other volumes that were to be backed up at the same instant. */
   siblings: z.array(z.string()),
 });
 
-/** Adds the steps `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
+/** Adds the steps `dumping`, `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
 export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
   repository: z.string().optional(),
   /** For `stored` and `chosen`. */

@@ -35,8 +35,18 @@ export function maskSpecValues(spec: ServiceSpec): ServiceSpec {
       ...(pod && { pod: { ...pod, others: pod.others.map(maskContainer) } }),
     },
     ingress: spec.ingress.map(maskIngressRule),
+    ...(spec.volumes && { volumes: maskBackupCommands(spec.volumes) }),
     ...(network && { network: { ...network, ...(attachments && { attachments }) } }),
   };
+}
+
+function maskBackupCommands(volumes: NonNullable<ServiceSpec["volumes"]>) {
+  const masked = structuredClone(volumes);
+  for (const { backup, coverage } of Object.values(masked)) {
+    if (backup?.before) backup.before.command = mask;
+    if (coverage?.before) coverage.before.command = mask;
+  }
+  return masked;
 }
 
 function maskContainer<Some extends Container>(container: Some): Some {

@@ -10,17 +10,22 @@ export type DataFlags = {
   readonly include?: readonly string[];
   readonly exclude?: readonly string[];
   readonly stop?: boolean;
+  readonly live?: boolean;
 };
 
 export async function toDataRules(
   session: Session,
-  { include = [], exclude = [], stop }: DataFlags,
+  { include = [], exclude = [], stop, live }: DataFlags,
 ) {
   const records = await session.client.call("listStorage", { signal: session.signal });
   const qualify = (names: readonly string[]) =>
     Array.fromAsync(names, (name) => qualifyDataName(session, name, records));
   return [
-    ...(await qualify(include)).map((name) => ({ name, ...(stop && { stops: true as const }) })),
+    ...(await qualify(include)).map((name) => ({
+      name,
+      ...(stop && { stops: true as const }),
+      ...(live && { acceptsLive: true as const }),
+    })),
     ...(await qualify(exclude)).map((name) => ({ name, isOff: true as const })),
   ];
 }
@@ -30,7 +35,8 @@ export async function backUpAllData(session: Session): Promise<void> {
   const { client, signal, note } = session;
   const steps = withProgress(session, client.stream("backupAllData", { signal }));
   for await (const { step, volume, node, bytes = 0, backup, warning } of steps) {
-    const remark = backup?.method === "live" ? ", while in use" : "";
+    const liveRemark = backup?.method === "live" ? ", while in use" : "";
+    const remark = backup?.command ? ", with a dump" : liveRemark;
     if (step === "stored")
       note(`backed up ${volume} from ${node} (${formatBytes(bytes)})${remark}\n`);
     if (step !== "failed") continue;

@@ -11,7 +11,6 @@ import {
 } from "../../../features/cluster-backup/snapshots.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { wasReadInUse } from "../../backup/format-restore.ts";
 import type { RestoreFlags } from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
@@ -78,7 +77,8 @@ function toDataEntry(backup: BackupView): Entry {
     isEmpty ? "empty" : bytes !== undefined && formatBytes(bytes),
     claim && `claim ${claim}`,
     replica !== "1" && `replica ${replica}`,
-    wasReadInUse(backup) && "read in use",
+    backup.method === "live" && "read in use",
+    backup.command?.dump && `dump ${backup.command.dump}`,
   ];
   return {
     ...backup,

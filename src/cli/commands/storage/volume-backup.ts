@@ -4,7 +4,7 @@ import type { BackupSource, BackupStep } from "../../../api/contract/storage/vol
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { wasReadInUse } from "../../backup/format-restore.ts";
+import { describeDump, summarizeLiveRead } from "../../backup/format-dump.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -55,12 +55,12 @@ export async function backUpVolume(
   );
   const lines = backups.map(
     (each) =>
-      `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}\n`,
+      `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}${each.command?.dump ? `, with the dump ${each.command.dump}` : ""}\n`,
   );
   show(session, { backups }, () => lines.join(""));
-  if (backups.some(({ method }) => method === "live"))
+  if (backups.some(({ method, command }) => method === "live" && !command))
     session.note(
-      "warning: its tasks were not stopped, so the files may be inconsistent. For a database, set `x-copies` or `x-backup.stop` on its volume. For other data, see: skein backup --status\n",
+      "warning: its tasks were not stopped, so the files may be inconsistent. For a database, set `x-backup.before`, `x-backup.stop` or `x-copies` on its volume. For other data, see: skein backup --status\n",
     );
   if (!detach)
     await waitUntilRunning(
@@ -89,8 +89,8 @@ export async function restoreFromBackup(
   const { backup } = plan;
   const source = `backup ${backup.id} of ${formatLocalTime(backup.atMs, session.now())}`;
   if (plan.warning) session.note(`warning: ${plan.warning}\n`);
-  if (wasReadInUse(backup))
-    session.note(`warning: ${source} was read while in use, so check a database in it\n`);
+  const liveRead = summarizeLiveRead(backup);
+  if (liveRead) session.note(`warning: ${source} was ${liveRead}\n`);
   if (plan.presentData) await confirmReplacement(session, plan, source, flags);
   const decided = { id: backup.id, node: plan.node, replace: flags.replace || !!plan.presentData };
   const stream = client.stream("restoreVolumeBackup", {
@@ -105,6 +105,7 @@ export async function restoreFromBackup(
     () => `restored ${plan.volume} on ${plan.node} from ${source}, and verified its files\n`,
   );
   if (warning) session.note(`warning: ${warning}\n`);
+  if (backup.command) session.note(describeDump(backup, plan.volume));
   if (!flags.detach) await waitUntilRunning(session, services);
 }
 

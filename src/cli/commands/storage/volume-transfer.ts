@@ -220,7 +220,8 @@ export async function* withProgress<Step extends VolumeStep>(
           `${step} ${volume}`,
           each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
         );
-      if (["checking", "downloading", "replacing"].includes(step)) report(`${step} ${volume}`);
+      if (["checking", "dumping", "downloading", "replacing"].includes(step))
+        report(`${step} ${volume}`);
       yield each;
     }
   } finally {

@@ -4,7 +4,7 @@ import { durationLiteral } from "../../../lib/units.ts";
 import { readBoolean, readInteger } from "../../../model/spec/scalars.ts";
 import type { FileSpec } from "../../../model/spec/service-spec.ts";
 import { type Keep, keepSyntax, parseKeep } from "../../../model/spec/storage/backup-keep.ts";
-import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
+import { findRepositoryProblem, isDumpPath } from "../../../model/spec/storage/protection.ts";
 import {
   defaultBackup,
   defaultMaxLossMs,
@@ -14,6 +14,7 @@ import {
   minMaxLossMs,
 } from "../../../model/spec/storage/protection-defaults.ts";
 import type {
+  BackupCommand,
   BackupSpec,
   Protection,
   ReplicationSpec,
@@ -23,7 +24,7 @@ import { Section } from "../../load/section.ts";
 import { failoverModes } from "../../schema/volume-keys.ts";
 import { checkCron } from "../deploy/compile-job.ts";
 import { resolveDeclaredName } from "./compile-file-references.ts";
-import { withoutForeignProtection } from "./foreign-protection.ts";
+import { commandKeys, withoutForeignProtection } from "./foreign-protection.ts";
 
 export function compileProtection(declared: Section, secrets: readonly FileSpec[]): Protection {
   const volume = withoutForeignProtection(declared);
@@ -91,8 +92,10 @@ function compileBackupKey(volume: Section, secrets: readonly FileSpec[]): Protec
     );
     return {};
   }
-  const isSchedule = ["cron", "timezone", "stop", "keep"].some((key) => given.has(key));
-  if (isSchedule && !given.has("to") && !given.has("secret")) return compileCoverage(given);
+  const hasSettings = ["cron", "timezone", "stop", "keep", "before", "live"].some((key) =>
+    given.has(key),
+  );
+  if (hasSettings && !given.has("to") && !given.has("secret")) return compileCoverage(given);
   const backup = compileBackup(given, secrets);
   return { ...(backup && { backup }) };
 }
@@ -106,11 +109,10 @@ function compileCoverage(section: Section): Protection {
     );
   const cron = section.text("cron");
   const timezone = section.text("timezone");
-  const stops = section.boolean("stop");
   const coverage = {
     ...(cron && { cron }),
     ...(timezone && { timezone }),
-    ...(stops && { stops }),
+    ...compileReading(section),
   };
   checkCron(section, { ...defaultBackup, ...coverage });
   return Object.keys(coverage).length > 0 ? { coverage } : {};
@@ -123,10 +125,47 @@ function compileBackup(section: Section, secrets: readonly FileSpec[]): BackupSp
     cron: section.text("cron") ?? defaultBackup.cron,
     timezone: section.text("timezone") ?? defaultBackup.timezone,
     ...compileKeep(section),
-    ...(section.boolean("stop") && { stops: true as const }),
+    ...compileReading(section),
   };
   checkCron(section, settings);
   return repository && secret ? { repository, secret, ...settings } : undefined;
+}
+
+/** The keys that say how the files are read. */
+function compileReading(section: Section): Pick<BackupSpec, "stops" | "before" | "acceptsLive"> {
+  const before = compileCommand(section);
+  return {
+    ...(section.boolean("stop") && { stops: true }),
+    ...(before && { before }),
+    ...(section.boolean("live") && { acceptsLive: true }),
+  };
+}
+
+function compileCommand(section: Section): BackupCommand | undefined {
+  if (!section.has("before")) {
+    for (const key of commandKeys.filter((name) => section.has(name)))
+      section.diagnostics.problem(
+        section.positionOf(key),
+        `\`x-backup.${key}\` has no effect without \`before\``,
+        "add the command, or remove this key",
+      );
+    return undefined;
+  }
+  const tree = section.tree("before");
+  const command =
+    tree?.kind === "scalar" ? tree.text.trim() : section.texts("before").map(({ text }) => text);
+  if (command.length === 0) section.reject("before", "a command", "write one that makes a dump");
+  const dump = section.text("dump");
+  if (dump !== undefined && !isDumpPath(dump))
+    section.reject("dump", "the absolute path of a file", "write it as the container sees it");
+  const container = section.text("service");
+  const timeoutMs = section.durationMs("timeout");
+  return {
+    command,
+    ...(dump && { dump }),
+    ...(container && { container }),
+    ...(timeoutMs && { timeoutMs }),
+  };
 }
 
 function compileKeep(section: Section): Keep {

@@ -31,6 +31,9 @@ const forms = {
   },
 };
 
+/** The keys of `x-backup` that refine `before`. */
+export const commandKeys: readonly string[] = ["dump", "service", "timeout"];
+
 type Key = keyof typeof forms;
 
 /** Warns of each foreign key. A mistake in Skein's own form stays, and becomes an error. */
@@ -53,7 +56,9 @@ function isOwn(key: Key, value: Tree): boolean {
   const { markers, isOwnText } = forms[key];
   if (value.kind === "list") return false;
   if (value.kind === "scalar") return value.type !== "null" && isOwnText(value.text);
-  const known = Object.keys(keyTable[key]);
+  // Alone, these common words are more likely meant for another tool.
+  const refinements = value.entries.has("before") ? [] : commandKeys;
+  const known = Object.keys(keyTable[key]).filter((name) => !refinements.includes(name));
   const matches = [...value.entries.keys()].map((name) => findClosestMatch(name, known));
   return !matches.includes(undefined) || markers.some((name) => value.entries.has(name));
 }

@@ -1,5 +1,6 @@
 // Backs up one batch of this node's volumes.
 
+import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import {
   type Abortable,
   abortOnDispose,
@@ -8,11 +9,12 @@ import {
   type NodeId,
   whenCell,
 } from "../../../lib/index.ts";
+import type { Database } from "../../../model/state/backups/backup-status.ts";
 import { locationsOfData, nestedPaths } from "../../../model/state/backups/data-locations.ts";
 import { nextDrop } from "../../../model/state/backups/size-drop.ts";
 import { type VolumeBackup, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import { volumesWithSource } from "../../../model/state/claims/claims.ts";
-import { dataBackupMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { dataBackupMinVersion, dumpsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import {
   type ClusterState,
   clusterVersionOf,
@@ -33,6 +35,7 @@ import { openRepository } from "./open-repository.ts";
 import { requireData, uploadData } from "./read-data.ts";
 import { currentStatus, ensureStatus, toFailure, updateStatus } from "./record-status.ts";
 import type { Repository } from "./repository.ts";
+import { runBackupCommand } from "./run-backup-command.ts";
 
 /** `init` accepts that the repository of the earlier backups is gone. */
 export type BackupOptions = Reporting & { readonly init?: boolean | undefined };
@@ -43,7 +46,10 @@ type Source = Abortable &
     pinnedPathOf?(volume: string): Promise<string> | string;
   };
 
-type Prepared = Awaited<ReturnType<typeof prepare>>;
+type Prepared = Awaited<ReturnType<typeof prepare>> & {
+  /** Set once the volume's command has succeeded. */
+  readonly command?: BackupView["command"];
+};
 
 /** Records the result of each volume. One that fails does not keep the others from their backup. */
 export async function backUpBatch(
@@ -53,12 +59,17 @@ export async function backUpBatch(
 ): Promise<void> {
   const failures = new Map<string, unknown>();
   const ready: Prepared[] = [];
+  const start = readMoment(deps);
   for (const member of batch.members) {
-    await prepare(deps, batch, member, options).then(
-      (prepared) => ready.push(prepared),
-      (error: unknown) => failures.set(member.volume, error),
-    );
+    try {
+      const prepared = await prepare(deps, batch, member, options);
+      ready.push({ ...prepared, command: await runCommandIfInUse(deps, member, options) });
+    } catch (error) {
+      failures.set(member.volume, error);
+    }
   }
+  // A backup has every write before its time, and a dump lacks those since it began.
+  const reliesOnDump = batch.method === "live" && ready.some(({ command }) => command);
   const volumes = ready.map(({ volume }) => volume);
   try {
     await using held = new AsyncDisposableStack();
@@ -68,7 +79,8 @@ export async function backUpBatch(
     let source: Source | undefined;
     for (const each of ready) {
       source ??= await openSource(deps, { ...batch, volumes }, held, options);
-      await upload(deps, each, source, options).catch((error: unknown) =>
+      const timed = reliesOnDump ? backdate(source, start) : source;
+      await upload(deps, each, timed, options).catch((error: unknown) =>
         failures.set(each.volume, error),
       );
     }
@@ -146,6 +158,18 @@ async function prepare(
   const earlier = await repository.list({ host: volume, waitsForLock: true }, options);
   const parent = backupsInSeries(parseVolumeBackups(earlier.snapshots), labels).at(-1)?.id;
   return { volume, member, status, repository, labels, parent, earlier: earlier.snapshots };
+}
+
+function backdate(source: Source, { atMs, isDateSuspect }: Moment): Source {
+  return { ...source, atMs, isDateSuspect: isDateSuspect || source.isDateSuspect };
+}
+
+/** Files that nothing writes to are consistent as they are, and have no container for a command. */
+async function runCommandIfInUse(deps: BackupDeps, member: VolumeBackup, options: Reporting) {
+  const { volume, spec } = member;
+  if (spec.before === undefined || !hasWriter(deps, member)) return undefined;
+  options.report({ step: "dumping", volume });
+  return await runBackupCommand(deps, member, spec.before, { signal: options.signal });
 }
 
 /** Only the leader creates the cluster's repository: a rebuild would find no data in another one. */
@@ -251,26 +275,48 @@ function scopeOf(deps: BackupDeps, names: readonly string[]) {
   return { volumes: [...names, ...nested], nodes: [...nodes] };
 }
 
+/** The status of a backup whose files could change, as far as all nodes can store it. */
+function describeLiveRead(
+  { state }: BackupDeps,
+  command: Prepared["command"],
+  database: Database | undefined,
+) {
+  const version = clusterVersionOf(state.get());
+  if (version < dataBackupMinVersion) return {};
+  if (version < dumpsMinVersion) return { isLive: true } as const;
+  if (command) return { isLive: true, hasDump: true } as const;
+  return { isLive: true, ...(database && { liveDatabase: database }) } as const;
+}
+
 async function upload(deps: BackupDeps, prepared: Prepared, source: Source, options: Reporting) {
-  const { volume, member, repository } = prepared;
+  const { volume, member, repository, command } = prepared;
   const { atMs } = source;
   const isUnlocked = prepared.labels.method === "live";
   const isIdle = isUnlocked && !hasWriter(deps, member);
-  const labels = { ...prepared.labels, atMs, ...(isIdle && { method: "stopped" }) };
+  const labels = {
+    ...prepared.labels,
+    atMs,
+    ...(command && { command }),
+    ...(isIdle && { method: "stopped" }),
+  };
   const pinnedPath = await source.pinnedPathOf?.(volume);
   options.report({ step: "uploading", volume });
   const onProgress = (progress: { bytes: number }) =>
     options.report({ step: "uploading", volume, ...progress });
   const orderTags = toOrderTags(prepared.earlier, source);
-  const backup = await uploadData(
+  const { backup, database } = await uploadData(
     deps,
     { ...prepared, labels, orderTags, pinnedPath, onProgress },
     source,
   );
   const { id, bytes } = backup;
   const wasInUse = isUnlocked && (!isIdle || hasWriter(deps, member));
-  const isLive = wasInUse && clusterVersionOf(deps.state.get()) >= dataBackupMinVersion;
-  const success = { atMs, id, bytes, ...(isLive && { isLive }) };
+  if (wasInUse && member.spec.before && command === undefined) {
+    // An append-only repository keeps it, and the retry supersedes it.
+    await repository.forget([id], source).catch(() => undefined);
+    throw new Error("A task began to use it during the backup, so its command has not run.");
+  }
+  const success = { atMs, id, bytes, ...(wasInUse && describeLiveRead(deps, command, database)) };
   const drop = nextDrop(deps.state.get(), currentStatus(deps, volume) ?? prepared.status, success);
   await updateStatus(deps, prepared, { success, drop, failure: undefined }, options);
   const { address } = repository;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
+import type { Database } from "../../../model/state/backups/backup-status.ts";
 import { findSharedRule } from "../../../model/state/backups/shared-volumes.ts";
 import type { VolumeBackup } from "../../../model/state/backups/volume-backups.ts";
 import { sourcesOf } from "../../../model/state/index.ts";
@@ -15,6 +16,7 @@ import { buildDefinition } from "../../volumes/io/import-volume.ts";
 import { holdsData } from "../../volumes/storage-guard.ts";
 import { toSnapshotLabels } from "../volume-snapshot.ts";
 import type { BackupDeps } from "./backup-deps.ts";
+import { findDatabase, watchForDatabases } from "./find-database.ts";
 import { resolveHostPath } from "./host-paths.ts";
 import { measureContent } from "./measure-content.ts";
 import type { Repository } from "./repository.ts";
@@ -29,6 +31,12 @@ type Upload = {
   /** The directory of a pooled volume in its snapshot. */
   readonly pinnedPath: string | undefined;
   readonly onProgress: (progress: { bytes: number; totalBytes?: number }) => void;
+};
+
+type Uploaded = {
+  readonly backup: BackupView & { readonly bytes: number };
+  /** Looked for unless the files come from a snapshot. */
+  readonly database: Database | undefined;
 };
 
 /** The upload of an archive reports its progress after each part of this size. */
@@ -58,7 +66,7 @@ export async function uploadData(
   deps: BackupDeps,
   upload: Upload,
   { signal }: Abortable,
-): Promise<BackupView & { readonly bytes: number }> {
+): Promise<Uploaded> {
   const { member, repository, labels, parent, pinnedPath } = upload;
   const options = { signal };
   if (member.kind === "volume" && pinnedPath === undefined) {
@@ -68,8 +76,11 @@ export async function uploadData(
   const parts = pinnedPath ? [{ path: pinnedPath }] : await findParts(deps, member, options);
   const paths = parts.map(({ path }) => path);
   const sizes = await Array.fromAsync(paths, (path) => measureContent(path, options));
+  let database: Database | undefined;
+  for (const path of pinnedPath ? [] : paths) database ??= await findDatabase(path, options);
   const content = {
     ...labels,
+    ...(database && labels.method === "live" && { database: database.type }),
     isEmpty: sizes.every(({ isEmpty }) => isEmpty),
     bytes: sizes.reduce((sum, { bytes }) => sum + bytes, 0),
   };
@@ -88,16 +99,20 @@ export async function uploadData(
     parent,
     onProgress,
   };
-  return { ...content, ...(await repository.backup(request, options)) };
+  return { backup: { ...content, ...(await repository.backup(request, options)) }, database };
 }
 
 /** The engine mounts the volume of a file server or plugin only for a container. */
 async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abortable) {
   const read = () => local.store.read(upload.member.volume, options);
   const content = { ...upload.labels, isArchive: true, isEmpty: !(await hasEntries(read())) };
+  let database: Database | undefined;
+  const onFound = (found: Database) => {
+    database ??= found;
+  };
   async function* readWithProgress() {
     let bytes = 0;
-    for await (const chunk of read()) {
+    for await (const chunk of watchForDatabases(read(), onFound)) {
       yield chunk;
       const steps = Math.floor(bytes / archiveProgressBytes);
       bytes += chunk.length;
@@ -109,7 +124,7 @@ async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abo
     readWithProgress,
     options,
   );
-  return { ...content, ...stored };
+  return { backup: { ...content, ...stored }, database };
 }
 
 async function writeManifest(deps: BackupDeps, manifest: Manifest, cleanup: AsyncDisposableStack) {

@@ -17,7 +17,8 @@ export function openFileSession(
     if (input !== undefined)
       return await files.write(containerId, path, { ...options, archive: input });
     if (kind === "download") return yield* files.read(containerId, path, options);
-    yield Buffer.from(JSON.stringify((await files.stat(containerId, path, options)) ?? null));
+    const stat = await files.stat(containerId, path, options);
+    yield Buffer.from(JSON.stringify(stat ? { kind: stat.kind, target: stat.target } : null));
   }
   return createByteSession({ input, output: output(), release: () => closed.abort() });
 }

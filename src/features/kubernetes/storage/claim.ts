@@ -15,6 +15,7 @@ import {
 import { describeLoss } from "../../../model/state/index.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { hasRecord, type StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { sameValue } from "../../../model/state/same-value.ts";
 import { checkRanges } from "../admission/limit-range.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
@@ -108,16 +109,30 @@ function validate(
 }
 
 function compile(claim: IPersistentVolumeClaim, context: WriteContext<IPersistentVolumeClaim>) {
+  const record = compileRecord(claim, context);
+  const { stored, caller, findings } = context;
+  const earlier = hasRecord(stored, "claim") ? stored.record.coverage?.before : undefined;
+  // The right to edit claims must not amount to the right to exec into their pods.
+  if (caller.pod && record.coverage?.before && !sameValue(record.coverage.before, earlier))
+    findings.forbidden(
+      "metadata.annotations[skein/backupBefore]",
+      "a pod cannot set a command that runs in other pods. Use a deploy token",
+    );
+  return { record };
+}
+
+function compileRecord(
+  claim: IPersistentVolumeClaim,
+  context: WriteContext<IPersistentVolumeClaim>,
+) {
   const { stored, view } = context;
-  if (!hasRecord(stored, "claim")) return { record: compileClaim("spec", claim, context) };
+  if (!hasRecord(stored, "claim")) return compileClaim("spec", claim, context);
   // What the binding has filled in must not become part of the request.
   const { volumeName } = boundVolumeOf(view.state, stored) ? stored.record : (claim.spec ?? {});
   return {
-    record: {
-      ...compileClaim("spec", claim, context, stored.record),
-      className: stored.record.className,
-      volumeName,
-    },
+    ...compileClaim("spec", claim, context, stored.record),
+    className: stored.record.className,
+    volumeName,
   };
 }
 

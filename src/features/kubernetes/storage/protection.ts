@@ -1,5 +1,6 @@
 // Copies, snapshots and backups, as parameters of a class and as annotations of a volume.
 
+import { z } from "zod";
 import { parseDuration } from "../../../lib/units.ts";
 import { renderChangedProtection } from "../../../model/spec/diff/render-protection.ts";
 import { readInteger } from "../../../model/spec/scalars.ts";
@@ -11,6 +12,7 @@ import {
   maxCopies,
 } from "../../../model/spec/storage/protection-defaults.ts";
 import type {
+  BackupCommand,
   BackupSpec,
   CoverageSpec,
   Protection,
@@ -21,7 +23,7 @@ import {
   type ProtectionField,
 } from "../../../model/spec/storage/validate-protection.ts";
 import { noDataBackupMessage } from "../../../model/state/backups/cluster-backup-warnings.ts";
-import { coversData } from "../../../model/state/backups/volume-backups.ts";
+import { coversData, mayHaveBackups } from "../../../model/state/backups/volume-backups.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
 import { findStoredValue } from "../../../model/state/secrets/stored-values.ts";
@@ -47,14 +49,23 @@ const keysByField = {
   keepMs: "backupKeep",
   thinning: "backupKeep",
   stops: "backupStop",
+  before: "backupBefore",
+  dump: "backupDump",
+  container: "backupContainer",
+  timeoutMs: "backupTimeout",
+  acceptsLive: "backupLive",
 } as const satisfies Record<ProtectionField, string>;
 
 type Key = (typeof keysByField)[ProtectionField] | "backup";
 
 export const protectionKeys: readonly string[] = [...new Set(Object.values(keysByField)), "backup"];
 
+/** The keys that refine `backupBefore`. */
+const commandKeys = ["backupDump", "backupContainer", "backupTimeout"];
+/** On a claim, these also apply to the repository of its volume or class. */
+const databaseKeys = ["backupBefore", ...commandKeys, "backupLive"];
 /** Without a repository, these adjust the cluster's backup. A claim may have them too. */
-const coverageKeys: readonly string[] = ["backup", "backupCron", "backupTimezone", "backupStop"];
+const coverageKeys = ["backup", "backupCron", "backupTimezone", "backupStop", ...databaseKeys];
 
 /** Reads the settings of one object, and reports errors under their paths. */
 class Settings {
@@ -144,10 +155,10 @@ function compile(settings: Settings, { findings, view }: RequestContext): Protec
       pathOf("copies"),
       describeFailover(replication, view.log.voters.length, "the pods"),
     );
-  if (backup && !backup.stops && !replication)
+  if (backup && !backup.stops && !backup.before && !backup.acceptsLive && !replication)
     findings.warn(
       pathOf("backupTo"),
-      "backups read the files while they change, which can corrupt the backup of a database. Set copies or backupStop",
+      "backups read the files while they change, which can corrupt the backup of a database. Set copies, backupBefore or backupStop",
     );
   return {
     ...(replication && { replication }),
@@ -188,10 +199,51 @@ function compileCoverage(settings: Settings, state: ClusterState): CoverageSpec 
   const key = coverageKeys.find((candidate) => candidate in values);
   if (key === undefined) return undefined;
   if (settings.choice("backup", ["true", "false"]) === "false") return { isOff: true };
-  if (!coversData(state)) findings.warn(pathOf(key), noDataBackupMessage);
+  const mayApply = databaseKeys.includes(key) ? mayHaveBackups(state) : coversData(state);
+  if (!mayApply) findings.warn(pathOf(key), noDataBackupMessage);
   const { backupCron: cron, backupTimezone: timezone } = values;
-  const stops = settings.choice("backupStop", ["true", "false"]) === "true";
-  return { ...(cron && { cron }), ...(timezone && { timezone }), ...(stops && { stops }) };
+  return { ...(cron && { cron }), ...(timezone && { timezone }), ...compileReading(settings) };
+}
+
+/** The keys that say how the files are read. */
+function compileReading(settings: Settings): Pick<BackupSpec, "stops" | "before" | "acceptsLive"> {
+  const isSet = (key: Key) => settings.choice(key, ["true", "false"]) === "true";
+  const before = compileCommand(settings);
+  return {
+    ...(isSet("backupStop") && { stops: true }),
+    ...(before && { before }),
+    ...(isSet("backupLive") && { acceptsLive: true }),
+  };
+}
+
+function compileCommand(settings: Settings): BackupCommand | undefined {
+  const { values, findings, pathOf } = settings;
+  if (!("backupBefore" in values) && commandKeys.some((key) => key in values))
+    findings.required(pathOf("backupBefore"), "the command that writes the dump");
+  const command = settings.read(
+    "backupBefore",
+    parseCommand,
+    "a script, or a JSON list of strings",
+  );
+  if (command === undefined) return undefined;
+  const { backupDump: dump, backupContainer: container } = values;
+  const timeoutMs = settings.durationMs("backupTimeout");
+  return {
+    command,
+    ...(dump && { dump }),
+    ...(container && { container }),
+    ...(timeoutMs && { timeoutMs }),
+  };
+}
+
+/** A JSON list is a program with its arguments, for an image without a shell. */
+function parseCommand(text: string): BackupCommand["command"] | undefined {
+  if (!/^\s*\[\s*"/.test(text)) return text.trim() || undefined;
+  try {
+    return z.array(z.string()).parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
 }
 
 function compileBackup(settings: Settings): BackupSpec | undefined {
@@ -209,7 +261,7 @@ function compileBackup(settings: Settings): BackupSpec | undefined {
     timezone: backupTimezone ?? defaultBackup.timezone,
     keepMs: defaultBackup.keepMs,
     ...settings.read("backupKeep", parseKeep, keepSyntax),
-    ...(settings.choice("backupStop", ["true", "false"]) === "true" && { stops: true }),
+    ...compileReading(settings),
   };
 }
 
@@ -231,6 +283,13 @@ export function renderProtectionAnnotations(protection: Protection): Texts {
     backupTimezone: backup["timezone"],
     backupKeep: backup["keep"],
     backupStop: backup["stop"],
+    backupBefore: Array.isArray(backup["before"])
+      ? JSON.stringify(backup["before"])
+      : backup["before"],
+    backupDump: backup["dump"],
+    backupContainer: backup["service"],
+    backupTimeout: backup["timeout"],
+    backupLive: backup["live"],
   };
   return Object.fromEntries(
     Object.entries(values).flatMap(([key, value]) =>

@@ -7,6 +7,7 @@ import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../../api/server/rbac/scope.ts";
+import { mask } from "../../../model/reasons/mask.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import type { RequestDeps } from "../requests/request-deps.ts";
 
@@ -31,6 +32,9 @@ export const replicationHandlers: Handlers<"replication", RequestDeps> = {
             ...row,
             services: filterServiceKeys(row.services, scope),
             groupedWith: row.groupedWith.filter(isVisible),
+            // The error of a backup may quote the output of its command.
+            ...(row.backup?.message &&
+              !scope.canReadValues && { backup: { ...row.backup, message: mask } }),
           }));
       },
     },

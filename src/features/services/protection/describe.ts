@@ -2,6 +2,7 @@
 
 import { pluralize } from "../../../lib/index.ts";
 import { describeShorterKeep } from "../../../model/spec/storage/backup-keep.ts";
+import { backupCommandOf, findCommandSite } from "../../../model/state/backups/backup-command.ts";
 import {
   findBackupGap,
   noDataBackupMessage,
@@ -52,6 +53,7 @@ export function describeProtection(change: ProposedChange, voters: number) {
         ...describeReduction(change, group),
       ]),
       ...describeBackups(change),
+      ...describeCommands(change),
       ...describeUnmounted(change),
       ...describeKept(change),
     ]),
@@ -147,14 +149,30 @@ function* describeBackups(change: ProposedChange): Iterable<Note> {
   yield* describeCoverage(change);
   const known = new Set(mountsWithBackup(before, services).map(({ name }) => name));
   for (const { name, backup, isWritten, binding } of mountsWithBackup(after, services)) {
-    if (known.has(name) || !isWritten || backup.stops || desiredGroupOf(after, name)) continue;
+    if (known.has(name) || !isWritten || desiredGroupOf(after, name)) continue;
+    const { stops, before: command, acceptsLive } = backupSpecOf(after, name) ?? backup;
+    if (stops || command || acceptsLive) continue;
     const remedy = binding
-      ? "Annotate its PersistentVolume with `skein/copies=1` for snapshots, or `skein/backupStop=true`."
-      : "Add `x-copies: 1` for snapshots, or `stop: true`.";
+      ? "Annotate its PersistentVolume with `skein/copies=1` for snapshots, `skein/backupBefore` for a dump, or `skein/backupStop=true`."
+      : "Add `x-copies: 1` for snapshots, `before` for a dump, or `stop: true`.";
     yield [
       [name],
       `backups read the files while they change, which can corrupt the backup of a database. ${remedy}`,
     ];
+  }
+}
+
+function* describeCommands({ after, services }: ProposedChange): Iterable<Note> {
+  for (const name of mountedStorage(after, services)) {
+    const command = backupCommandOf(after, name);
+    if (command === undefined) continue;
+    const { problem } = findCommandSite(after, name, command);
+    if (problem) yield [[name], `the command before its backups cannot succeed. ${problem}`];
+    else if (command.dump === undefined)
+      yield [
+        [name],
+        "the command before its backups names no dump, so Skein cannot check that file, or name it in a restore. Add `x-backup.dump`, or `skein/backupDump`.",
+      ];
   }
 }
 

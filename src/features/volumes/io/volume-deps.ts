@@ -18,7 +18,10 @@ export type VolumeDeps = Pick<
   | "clock"
   | "logger"
 > & {
-  readonly runtime: Pick<ContainerRuntime, "volumes" | "remove" | "list" | "info">;
+  readonly runtime: Pick<
+    ContainerRuntime,
+    "volumes" | "remove" | "list" | "info" | "openExec" | "files"
+  >;
   /** Resolves once this node has applied everything committed so far. */
   readonly catchUp: (options: Abortable) => Promise<unknown>;
   /** Records an event about a volume or directory. */

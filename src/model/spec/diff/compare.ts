@@ -40,7 +40,7 @@ function toCanonicalJson(value: unknown): string {
  * histories end up in logs and on screens.
  */
 const privateFields =
-  /^(?:service label|ingress \S+ (?:basic_auth|forward_auth|request_headers)|network \S+ label|extension|pod annotation|(?:container \S+ )?(?:environment|lifecycle (?:\w+ action|post start|pre stop)|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|ingress \S+ (?:basic_auth|forward_auth|request_headers)|network \S+ label|extension|pod annotation|volume \S+ x-backup before|(?:container \S+ )?(?:environment|lifecycle (?:\w+ action|post start|pre stop)|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 
 /** `hasValues` also shows values that may be secret, such as variables and commands. */
 export type SpecDiffOptions = { readonly hasValues?: boolean };

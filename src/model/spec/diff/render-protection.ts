@@ -7,7 +7,7 @@ import {
   defaultMaxLossMs,
   defaultReplication,
 } from "../storage/protection-defaults.ts";
-import type { Protection } from "../storage/protection-spec.ts";
+import type { CoverageSpec, Protection } from "../storage/protection-spec.ts";
 
 function renderProtection({ replication, backup }: Protection) {
   const copies = replication?.copies;
@@ -26,15 +26,27 @@ function renderProtection({ replication, backup }: Protection) {
       cron: backup.cron,
       timezone: backup.timezone,
       keep: keepLiteral(backup),
-      stop: backup.stops,
+      ...renderReading(backup),
     },
   };
 }
 
+/** The keys that say how the files are read, with or without a repository of the volume's own. */
+function renderReading({ stops, before, acceptsLive }: CoverageSpec) {
+  return {
+    ...(stops && { stop: stops }),
+    ...(before && { before: before.command }),
+    ...(before?.dump && { dump: before.dump }),
+    ...(before?.container && { service: before.container }),
+    ...(before?.timeoutMs && { timeout: durationLiteral(before.timeoutMs) }),
+    ...(acceptsLive && { live: acceptsLive }),
+  };
+}
+
 /** These have no defaults of their own, but those of the cluster's backup. */
-function renderCoverage({ coverage }: Protection): Record<string, string | true> {
-  const { cron, timezone, stops } = coverage ?? {};
-  return { ...(cron && { cron }), ...(timezone && { timezone }), ...(stops && { stop: stops }) };
+function renderCoverage({ coverage = {} }: Protection): Record<string, string | string[] | true> {
+  const { cron, timezone } = coverage;
+  return { ...(cron && { cron }), ...(timezone && { timezone }), ...renderReading(coverage) };
 }
 
 /** The keys that differ from their defaults. */

@@ -9,6 +9,8 @@ import { pathEndsWith, type UnknownPart } from "../../../lib/outline.ts";
 const dispensableFields = [
   // The status of a volume's last backup.
   "backup.success.isLive",
+  "backup.success.hasDump",
+  "backup.success.liveDatabase",
   "backup.drop",
   // Release 0.3 ran the same pods and Services without these.
   "countedResources",

@@ -16,6 +16,8 @@ const settingNames: PartNames = {
   "`x-balance.locality`": ["balance.locality"],
   "`x-copies.size`": ["replication.sizeBytes", "policy.sizeBytes"],
   "A backup setting without a repository": ["coverage"],
+  "A command before each backup": ["backup.before", "coverage.before"],
+  "Accepting live backups of a database": ["acceptsLive"],
   "Thinning out backups": ["thinning"],
   "An address allow-list or forward authentication": ["options.allow", "options.forwardAuth"],
   "Counting ephemeral storage and huge pages": ["countedResources"],

@@ -4,6 +4,7 @@ export const maxCopies = 5;
 export const minIntervalMs = 1_000;
 export const maxKeptSnapshots = 200;
 export const minBackupKeepMs = 3_600_000;
+export const defaultCommandTimeoutMs = 1_800_000;
 export const defaultBackup = { cron: "@hourly", timezone: "UTC", keepMs: 30 * 86_400_000 };
 
 /** A healthy standby lags by one interval plus one transfer. */

@@ -28,6 +28,17 @@ export const replicationSpec = z.strictObject({
   sizeBytes: positive.optional(),
 });
 
+/** A command that runs in a container before each backup, so that a database can write a dump. */
+const backupCommandSpec = z.strictObject({
+  /** A script for the container's shell, or a program with its arguments. */
+  command: z.union([z.string().min(1), z.array(z.string()).min(1)]),
+  /** The file that it writes, as a path in the container. */
+  dump: z.string().min(1).max(1_024).optional(),
+  /** A Compose service, or a container of a pod. Default: the one that writes to the volume. */
+  container: z.string().min(1).optional(),
+  timeoutMs: positive.optional(),
+});
+
 export const backupSpec = z.strictObject({
   /** A restic repository: `s3:…`, `sftp:…` or an absolute path. */
   repository: z.string().min(1),
@@ -43,11 +54,14 @@ export const backupSpec = z.strictObject({
     .optional(),
   /** Stops the tasks of a volume without snapshots while it is read. */
   stops: z.literal(true).optional(),
+  before: backupCommandSpec.optional(),
+  /** The operator accepts that a database in the volume is read while it runs. */
+  acceptsLive: z.literal(true).optional(),
 });
 
 /** How the cluster's backup treats data that has no repository of its own. */
 export const coverageSpec = backupSpec
-  .pick({ cron: true, timezone: true, stops: true })
+  .pick({ cron: true, timezone: true, stops: true, before: true, acceptsLive: true })
   .partial()
   .extend({ isOff: z.literal(true).optional() });
 
@@ -59,6 +73,7 @@ export const protectionFields = {
 };
 
 export type ReplicationSpec = z.infer<typeof replicationSpec>;
+export type BackupCommand = z.infer<typeof backupCommandSpec>;
 export type BackupSpec = z.infer<typeof backupSpec>;
 export type CoverageSpec = z.infer<typeof coverageSpec>;
 export type Protection = z.infer<z.ZodObject<typeof protectionFields>>;

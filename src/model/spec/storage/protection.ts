@@ -34,6 +34,13 @@ export function withProtectionOf(source: ServiceSpec | undefined, spec: ServiceS
   return volumes.length === 0 ? rest : { ...rest, volumes: Object.fromEntries(volumes) };
 }
 
+/** Whether a path is absolute, and has no empty part, `.` or `..` that would hide where it leads. */
+export function isDumpPath(path: string): boolean {
+  const [root, ...parts] = path.split("/");
+  const isPlain = parts.every((part) => !["", ".", ".."].includes(part));
+  return root === "" && parts.length > 0 && isPlain && !/\p{Cc}/u.test(path);
+}
+
 const host = String.raw`(?:\w[\w.-]*|\[[\da-fA-F:.]+\])`;
 const user = String.raw`(?:\w[\w.@-]*@)?`;
 const repositoryForms = [

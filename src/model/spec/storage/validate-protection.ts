@@ -3,7 +3,7 @@
 import { durationLiteral } from "../../../lib/units.ts";
 import { parseCron } from "../cron.ts";
 import { isTimeZone } from "../cron-time.ts";
-import { findRepositoryProblem } from "./protection.ts";
+import { findRepositoryProblem, isDumpPath } from "./protection.ts";
 import {
   defaultBackup,
   maxKeptSnapshots,
@@ -11,9 +11,16 @@ import {
   minIntervalMs,
   minMaxLossMs,
 } from "./protection-defaults.ts";
-import type { BackupSpec, CoverageSpec, Protection, ReplicationSpec } from "./protection-spec.ts";
+import type {
+  BackupCommand,
+  BackupSpec,
+  CoverageSpec,
+  Protection,
+  ReplicationSpec,
+} from "./protection-spec.ts";
 
 export type ProtectionField = keyof (BackupSpec &
+  Pick<BackupCommand, "dump" | "container" | "timeoutMs"> &
   ReplicationSpec["copies"] &
   ReplicationSpec["snapshots"]);
 
@@ -29,6 +36,7 @@ export function findInvalidSettings({
     ...(replication ? checkReplication(replication) : []),
     ...(backup ? checkBackup(backup) : []),
     ...(coverage ? checkSchedule(coverage) : []),
+    ...[backup, coverage].flatMap((settings) => checkDumpPath(settings?.before?.dump)),
   ];
 }
 
@@ -64,6 +72,12 @@ function* checkSchedule({
       field: "timezone",
       problem: `must be a time zone such as Europe/Berlin, not "${timezone}"`,
     };
+}
+
+function checkDumpPath(path: string | undefined): InvalidSetting[] {
+  if (path === undefined || isDumpPath(path)) return [];
+  const problem = `must be the absolute path of a file in the container, not ${JSON.stringify(path)}`;
+  return [{ field: "dump", problem }];
 }
 
 function atLeast(field: ProtectionField, ms: number, minMs: number): InvalidSetting[] {

@@ -3,10 +3,17 @@
 import { z } from "zod";
 
 export const maxBackupErrorLength = 600;
+export const maxDatabaseFileLength = 256;
 
 const id = z.string().regex(/^[\w-]{1,64}$/);
 const error = z.string().max(maxBackupErrorLength);
 const resultSchema = z.object({ atMs: z.number(), error: error.optional() });
+
+const databaseSchema = z.object({
+  type: z.enum(["postgres", "mysql", "sqlite", "mongodb"]),
+  /** The file that shows it, relative to the root of the data. */
+  file: z.string().max(maxDatabaseFileLength),
+});
 
 /** All times are from the wall clock of the node that ran the backup. */
 export const backupStatusSchema = z.object({
@@ -27,6 +34,10 @@ export const backupStatusSchema = z.object({
       bytes: z.number(),
       /** A task could write to the data while it was read. */
       isLive: z.literal(true).optional(),
+      /** The volume's command ran before it was read. */
+      hasDump: z.literal(true).optional(),
+      /** A database that was read while it could write, without such a command. */
+      liveDatabase: databaseSchema.optional(),
     })
     .optional(),
   /** When the data last shrank sharply, with the id and size of the backup before that. */
@@ -38,4 +49,5 @@ export const backupStatusSchema = z.object({
   check: resultSchema.extend({ part: z.int().positive().optional() }).optional(),
 });
 
+export type Database = Readonly<z.infer<typeof databaseSchema>>;
 export type BackupStatus = Readonly<z.infer<typeof backupStatusSchema>>;

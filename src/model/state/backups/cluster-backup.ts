@@ -27,7 +27,7 @@ export const restorePointSchema = z.object({
 
 export const maxDataRules = 1_000;
 
-const dataRuleSchema = coverageSpec.pick({ isOff: true, stops: true }).extend({
+const dataRuleSchema = coverageSpec.pick({ isOff: true, stops: true, acceptsLive: true }).extend({
   name: z.string().min(1).max(4_096),
   /** For a shared volume, the node that read it last, and the result. */
   shared: z.object({ nodeId: z.string(), status: backupStatusSchema }).optional(),

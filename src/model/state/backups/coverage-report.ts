@@ -10,6 +10,7 @@ import { tasksOf } from "../task-indexes.ts";
 import { locationNodeName } from "../volumes/storage.ts";
 import type { DataCoverage, VolumeBackup } from "./coverage.ts";
 import type { CoverageRow } from "./coverage-row.ts";
+import { databaseNames, describeDatabaseRemedy, findUnsafeDatabase } from "./live-database.ts";
 import { recentDrop } from "./size-drop.ts";
 import { dataCoverage, isOverdue, volumeBackups } from "./volume-backups.ts";
 
@@ -112,11 +113,14 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
   const { isPaused } = state.clusterBackup ?? {};
   const problem = isPaused ? undefined : findProblem(state, backup, nowMs);
   const method = findMethod(state, backup);
+  const database = findUnsafeDatabase(backup);
   const notes = [
     location.lost && "the data is lost",
     problem,
     recentDrop(status, nowMs) && "has shrunk sharply",
-    method === "live" && "read while in use",
+    method === "live" &&
+      `${database ? `${databaseNames[database.type]} was ` : ""}read while in use`,
+    method === "dump" && "with a dump",
   ];
   const verdict = {
     state: success ? "backed_up" : "pending",
@@ -124,12 +128,12 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
     lastBackup: success ? { id: success.id, atMs: success.atMs, bytes: success.bytes } : null,
     method,
     note: notes.filter(Boolean).join(", ") || undefined,
-    remedy: method === "live" ? describeLiveRemedy(backup) : undefined,
+    remedy: method === "live" && !spec.acceptsLive ? describeLiveRemedy(backup) : undefined,
   };
   if (isPaused) return { ...verdict, state: "paused" };
-  return problem
-    ? { ...verdict, state: "failing", remedy: "For the cause: skein status" }
-    : verdict;
+  if (problem) return { ...verdict, state: "failing", remedy: "For the cause: skein status" };
+  if (database === undefined) return verdict;
+  return { ...verdict, state: "unsafe", remedy: describeDatabaseRemedy(state, backup, database) };
 }
 
 function findProblem(
@@ -150,18 +154,19 @@ function findMethod(
   { volume, spec, status, origin, location }: VolumeBackup,
 ): string {
   // New settings do not make the last backup consistent.
-  if (status?.success?.isLive) return "live";
+  if (status?.success?.isLive) return status.success.hasDump ? "dump" : "live";
   if (groupOfVolume(state, volume)) return "snapshot";
   const isUnused = !location.users.some((user) => state.services.has(user));
   // A backup in the volume's own repository may be from version 0.3, which never sets `isLive`.
   const wasIdle = origin === "cluster" && status?.success !== undefined;
-  return spec.stops || isUnused || wasIdle ? "stopped" : "live";
+  if (spec.stops || isUnused || wasIdle) return "stopped";
+  return spec.before ? "dump" : "live";
 }
 
 function describeLiveRemedy({ name, kind, origin }: VolumeBackup): string {
   const snapshots =
     kind === "volume"
-      ? "give it snapshots (`x-copies: 1`, or `skein/copies=1` on its PersistentVolume), or "
+      ? "give it a dump (`x-backup.before`, or `skein/backupBefore`) or snapshots (`x-copies: 1`, or `skein/copies=1` on its PersistentVolume), or "
       : "";
   const stop =
     origin === "own"

@@ -85,7 +85,11 @@ export function decideCoverage(
   defaultGap: CoverageGap | undefined,
 ): Covered | Uncovered {
   const { backup, coverage } = inputs.protectionOf(name) ?? {};
-  if (backup) return { spec: backup, origin: "own" };
+  if (backup) {
+    // A class gives the repository, but only the claim knows its application.
+    const { before, acceptsLive } = coverage ?? {};
+    return { spec: withOverrides(backup, coverage && { before, acceptsLive }), origin: "own" };
+  }
   const rule = findRule(inputs, name);
   if ((rule ?? coverage)?.isOff) return { gap: "opted_out" };
   if (defaultGap && !rule) return { gap: defaultGap };
@@ -137,6 +141,13 @@ function findRule({ settings }: Pick<CoverageInputs, "settings">, name: string) 
 
 function withOverrides(spec: BackupSpec, overrides: CoverageSpec | undefined): BackupSpec {
   if (overrides === undefined) return spec;
-  const { cron = spec.cron, timezone = spec.timezone, stops } = overrides;
-  return { ...spec, cron, timezone, ...(stops && { stops }) };
+  const { cron = spec.cron, timezone = spec.timezone, stops, before, acceptsLive } = overrides;
+  return {
+    ...spec,
+    cron,
+    timezone,
+    ...(stops && { stops }),
+    ...(before && { before }),
+    ...(acceptsLive && { acceptsLive }),
+  };
 }

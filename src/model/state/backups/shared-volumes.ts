@@ -6,6 +6,7 @@ import { recordsOf } from "../objects/stored-object.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { allStorageMounts } from "../volumes/storage-mounts.ts";
 import type { StorageLocation } from "../volumes/storage-record.ts";
+import { backupCommandOf, findCommandSite } from "./backup-command.ts";
 import type { DataRule } from "./cluster-backup.ts";
 
 const cache = new WeakMap<ClusterState, ReadonlySet<string>>();
@@ -38,7 +39,10 @@ export function sharedLocation(state: ClusterState, name: string): StorageLocati
   if (rule === undefined) return undefined;
   const mounts = allStorageMounts(state).filter((mount) => mount.name === name);
   const users = [...new Set(mounts.map(({ service }) => service))];
-  const withTasks = users
+  // The command before a backup runs on the node that reads the volume.
+  const command = backupCommandOf(state, name);
+  const commandService = command && findCommandSite(state, name, command).container?.service;
+  const withTasks = (commandService ? [commandService] : users)
     .flatMap((service) => tasksOf(state, service))
     .filter(({ desired, result }) => desired === "running" && result === undefined)
     .map(({ nodeId }) => nodeId);

@@ -95,6 +95,8 @@ export const composeBehaviorMinVersion = 9;
 export const migrationsMinVersion = 9;
 /** A refused certificate order records which addresses of its host name were dead. */
 export const deadAddressesMinVersion = 9;
+/** A command can precede a backup, and a backup records a database that it has read live. */
+export const dumpsMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

@@ -56,6 +56,21 @@ t.test("a pod writes only with the verbs and names of its role", async (t) => {
   );
 });
 
+t.test("a pod that may edit claims cannot give one a command", async (t) => {
+  const { api, client } = await setUp(t, rule("patch", "persistentvolumeclaims"));
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const claim = (annotations: object) => ({
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "data", annotations },
+    spec,
+  });
+  await api.apply(claim({ "skein/backupBefore": "dump" }));
+  t.has(await client.apply(claim({ "skein/backupBefore": "dump", note: "x" })), { status: 200 });
+  const changed = await client.apply(claim({ "skein/backupBefore": "other" }));
+  t.match(changed.body.message, /a pod cannot set a command/);
+});
+
 t.test("an update that would create a Lease needs the verb create", async (t) => {
   const { api, client } = await setUp(t, rule("update", "leases"));
   const body = object("Lease", "lock", { apiVersion: "coordination.k8s.io/v1" });

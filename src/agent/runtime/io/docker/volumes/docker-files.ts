@@ -16,7 +16,12 @@ import { emptyArchive, verifyTarComplete } from "./tar-entries.ts";
 /** The engine locks a container during a copy, which blocks its health checks and its stop. */
 const stallTimeoutMs = 60_000;
 
-const statSchema = z.object({ mode: z.number(), linkTarget: z.string().default("") });
+const statSchema = z.object({
+  mode: z.number(),
+  linkTarget: z.string().default(""),
+  size: z.number().optional(),
+  mtime: z.string().optional(),
+});
 const mountsSchema = z.object({
   Mounts: z.array(z.object({ Type: z.string(), Destination: z.string() })).nullish(),
   HostConfig: z.object({ Tmpfs: z.record(z.string(), z.string()).nullish() }),
@@ -146,12 +151,12 @@ function findInMemoryMount(path: string, inspected: unknown): string | undefined
 }
 
 function parsePathStat(header: string): ContainerPathStat {
-  const { mode, linkTarget } = statSchema.parse(
+  const { mode, linkTarget, size, mtime } = statSchema.parse(
     JSON.parse(Buffer.from(header, "base64").toString()),
   );
   const kind =
     (["folder", "link", "other"] as const).find((each) => mode & modeBits[each]) ?? "file";
-  return kind === "link" ? { kind, target: linkTarget } : { kind };
+  return kind === "link" ? { kind, target: linkTarget } : { kind, bytes: size, modifiedAt: mtime };
 }
 
 /** Returns a signal that also aborts when no data has passed `through` for too long. */

@@ -1,0 +1,109 @@
+// Runs the command that precedes a volume's backup, and checks the dump that it writes.
+
+import { runHook } from "../../../agent/hooks.ts";
+import { containerLabels } from "../../../agent/runtime/index.ts";
+import { isSandbox } from "../../../agent/runtime/sandbox.ts";
+import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
+import { TimeoutError } from "../../../lib/async.ts";
+import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { durationLiteral } from "../../../lib/units.ts";
+import { defaultCommandTimeoutMs } from "../../../model/spec/storage/protection-defaults.ts";
+import type { BackupCommand } from "../../../model/spec/storage/protection-spec.ts";
+import {
+  findCommandSite,
+  findPrivilegeProblem,
+  type MountingContainer,
+} from "../../../model/state/backups/backup-command.ts";
+import type { VolumeBackup } from "../../../model/state/backups/coverage.ts";
+import { tasksWithVolumes, templateOf } from "../../../model/state/index.ts";
+import { slotCount } from "../../../model/state/volumes/storage-mounts.ts";
+import type { BackupDeps } from "./backup-deps.ts";
+
+/** Without `pipefail`, `pg_dump | gzip` would succeed when the dump fails. Not every shell has it. */
+const scriptPrelude = "if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi; ";
+
+/** @throws Error unless the command has succeeded, and has written its dump anew. */
+export async function runBackupCommand(
+  deps: BackupDeps,
+  member: VolumeBackup,
+  command: BackupCommand,
+  options: Abortable,
+): Promise<NonNullable<BackupView["command"]>> {
+  const { container, problem } = findCommandSite(deps.state.get(), member.name, command);
+  if (container === undefined) throw new Error(`Its command cannot run. ${problem}`);
+  const { id, slot } = await findRunning(deps, { member, container, command }, options);
+  const { service, spec, name, isMain } = container;
+  const task = slotCount(spec) > 1 ? `${service}.${slot}` : service;
+  const { dump } = command;
+  const { files } = deps.runtime;
+  const earlier = dump ? await files?.stat(id, dump, options) : undefined;
+  await execute(deps, { id, task, command }, options);
+  if (dump && files) {
+    const written = await files.stat(id, dump, options);
+    const isNew = written?.modifiedAt === undefined || written.modifiedAt !== earlier?.modifiedAt;
+    if (written?.kind !== "file" || !isNew)
+      throw new Error(
+        `Its command in ${task} did not write the file ${dump}. Correct the command, or the path of its dump.`,
+      );
+    if (written.bytes === 0)
+      throw new Error(`Its command in ${task} left the dump ${dump} empty. Correct the command.`);
+  }
+  return { task, ...(!isMain && { container: name }), ...(dump && { dump }) };
+}
+
+type Site = {
+  readonly member: VolumeBackup;
+  readonly container: MountingContainer;
+  readonly command: BackupCommand;
+};
+
+/** Finds the container on this node, of a task that uses this replica of the data. */
+async function findRunning(
+  deps: BackupDeps,
+  { member, container, command }: Site,
+  options: Abortable,
+) {
+  const all = await deps.runtime.list(options);
+  const state = deps.state.get();
+  const scope = { volumes: [member.name, member.volume], nodes: [deps.self] };
+  const tasks = tasksWithVolumes(state, scope).filter(
+    (task) => task.service === container.service && task.desired === "running" && !task.held,
+  );
+  for (const task of tasks.toReversed()) {
+    const template = templateOf(state, task);
+    const running = all.find((candidate) => {
+      // The container of a single-container task has no name label.
+      const label = candidate.labels[containerLabels.container] ?? container.name;
+      const isMeant = candidate.taskId === task.id && label === container.name;
+      return isMeant && !isSandbox(candidate) && candidate.state.kind === "running";
+    });
+    if (template === undefined || running === undefined) continue;
+    const problem = findPrivilegeProblem(container, template, command);
+    if (problem !== undefined) throw new Error(`Its command cannot run. ${problem}`);
+    return { id: running.id, slot: task.slot };
+  }
+  const { name, service } = container;
+  throw new Error(
+    `Its command cannot run, because the volume is in use but ${name} is not running. See: skein why ${service}`,
+  );
+}
+
+async function execute(
+  deps: BackupDeps,
+  { id, task, command }: { id: string; task: string; command: BackupCommand },
+  { signal }: Abortable,
+): Promise<void> {
+  const { command: given, timeoutMs = defaultCommandTimeoutMs } = command;
+  const argv = typeof given === "string" ? ["/bin/sh", "-ec", scriptPrelude + given] : given;
+  try {
+    const hook = { command: argv, environment: {} };
+    await runHook(deps, id, hook, { timeoutMs, signal });
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new Error(
+      error instanceof TimeoutError
+        ? `Its command in ${task} did not finish within ${durationLiteral(timeoutMs)}. Raise \`x-backup.timeout\`, or \`skein/backupTimeout\`.`
+        : `Its command in ${task} failed. ${messageOf(error)}`,
+    );
+  }
+}

@@ -1,0 +1,3 @@
+FROM skein-test/mariadb:1
+LABEL packages="mariadb-client sqlite3"
+COPY packages /

@@ -1,0 +1,178 @@
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { Readable } from "node:stream";
+import t, { type Test } from "tap";
+import { pack } from "tar-stream";
+import type { ContainerPathStat } from "../../../src/agent/runtime/container-files.ts";
+import type { Container } from "../../../src/agent/runtime/index.ts";
+import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
+import { findDatabase, watchForDatabases } from "../../../src/features/backups/io/find-database.ts";
+import { assert } from "../../../src/lib/index.ts";
+import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
+import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { printSummary } from "./scripted-restic.ts";
+
+const before = { command: "make-dump", dump: "/data/dump.sql" };
+const sqliteFile = "SQLite format 3\0".padEnd(512, "\0");
+
+/** The volume `data` holds PostgreSQL. By default, its command writes a new dump. */
+async function arrange(t: Test, coverage?: CoverageSpec) {
+  const node = await createBackedUpNode(t);
+  const { world, settle, deps, mountpoint, time } = node;
+  writeFileSync(`${mountpoint}/PG_VERSION`, "15");
+  const deploy = (changes: Parameters<typeof world.put>[0]) => {
+    const [service] = world.state.services.values();
+    world.put({ ...service?.spec, ...changes });
+    settle();
+  };
+  if (coverage) deploy({ volumes: { data: { coverage } } });
+  const engine = {
+    isRunning: true,
+    dump: undefined as ContainerPathStat | undefined,
+    commands: [] as (readonly string[])[],
+    program: (command: MemoryCommand) => {
+      engine.dump = { kind: "file", bytes: 1, modifiedAt: String(engine.commands.length) };
+      time.nowMs += 1_000;
+      command.exit(0);
+    },
+  };
+  const toContainer = (taskId: Container["taskId"]): Container => {
+    const state = { kind: "running", startedAtMs: 0 } as const;
+    return { id: taskId, taskId, labels: {}, state, endpoints: [], hostPorts: [] };
+  };
+  Object.assign(deps.runtime, {
+    list: async () => (engine.isRunning ? [...world.state.tasks.keys()].map(toContainer) : []),
+    files: { stat: async () => engine.dump },
+    openExec: async (...[, request, { signal }]: Parameters<typeof deps.runtime.openExec>) => {
+      engine.commands.push(request.argv);
+      return new MemorySession(request, engine.program, signal);
+    },
+  });
+  const row = () => {
+    const rows = reportCoverage(world.state, world.observations, time.nowMs);
+    return rows.find(({ name }) => name === "data");
+  };
+  return { ...node, engine, deploy, row };
+}
+
+t.test(
+  "a running database is unsafe until it has a dump, or the operator accepts it",
+  async (t) => {
+    const { backups, deploy, row } = await arrange(t);
+    await backups.backUp("data", options);
+    t.match(row(), { state: "unsafe", remedy: /x-backup: \{before: .*pg_dumpall.*live: true/ });
+    deploy({ volumes: { data: { coverage: { acceptsLive: true } } } });
+    t.has(row(), { state: "backed_up", method: "live", remedy: undefined });
+    deploy({ volumes: { data: { coverage: { before } } } });
+    t.equal(row()?.state, "unsafe", "a new setting does not change the last backup");
+    await backups.backUp("data", options);
+    t.has(row(), { state: "backed_up", method: "dump" });
+  },
+);
+
+t.test("a backup names its dump, and has the time at which the command began", async (t) => {
+  const { backups, restic, engine, time, statusOf } = await arrange(t, { before });
+  const startMs = time.nowMs;
+  await backups.backUp("data", options);
+  t.match(engine.commands.join("\n"), /^\/bin\/sh,-ec,.*pipefail.*; make-dump$/);
+  t.match(
+    restic.callsOf("backup")[0],
+    /database=postgres.*task=shop%2Fweb.*dump=%2Fdata%2Fdump.sql/,
+  );
+  t.equal(statusOf("data")?.success?.atMs, startMs);
+});
+
+t.test("a command that does not deliver a new dump fails the backup", async (t) => {
+  const { backups, restic, engine, row } = await arrange(t, {
+    before: { ...before, timeoutMs: 20 },
+  });
+  const backUp = () => backups.backUp("data", options);
+  engine.program = (command) =>
+    void command.print("stderr", "no such role").then(() => command.exit(2));
+  await t.rejects(backUp(), /in shop\/web failed.*status 2.*no such role/);
+  t.equal(row()?.state, "failing");
+
+  let closed: AbortSignal | undefined;
+  engine.program = (command) => {
+    closed = command.closed;
+  };
+  await t.rejects(backUp(), /did not finish within 20ms/);
+  t.equal(closed?.aborted, true, "the command is ended");
+
+  engine.program = (command) => command.exit(0);
+  await t.rejects(backUp(), /did not write the file/, "missing");
+  engine.dump = { kind: "file", bytes: 9, modifiedAt: "yesterday" };
+  await t.rejects(backUp(), /did not write the file/, "left from an earlier run");
+  engine.program = (command) => {
+    engine.dump = { kind: "file", bytes: 0, modifiedAt: "today" };
+    command.exit(0);
+  };
+  await t.rejects(backUp(), /left the dump .* empty/);
+
+  engine.isRunning = false;
+  await t.rejects(backUp(), /web is not running/);
+  t.strictSame(restic.callsOf("backup"), []);
+});
+
+t.test("a stopped service is backed up as it is, without its outdated dump", async (t) => {
+  const { backups, restic, engine, deploy, row } = await arrange(t, { before });
+  deploy({ isStopped: true });
+  await backups.backUp("data", options);
+  t.strictSame(engine.commands, []);
+  t.has(row(), { state: "backed_up", method: "stopped" });
+  t.notMatch(restic.callsOf("backup")[0], /dump=/);
+});
+
+t.test("a backup is discarded if its service starts after the command was skipped", async (t) => {
+  const { backups, restic, deploy } = await arrange(t, { before });
+  deploy({ isStopped: true });
+  restic.on("backup", printSummary);
+  const report = ({ step }: { step: string }) => {
+    if (step === "uploading") deploy({ isStopped: undefined });
+  };
+  await t.rejects(backups.backUp("data", { ...options, report }), /its command has not run/);
+  t.equal(restic.callsOf("forget").length, 1);
+});
+
+t.test("with `stop`, the command runs before the tasks stop", async (t) => {
+  const { backups } = await arrange(t, { before, stops: true });
+  const steps: string[] = [];
+  await backups.backUp("data", { ...options, report: ({ step }) => steps.push(step) });
+  t.strictSame(steps.slice(0, 3), ["dumping", "stopping", "uploading"]);
+});
+
+t.test("a database is recognized by its files, in a directory and in an archive", async (t) => {
+  const cases = [
+    ["18/docker/PG_VERSION", "18", "postgres"],
+    ["ibdata1", "", "mysql"],
+    ["db/WiredTiger", "", "mongodb"],
+    ["state/no-extension", sqliteFile, "sqlite"],
+    ["text.db", "no database", undefined],
+  ] as const;
+  for (const [file, content, type] of cases) {
+    const root = shortDirectory(t);
+    mkdirSync(`${root}/${file}`.replace(/[^/]+$/, ""), { recursive: true });
+    writeFileSync(`${root}/${file}`, content);
+    const expected = type && { type, file };
+    t.strictSame(await findDatabase(root, options), expected, file);
+
+    const archive = pack();
+    archive.entry({ name: `./${file}` }, content);
+    archive.finalize();
+    const found: unknown[] = [];
+    await Array.fromAsync(
+      watchForDatabases(Readable.from(archive), (database) => found.push(database)),
+    );
+    assert(found.length <= 1, "the archive has one file");
+    t.strictSame(found[0], expected, `${file} in an archive`);
+  }
+});
+
+t.test("the search for a database follows no link", async (t) => {
+  const [root, outside] = [shortDirectory(t), shortDirectory(t)];
+  writeFileSync(`${outside}/app.db`, sqliteFile);
+  symlinkSync(outside, `${root}/folder`);
+  symlinkSync(`${outside}/app.db`, `${root}/app.db`);
+  t.equal(await findDatabase(root, options), undefined);
+});
