@@ -9,6 +9,7 @@ type Options = { readonly isDryRun?: boolean; readonly isReversed?: boolean };
 
 const topics = {
   "left behind": /leaves the data of volume default_data\S* behind on n\d/,
+  "direct I/O": /default\/web writes to the pool .* n1 has 6\.12, .*--innodb-flush-method=fsync/,
   split: /\/srv\/data is split/,
   "no pool": /needs a pool on 2 nodes, but none can have one.*n1, n2, n3: Install btrfs-progs/s,
 };
@@ -105,7 +106,36 @@ for (const [variant, options] of Object.entries({
   ]);
 }
 
+function reviewMysql(kernel: string, args: readonly string[] = []) {
+  return async (web: Workload) => {
+    await web.api.apply(replicatedClass);
+    web.cluster.kernel = kernel;
+    const flags = args.length > 0 && { service: { command: args }, container: { args } };
+    return await review(web, { ...replicated, image: "mysql:8.4", ...flags });
+  };
+}
+
 testParity([
+  {
+    situation: "MySQL in a pool gets a warning on an old kernel",
+    run: reviewMysql("6.12"),
+    expected: ["direct I/O"],
+  },
+  {
+    situation: "MySQL in a pool gets no warning on a new kernel",
+    run: reviewMysql("6.14"),
+    expected: [],
+  },
+  {
+    situation: "the setting that the warning names ends it",
+    run: reviewMysql("6.12", ["--innodb-flush-method=fsync"]),
+    expected: [],
+  },
+  {
+    situation: "MySQL on a plain volume gets no warning",
+    run: (web) => review(web, { volume: "data", image: "mysql:8.4" }),
+    expected: [],
+  },
   {
     situation: "an update that keeps its replicated volume has no warning and asks no node",
     run: async (web) => {

@@ -116,6 +116,7 @@ export class FakeCluster {
   readonly commands: Extract<Command, { kind: "update_tasks" }>[] = [];
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
+  kernel = "6.14";
   readonly withoutPodFilter = new Set<string>();
   /** The nodes that run release 0.3, which prefetches no images for pods. */
   readonly onRelease03 = new Set<string>();
@@ -437,6 +438,7 @@ export class FakeCluster {
       runtime: "memory",
       runtimeVersion: "1",
       platform: this.#platforms.get(id) ?? { os: "linux", arch: "amd64" },
+      kernel: this.kernel,
       capacity: this.#capacities.get(id) ?? capacity,
       httpPort: 80,
       routesIndex: this.state.index,

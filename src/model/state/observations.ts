@@ -32,6 +32,8 @@ export type NodeReport = {
   readonly runtime: string;
   readonly runtimeVersion: string;
   readonly platform: { readonly os: string; readonly arch: string };
+  /** The kernel's version, such as `6.12`. Absent in the reports of daemons before 0.5. */
+  readonly kernel?: string | undefined;
   /** The node's total resources. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   /** Devices and generic resources. Absent if the engine has none. */

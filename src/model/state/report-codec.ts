@@ -165,6 +165,7 @@ const reportSchema = z.object({
   runtime: z.string().max(32),
   runtimeVersion: z.string().max(64),
   platform: z.object({ os: z.string().max(32), arch: z.string().max(32) }),
+  kernel: z.string().max(32).optional(),
   capacity: z.object({ cpuMillis: z.number(), memoryBytes: z.number() }),
   equipment: devicesSchema.optional(),
   usage: z

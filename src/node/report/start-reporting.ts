@@ -1,5 +1,6 @@
 // Collects this node's statuses, usage and warnings, and starts publishing them as its report.
 
+import { release } from "node:os";
 import { type Agent, startImagePrefetch } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
@@ -149,6 +150,7 @@ function fixedFields(
     runtime: runtimeKind,
     runtimeVersion: info.version,
     platform: { os: info.os, arch: info.arch },
+    kernel: /^\d+\.\d+/.exec(release())?.[0],
     capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
     ...(info.equipment && { equipment: info.equipment }),
     ...(settings.issuer && { issuer: settings.issuer }),

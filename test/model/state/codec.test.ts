@@ -247,6 +247,7 @@ t.test("a report with every field round-trips", async (t) => {
     rules: 2,
     logIndex: 7,
     isDialOutOnly: true,
+    kernel: "6.12",
     lacksPodFilter: true,
     isEngineSilent: true,
     digest: { index: 7, value: 2 ** 53 - 1 },

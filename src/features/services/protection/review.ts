@@ -24,17 +24,19 @@ export async function reviewProtection(
   const { before, after, specs } = change;
   const isAskedFor = usesProtection(after) || listClientSpecs(change).some(hasProtectedVolume);
   if (!isAskedFor && !usesProtection(before)) return [];
-  const [{ checkSettings }, { checkNodes }, { describeProtection }] = await Promise.all([
-    import("./check-settings.ts"),
-    import("./check-nodes.ts"),
-    import("./describe.ts"),
-  ]);
+  const [{ checkSettings }, { checkNodes }, { describeProtection }, { directIoNotices }] =
+    await Promise.all([
+      import("./check-settings.ts"),
+      import("./check-nodes.ts"),
+      import("./describe.ts"),
+      import("./direct-io.ts"),
+    ]);
   const invalid = checkSettings(change);
   if (invalid !== undefined) return [invalid];
   const { warnings, protection } = describeProtection(change, deps.facts().log.voters.length);
   return [
     ...(await checkNodes(change, deps, options)),
-    ...toWarnings([...warnings, ...pinnedStorageNotices(after, specs)]),
+    ...toWarnings([...warnings, ...pinnedStorageNotices(after, specs), ...directIoNotices(change)]),
     ...protection.map((message): Finding => ({ kind: "protection", message })),
   ];
 }
