@@ -175,6 +175,7 @@ export class StorageEngine {
         call(options, () => disk.directories.flatMap(({ volume }) => volume ?? [])),
       find: (name, options) => call(options, () => disk.find(name)?.volume),
       size: (name, options) => call(options, () => disk.find(name)?.writes.size),
+      keep: async () => undefined,
       hasPath: (path, options) => call(options, () => disk.find(path) !== undefined),
       // Placeholders only affect containers that are not Skein's, of which there are none here.
       superseded: {

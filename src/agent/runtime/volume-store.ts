@@ -89,6 +89,11 @@ export interface VolumeStore {
   probe(source: string, options: ProbeOptions): Promise<StorageState | undefined>;
   /** Creates a missing path as an empty directory owned by root. */
   makePath(path: string, options: Abortable): Promise<void>;
+  /**
+   * Keeps the engine's prune commands from deleting these volumes, instead of those of the last
+   * call. It skips missing ones, and does not stand in the way of `remove`.
+   */
+  keep(names: readonly string[], options: Abortable): Promise<void>;
   /** Succeeds if the volume does not exist. Fails while any container mounts it. */
   remove(name: string, options: Abortable): Promise<void>;
   /**

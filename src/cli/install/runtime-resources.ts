@@ -49,6 +49,7 @@ export class RuntimeResources {
         await runtime.remove(id, { volumeOwner: taskId, signal });
       }),
     );
+    await runtime.volumes?.keep([], { signal });
     for (const image of [`${emptyImage.repo}:${emptyImage.tag}`, pauseImage])
       await runtime.images?.remove(image, { withParents: false, signal });
   }

@@ -5,6 +5,7 @@ import {
   type Abortable,
   Cell,
   type Clock,
+  type Controller,
   filterChanges,
   type Logger,
   type ReadableCell,
@@ -20,14 +21,18 @@ import {
   type StorageProbe,
   sameValue,
   selectFromServices,
+  tasksOnNode,
 } from "../../model/state/index.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
+import { listVolumesToKeep } from "../../model/state/volumes/kept-volumes.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
 /** A volume or directory that was created or deleted manually is noticed within this time. */
 const resyncMs = 30_000;
 /** Enough for a task to be placed again. After that an offer would only keep replicas together. */
 const offerMs = 60_000;
+/** Gathers the changes of a deploy, but is short, since a stopped task's volume is unprotected meanwhile. */
+const keepDelayMs = 100;
 
 const versionsWithStorage = selectFromServices(({ spec, version }) =>
   mountsOf(spec.template).length > 0 || keepsAnonymousVolumes(spec) ? version : undefined,
@@ -94,6 +99,45 @@ export function startStorageControllers(options: Options) {
     }),
   );
   return { guard, probes, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Keeps the engine's prune commands from deleting the data that services use. */
+export function startKeepingVolumes(
+  options: Pick<Options, "self" | "state" | "observations" | "isSettled" | "clock" | "logger"> & {
+    readonly store: Pick<VolumeStore, "keep">;
+  },
+): Controller {
+  const { self, state, observations, isSettled, store, clock, logger } = options;
+  const records = onChange(state, () => {
+    const current = state.get();
+    const { storage, volumeLocks, volumeGroups } = current;
+    return [storage, volumeLocks, volumeGroups, versionsWithStorage(current)];
+  });
+  const tasks = onChange(state, () => [tasksOnNode(state.get(), self)]);
+  // A volume is created just before its task starts.
+  const phases = onChange(observations, () => {
+    const statuses = observations.get().reports.get(self)?.tasks ?? [];
+    return statuses.map(({ phase }) => phase);
+  });
+  /** An earlier run of the daemon may have kept some. */
+  let mayKeepAny = true;
+  return startController({
+    watch: [records(), tasks(), phases(), isSettled],
+    reconcile: async (pass) => {
+      if (!isSettled.get()) return;
+      const names = listVolumesToKeep(state.get(), observations.get(), self);
+      if (names.length === 0 && !mayKeepAny) return;
+      mayKeepAny = true;
+      await store.keep(names, pass);
+      mayKeepAny = names.length > 0;
+    },
+    delayMs: keepDelayMs,
+    resyncMs,
+    retryMaxMs: resyncMs,
+    failureMessage: "cannot keep volumes from being pruned; will retry",
+    clock,
+    logger,
+  });
 }
 
 /** Makes watchers of a source that only fire when one of the selected values has changed. */

@@ -17,6 +17,7 @@ export function memoryVolumes(ownLabels = {}) {
     list: async () => [...volumes.values()],
     find: async (name) => volumes.get(name),
     users: async () => [],
+    keep: async () => undefined,
     size: async (name) => files.get(name)?.length,
     create: async ({ name, driver = "local", options = {}, labels, isForeign }) =>
       volumes.getOrInsert(name, {

@@ -33,6 +33,7 @@ export function routeVolumes(
   }
   return {
     list: (options) => engine.list(options),
+    keep: (names, options) => engine.keep(names, options),
     hasPath: (path, options) => engine.hasPath(path, options),
     makePath: (path, options) => engine.makePath(path, options),
     superseded: engine.superseded,

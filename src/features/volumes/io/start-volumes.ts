@@ -26,7 +26,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import { startStorageControllers } from "../storage-controllers.ts";
+import { startKeepingVolumes, startStorageControllers } from "../storage-controllers.ts";
 import type { FillVolume } from "./fill-directory.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
@@ -135,6 +135,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
       offeredPaths: local.offeredPaths,
     }),
   );
+  if (store) running.use(startKeepingVolumes({ ...deps, store }));
   const loadPods = lazy(async () =>
     (await import("./pods/start-pod-storage.ts")).startPodStorage(deps, local, common),
   );

@@ -7,6 +7,7 @@ import t from "tap";
 import { DockerEngine } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
 import { engineSocketPath } from "../../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
+import { nodeId } from "../../../../src/lib/index.ts";
 import { contractOwner } from "../container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
 
@@ -16,6 +17,42 @@ const fill = `cd /a; mkdir d; echo one > d/f; ln d/f hard; ln -s ../../etc/passw
 echo two > "$(printf 'caf\\351')"; echo three > ${"long".repeat(50)}; ln long* z
 chown 3000000:70 d/f .; chmod 4750 d/f; chmod 700 .; touch -d '2001-02-03 04:05:06' d/f d .`;
 const describe = "find . | sort | xargs stat -c '%N %F %u:%g %a %h %Y'; cat caf$(printf '\\351') z";
+
+t.test("kept volumes survive a prune, and can still be removed", { skip }, async (t) => {
+  const options = { signal: AbortSignal.timeout(120_000) };
+  using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
+  const id = `skein-test-${randomBytes(4).toString("hex")}`;
+  // A node and a cluster of its own confine the prune to this test.
+  const owner = { nodeId: nodeId(id), clusterId: id };
+  const store = new DockerVolumeStore(engine, owner);
+  const [a, b, unkept] = [`${id}-a`, `${id}-b`, `${id}-unkept`];
+  const label = [`skein.cluster=${id}`];
+  const pruneAndList = async () => {
+    await engine.docker.pruneContainers({ filters: { label } });
+    // Newer engines spare named volumes without `all`, which older ones reject.
+    await engine.docker
+      .pruneVolumes({ filters: { label, all: ["true"] } })
+      .catch(() => engine.docker.pruneVolumes({ filters: { label } }));
+    const names = (await store.list(options)).map(({ name }) => name);
+    return names.filter((name) => name.startsWith(id)).sort();
+  };
+  for (const name of [a, b, unkept]) await store.create({ name }, options);
+
+  await store.keep([a, b, `${id}-missing`], options);
+  t.strictSame(await pruneAndList(), [a, b], "a missing volume is not created");
+  const users = await store.users(options);
+  t.notOk(
+    users.some(({ volume }) => volume === a),
+    "the keeper counts as no user",
+  );
+
+  const restarted = new DockerVolumeStore(engine, owner);
+  await restarted.remove(a, options);
+  t.strictSame(await pruneAndList(), [b], "a removal leaves the others kept");
+
+  await restarted.keep([], options);
+  t.strictSame(await pruneAndList(), []);
+});
 
 t.test("a volume's files survive a round trip through an archive", { skip }, async (t) => {
   const options = { signal: AbortSignal.timeout(60_000) };

@@ -32,6 +32,7 @@ import { openPodmanExport, restoreRootOwner, toDockerLayout } from "./podman-arc
 import { DockerSupersededVolumes } from "./superseded-volumes.ts";
 import { prefixTarEntries, type TarEntry } from "./tar-entries.ts";
 import { directoryOf, isMovedAside } from "./volume-directory.ts";
+import { VolumeKeeper } from "./volume-keeper.ts";
 
 /** The directory at which a helper container mounts the volume. */
 const mountDir = "volume";
@@ -69,6 +70,7 @@ export class DockerVolumeStore implements VolumeStore {
   });
   readonly #engine: DockerEngine;
   readonly #helpers: HelperContainers;
+  readonly #keeper: VolumeKeeper;
   readonly #paths = new HostPaths((path, options) => this.hasPath(path, options));
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
 
@@ -78,6 +80,7 @@ export class DockerVolumeStore implements VolumeStore {
   ) {
     this.#engine = engine;
     this.#helpers = new HelperContainers(engine, owner.nodeId);
+    this.#keeper = new VolumeKeeper(engine, owner, (options) => this.list(options));
     this.#owner = owner;
   }
 
@@ -229,8 +232,13 @@ export class DockerVolumeStore implements VolumeStore {
     (await this.#engine.stream(errorPrefix, access, callOptions)).destroy();
   }
 
+  async keep(names: readonly string[], callOptions: Abortable): Promise<void> {
+    await this.#keeper.keep(names, callOptions);
+  }
+
   async remove(name: string, { signal }: Abortable): Promise<void> {
     await this.#helpers.sweep();
+    using _released = await this.#keeper.release(name, { signal });
     try {
       const errorPrefix = `Cannot remove volume ${name}`;
       const options = { signal, timeoutMs: removalTimeoutMs };

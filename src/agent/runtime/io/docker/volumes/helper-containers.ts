@@ -14,6 +14,8 @@ import { emptyArchive } from "./tar-entries.ts";
  * ignore them.
  */
 export const helperContainerLabel = "skein.hatch";
+/** Also marks the one helper that runs, and outlasts the daemon. See `volume-keeper.ts`. */
+export const keeperLabel = "skein.keeper";
 const idLabel = "skein.hatch-id";
 export const emptyImage = { repo: "skein-empty", tag: "1" };
 
@@ -102,8 +104,10 @@ export class HelperContainers {
       this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
     );
     this.#mayHaveOrphans = false;
-    for (const { Id, Labels } of helpers)
-      if (!this.#open.has(Labels[idLabel] ?? "")) await this.#remove(Id);
+    for (const { Id, Labels } of helpers) {
+      const isInUse = keeperLabel in Labels || this.#open.has(Labels[idLabel] ?? "");
+      if (!isInUse) await this.#remove(Id);
+    }
   }
 
   /** After a failure, the next sweep tries again. */

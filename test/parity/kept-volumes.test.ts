@@ -1,0 +1,36 @@
+// Which volumes the nodes keep from the engine's prune commands.
+
+import { listVolumesToKeep } from "../../src/model/state/volumes/kept-volumes.ts";
+import { testParity } from "./table.ts";
+import type { Workload } from "./workload.ts";
+
+/** Without the suffix that the volume of a claim has. */
+function listKept({ api }: Workload): string[] {
+  const { state, observations } = api.deps.facts();
+  return [...state.nodes.keys()]
+    .flatMap((node) => listVolumesToKeep(state, observations, node))
+    .map((name) => name.replace(/^(default_data).*/, "$1"));
+}
+
+testParity([
+  {
+    situation: "a volume is kept while its service is scaled to zero, and not while it runs",
+    run: async (web) => {
+      await web.deploy({ volume: "data" });
+      const running = listKept(web);
+      await web.deploy({ replicas: 0 });
+      const scaledDown = listKept(web);
+      await web.deploy({ replicas: 1 });
+      return { running, scaledDown, runningAgain: listKept(web) };
+    },
+    expected: { running: [], scaledDown: ["default_data"], runningAgain: [] },
+  },
+  {
+    situation: "a volume is kept while its task crashes",
+    run: async (web) => {
+      await web.deploy({ volume: "data", image: "crashes:1" });
+      return listKept(web);
+    },
+    expected: ["default_data"],
+  },
+]);
