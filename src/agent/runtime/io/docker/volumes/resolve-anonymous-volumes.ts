@@ -15,6 +15,7 @@ import {
   normalizeMountPath,
   type RetainedVolumes,
 } from "./anonymous-volumes.ts";
+import { keeperLabel } from "./helper-containers.ts";
 
 type RuntimeParts = {
   readonly engine: DockerEngine;
@@ -81,10 +82,10 @@ async function findVolumesInUse(
     (abortSignal) => engine.docker.listContainers({ filters, abortSignal }),
     { signal },
   );
-  // Other services with `volumes_from` share them deliberately.
+  // Other services with `volumes_from` share them deliberately, and the keeper never writes.
   const { service, hasVolumeSources } = containerLabels;
-  const conflicting = users.filter(
-    ({ Labels }) => !Labels?.[hasVolumeSources] || Labels[service] === labels[service],
-  );
+  const conflicting = users
+    .filter(({ Labels }) => !Labels?.[keeperLabel])
+    .filter(({ Labels }) => !Labels?.[hasVolumeSources] || Labels[service] === labels[service]);
   return new Set(conflicting.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name ?? "")));
 }
