@@ -15,6 +15,9 @@ if [ -e "$dir/disk.img" ]; then
     mount --bind "$dir/disk/$folder" "$dir/$folder"
   done
 fi
+if [ -e "$dir/engine.img" ]; then
+  mount -o loop,noinit_itable "$dir/engine.img" "$dir/docker"
+fi
 mkdir -p /var/lib/skein
 mount --bind "$dir/skein" /var/lib/skein
 # Must precede the engine's start, because the engine caches this file.

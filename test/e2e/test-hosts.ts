@@ -101,6 +101,8 @@ type TestHostsOptions = {
   readonly engines?: Readonly<Record<number, TestEngine>>;
   /** Such as `8G`: the daemon and the engine get an ext4 disk, which `kill` leaves unsynced. */
   readonly diskSize?: string;
+  /** The engine alone gets an ext4 disk, which a test may fill. `kill` loses none of its writes. */
+  readonly engineDiskSize?: string;
   /** Additions to `daemon.json`, by host number. */
   readonly dockerSettings?: Readonly<Record<number, object>>;
 };
@@ -322,6 +324,7 @@ export class TestHosts implements AsyncDisposable {
     if (diskSize) cutPower(this.#diskImage(number), this.dataPath(number));
     await this.#destroyInit(number);
     if (diskSize) await whenDetached(this.#diskImage(number));
+    if (this.#options.engineDiskSize) await whenDetached(this.#engineDiskImage(number));
     ip("netns", "del", this.#namespace(number));
   }
 
@@ -406,6 +409,10 @@ export class TestHosts implements AsyncDisposable {
     return join(this.#hostDirectory(number), "disk.img");
   }
 
+  #engineDiskImage(number: number): string {
+    return join(this.#hostDirectory(number), "engine.img");
+  }
+
   #daemonLogFile(number: number): string {
     return join(this.#hostDirectory(number), "daemon.log");
   }
@@ -431,6 +438,9 @@ export class TestHosts implements AsyncDisposable {
     const { diskSize } = this.#options;
     if (diskSize && !existsSync(this.#diskImage(number)))
       createDisk(this.#diskImage(number), diskSize);
+    const { engineDiskSize } = this.#options;
+    if (engineDiskSize && !existsSync(this.#engineDiskImage(number)))
+      createDisk(this.#engineDiskImage(number), engineDiskSize);
     const settings = {
       ...dockerSettings(this.#engine(number), directory),
       bip: `172.29.${number}.1/24`,

@@ -64,6 +64,7 @@ export class DrillCluster {
       openPorts,
       allowsVrrp: true,
       usesHostDisk: true,
+      engineDiskSize: "4G",
     });
     await storage.skein(`node address set ${floatingAddress}`);
     const kube = new KubeCluster(t, storage.hosts, numbers);
@@ -99,6 +100,21 @@ export class DrillCluster {
       if (found !== "") holders.push(`m${node}`);
     }
     return holders;
+  }
+
+  /** Takes all free space of an engine's disk, until disposed. Returns the engine's directory. */
+  async fillEngineDisk(node: number): Promise<AsyncDisposable & { readonly directory: string }> {
+    const root = await this.storage.sh(node, "docker info --format {{.DockerRootDir}}");
+    const directory = root.trim();
+    // Never fill the disk of the host that runs the tests.
+    await this.storage.sh(
+      node,
+      `findmnt --noheadings --output SOURCE ${directory} | grep /dev/loop`,
+    );
+    // It fails for lack of space, but keeps what it has allocated.
+    await this.storage.sh(node, `! fallocate --length 1T ${directory}/filler`);
+    const free = async () => void (await this.storage.sh(node, `rm ${directory}/filler`));
+    return { directory, [Symbol.asyncDispose]: free };
   }
 
   async prepareShutdown(node: number): Promise<void> {

@@ -50,6 +50,8 @@ export const costs = {
       "data_diverged",
     ],
   },
+  /** Running tasks keep serving. A job that starts there before the node has noticed may fail. */
+  "a full engine disk": { alerts: ["disk_unwritable", "start_failed", "job_failed"] },
   /** Containers and the proxy keep running, but the node ships and receives no snapshots. */
   "restarting a daemon": {
     degradesCopies: true,

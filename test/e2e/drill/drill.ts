@@ -156,6 +156,8 @@ class Drill {
         return await this.#nodes.reboot(step, operation.node);
       case "power loss":
         return await this.#nodes.cutPower(step, operation.node);
+      case "full engine disk":
+        return await this.#nodes.fillEngineDisk(step, operation.node);
       case "upgrade":
         return await this.#nodes.upgrade(step);
       case "key rotation":

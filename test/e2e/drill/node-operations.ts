@@ -63,6 +63,36 @@ export class NodeOperations {
     await this.#removeDivergedSnapshots(node);
   }
 
+  /** Every node must name the file system, and a new task must start on another node. */
+  async fillEngineDisk(step: DisposableStack, node: number): Promise<void> {
+    const { storage } = this.#cluster;
+    const name = `m${node}`;
+    this.#allow(step, costs["a full engine disk"], []);
+    await using filler = await this.#cluster.fillEngineDisk(node);
+    await this.#observer.until(() => {
+      const views = this.#observer
+        .recent("alerts")
+        .filter(({ alerts }) =>
+          alerts.some(
+            ({ reason, object, cause }) =>
+              reason === "disk_unwritable" &&
+              object === `node/${name}` &&
+              cause.includes(filler.directory),
+          ),
+        );
+      return this.#observer.coversAllNodes(views)
+        ? undefined
+        : `no alert names the disk of ${name}`;
+    });
+    // Without the full disk, each node would get one of these.
+    await storage.skein("run -d -n probe --name web --restart always skein-test/web:1");
+    await storage.skein("scale -n probe web=3");
+    const tasks = await storage.skein("ps -n probe");
+    await storage.skein("ns rm --yes probe");
+    if (tasks.includes(` ${name} `)) throw new Error(`${name} has got a new task:\n${tasks}`);
+    await this.#whenAllServe();
+  }
+
   /** A replaced database would fail a commit. A replaced web container has another name. */
   async upgrade(step: DisposableStack): Promise<void> {
     const before = this.#listWebReplicas();

@@ -17,6 +17,7 @@ const nodeOperations = [
   "daemon restart",
   "reboot",
   "power loss",
+  "full engine disk",
 ] as const;
 
 export type Operation =
@@ -40,8 +41,8 @@ export type Plan = {
 
 /** The runs of each tier. */
 export const standardRuns = {
-  full: { seeds: [16], operations: 10 },
-  long: { seeds: [1, 2, 3, 4, 16], operations: 25 },
+  full: { seeds: [4186], operations: 10 },
+  long: { seeds: [1, 2, 3, 4, 4186], operations: 25 },
 };
 
 const overlapChance = 0.5;
@@ -80,6 +81,8 @@ function mayOverlap(a: Operation, b: Operation): boolean {
   const kinds = new Set([a.kind, b.kind]);
   // These can interrupt the other operation's command, which would have to be repeated.
   if (kinds.has("power loss") || kinds.has("upgrade")) return false;
+  // The other operation might wait for a task that only this node can run.
+  if (kinds.has("full engine disk")) return false;
   if (kinds.has("namespace restore") && ("node" in a || "node" in b)) return false;
   // Two of three daemons would be down.
   if (kinds.has("reboot") && kinds.has("daemon restart")) return false;

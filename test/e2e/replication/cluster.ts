@@ -27,6 +27,8 @@ type Options = {
   readonly diskSize?: string;
   /** For timings. A power loss then keeps the writes that were not synced. */
   readonly usesHostDisk?: boolean;
+  /** With `usesHostDisk`: each engine has a disk of its own. */
+  readonly engineDiskSize?: string;
   /** This host accepts no connections at all. */
   readonly dialOutOnly?: number;
   /** Besides the cluster port. */
@@ -59,6 +61,7 @@ export class StorageCluster {
   static async start(t: TestScope, options: Options = {}): Promise<StorageCluster> {
     const hosts = await TestHosts.start(numbers.length, {
       ...(options.skein && { skein: options.skein }),
+      ...(options.engineDiskSize && { engineDiskSize: options.engineDiskSize }),
       ...(!options.usesHostDisk && { diskSize: options.diskSize ?? "12G" }),
     });
     t.teardown(async () => {
