@@ -35,10 +35,12 @@ import { startShutdown } from "../features/shutdown/io/start-shutdown.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
+import type { Abortable } from "../lib/index.ts";
 import { blobHandlers } from "../node/blob-handlers.ts";
 import { watchDigests } from "../node/consensus/digest-watch.ts";
 import { watchSkippedEntries } from "../node/consensus/skipped-entry-watch.ts";
 import type { NodeContext } from "../node/context.ts";
+import { watchDisks } from "../node/disks/watch-disks.ts";
 import { combineFeatures, type PrestartHook } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
 import { startPortGuard } from "../node/ports/start-port-guard.ts";
@@ -115,7 +117,9 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     podRefusals,
     context.resources.use(watchSkippedEntries(context)),
   ]);
+  const disks = watchDisks(context);
   const report = await startReporting(context, {
+    disks,
     agent,
     routes,
     portHistory: ports.history,
@@ -135,7 +139,8 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     handlers: all.handlers,
     warnings: combineFeatures([digests, report]).warnings,
     statusWarnings: all.statusWarnings,
-    refreshWarnings: firewall.refreshWarnings,
+    refreshWarnings: (options: Abortable) =>
+      Promise.all([firewall.refreshWarnings(options), disks.refresh(options)]),
     componentWarnings: report.componentWarnings,
     pending,
     podRefusals,

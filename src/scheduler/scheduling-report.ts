@@ -49,6 +49,7 @@ export function traitsOf(report: NodeReport) {
     portAddresses,
     isEngineSilent,
     isUpgrading,
+    cannotWrite: report.cannotWrite,
     lacksPodFilter: report.lacksPodFilter,
     drainDeadlineMs: drainDeadlineOf(report),
   };

@@ -117,6 +117,7 @@ export class FakeCluster {
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
   kernel = "6.14";
+  readonly unwritable = new Set<string>();
   readonly withoutPodFilter = new Set<string>();
   /** The nodes that run release 0.3, which prefetches no images for pods. */
   readonly onRelease03 = new Set<string>();
@@ -446,6 +447,7 @@ export class FakeCluster {
       awaited: [...this.state.tasks.values()]
         .filter((task) => this.#awaiting.get(id)?.(task) ?? false)
         .map((task) => task.id),
+      ...(this.unwritable.has(id) && { cannotWrite: true }),
       ...(this.withoutPodFilter.has(id) && { lacksPodFilter: true }),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
       ...(this.#options.hasPools && { replication: { freeBytes: 1_000 * GiB, pools: [] } }),

@@ -142,6 +142,14 @@ export type RuntimeInfo = {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
   readonly equipment?: NodeDevices;
+  readonly directories?: EngineDirectories;
+};
+
+/** Where an engine keeps its files, as paths of its own host. */
+export type EngineDirectories = {
+  readonly containers: string;
+  readonly images: string;
+  readonly volumes: string;
 };
 
 /** The engine's defaults for containers that set no `dns`, `dns_search` or `dns_opt`. */

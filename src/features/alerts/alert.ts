@@ -8,7 +8,9 @@ export const alertReasons = {
   no_quorum: "Too few voters respond, or there is no leader: changes cannot be committed.",
   node_lost: "A node does not respond, or its daemon was stopped.",
   engine_silent: "A node's container engine does not respond.",
-  disk_full: "The disk that holds a data directory is at least 90% full.",
+  disk_full: "A file system that a node needs has used at least 90% of its bytes or inodes.",
+  disk_unwritable:
+    "A file system that a node needs is full, out of inodes, read-only, failing or stuck.",
   port_closed: "A node cannot open a port that it should serve.",
   link_broken: "A node cannot reach a peer that other nodes can reach.",
   mtu_black_hole: "The network between two nodes silently drops large packets.",

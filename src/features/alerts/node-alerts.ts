@@ -148,7 +148,7 @@ function detectFullDisk(
       tasks: 0,
       sinceMs: findOnset(context, id, onsetKeys.disk)?.sinceMs,
       cause: `The disk of ${name} is ${percent}% full, and the daemon exits if it cannot write the Raft log.`,
-      remedy: `Free disk space on ${name}, for example by pruning unused images.`,
+      remedy: `Free disk space on ${name}, in the file system of its data directory, for example by pruning unused images.`,
       actions: [commandAction("Prune images", "skein image prune", name)],
     },
   ];
@@ -178,6 +178,8 @@ function portClosedAlert(
 
 /** The warnings that have an alert reason of their own. */
 const dedicatedReasons = [
+  "disk_full",
+  "disk_unwritable",
   "clock_wrong",
   "node_copied",
   "entry_skipped",
@@ -191,6 +193,7 @@ const dedicatedReasons = [
   "pod_api_refused",
 ] as const;
 const brokenReasons: ReadonlySet<AlertReason> = new Set([
+  "disk_unwritable",
   "proxy_down",
   "link_broken",
   "mtu_black_hole",

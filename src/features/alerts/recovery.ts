@@ -32,6 +32,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
     (context, id) =>
       isReporting(context, id) && context.observations.reports.get(id)?.usage !== undefined,
   ),
+  disk_unwritable: nodeHasRechecked,
   port_closed: nodeHasRechecked,
   link_broken: nodeHasRechecked,
   mtu_black_hole: nodeHasRechecked,

@@ -46,6 +46,7 @@ const filterOrder: readonly RefusalCode[] = [
   "cordoned",
   "priority_class",
   "engine_silent",
+  "disk_unwritable",
   "network_policy",
   "max_replicas_per_node",
   "pod_topology",
@@ -177,6 +178,12 @@ function describeBlocker(
       return {
         cause: only(`${byCount(count, "has", "have")} an unresponsive container engine`),
         remedy: `start the container engine on ${names}`,
+      };
+    case "disk_unwritable":
+      return {
+        cause: only(`${byCount(count, "has", "have")} a disk that takes no writes`),
+        remedy: `free or repair the disk of ${names}`,
+        actions: [doctorAction(first.nodeName)],
       };
     case "max_replicas_per_node": {
       const max = subject.service.spec.placement.maxReplicasPerNode ?? 0;

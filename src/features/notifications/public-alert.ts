@@ -20,6 +20,7 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "node_warning",
   "engine_silent",
   "disk_full",
+  "disk_unwritable",
   "pool_full",
   "backup_failed",
   "backup_overdue",

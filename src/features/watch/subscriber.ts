@@ -28,6 +28,7 @@ const publicAlertReasons: ReadonlySet<string> = new Set<AlertReason>([
   "node_lost",
   "engine_silent",
   "disk_full",
+  "disk_unwritable",
 ]);
 
 export function toSubscriber({ query, within }: WatchRequest): WatchSubscriber {

@@ -52,6 +52,8 @@ export const warningCodes = {
   blob_lost: "No reachable node has the content of a config or of synced files.",
   node_files_missing: "The Raft log or a socket was deleted while the daemon ran.",
   clock_wrong: "The node's clock differs from those of the others.",
+  disk_full: "A file system has used at least 90% of its bytes or inodes.",
+  disk_unwritable: "A file system is full, out of inodes, read-only, failing or stuck.",
   disk_slow: "Writes to the Raft log take too long.",
   link_broken: "The node cannot reach a node that others reach.",
   mtu_black_hole: "The network between the node and a peer silently drops large packets.",

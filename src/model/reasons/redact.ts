@@ -98,6 +98,8 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "engine_network_broken",
   "node_files_missing",
   "clock_wrong",
+  "disk_full",
+  "disk_unwritable",
   "disk_slow",
   "link_broken",
   "mtu_black_hole",

@@ -82,6 +82,8 @@ export const nodeWarningSchema = z.object({
     command: text,
     /** For a port problem, the service that publishes the port. */
     service: text,
+    /** For a problem of a file system, its device. */
+    device: text,
   }),
 });
 

@@ -17,7 +17,7 @@ export const nodePlaceholder = "\uFFFC";
 /** A text that mentions its node takes the name as an argument, with a default for the message. */
 export type WarningText = string | ((node?: string) => string);
 
-type Advice = Pick<NodeWarning["details"], "command" | "service"> & {
+type Advice = Pick<NodeWarning["details"], "command" | "service" | "device"> & {
   readonly remedy?: WarningText;
 };
 

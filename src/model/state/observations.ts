@@ -64,6 +64,8 @@ export type NodeReport = {
    * tasks.
    */
   readonly isEngineSilent?: boolean;
+  /** A file system that every task needs takes no writes. A warning names it. */
+  readonly cannotWrite?: boolean;
   /** The replication source from which a non-voter gets the Raft log. */
   readonly feeder?: NodeId;
   /** The latest digest of this node's replicated state, if any. */

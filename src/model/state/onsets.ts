@@ -25,12 +25,16 @@ export const onsetKeys = {
   pending: (service: ServiceKey): string => `pending:${service}`.slice(0, maxOnsetKeyLength),
   port: ({ address = "", port, protocol }: PortProblem): string =>
     `port:${address && `${address}:`}${port}/${protocol ?? "tcp"}`,
-  // Warnings about blocked ports differ only in their numbers, which the usual key omits.
-  warning: (warning: NodeWarning): string =>
-    warning.reason === "port_blocked"
-      ? `blocked:${warning.details.command?.replaceAll(/\W+/g, "-")}`.slice(0, maxOnsetKeyLength)
-      : warningOnsetKey(warning),
+  warning: (warning: NodeWarning): string => keyOfWarning(warning).slice(0, maxOnsetKeyLength),
 } as const;
+
+/** Warnings about ports or disks may differ only in their numbers, which the usual key omits. */
+function keyOfWarning(warning: NodeWarning): string {
+  const { reason, details } = warning;
+  if (reason === "port_blocked") return `blocked:${details.command?.replaceAll(/\W+/g, "-")}`;
+  if (details.device !== undefined) return `${reason}:${details.device.replaceAll(/\W+/g, "-")}`;
+  return warningOnsetKey(warning);
+}
 
 /** Returns the disk usage in percent if it has reached the alert threshold. */
 export function fullDiskPercent({ usage }: Pick<NodeReport, "usage">): number | undefined {

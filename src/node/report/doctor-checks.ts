@@ -86,7 +86,8 @@ export async function measureSync(directory: string): Promise<number | undefined
   } catch {
     return undefined;
   } finally {
-    await rm(path, { force: true });
+    // On a read-only file system, even removing a missing file fails.
+    await rm(path, { force: true }).catch(() => undefined);
   }
   return times.sort((a, b) => a - b)[Math.floor(syncRounds / 2)];
 }

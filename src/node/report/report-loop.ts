@@ -76,6 +76,8 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly discovery?: ReadableCell<{ readonly filtersPods?: boolean | undefined } | undefined>;
   /** Whether the container engine has been unreachable for a long time. */
   readonly isEngineSilent: ReadableCell<boolean>;
+  /** Read whenever one of `warningSources` changes. */
+  readonly cannotWrite?: () => boolean;
   /** The prefetch status of the images that updates wait for. */
   readonly images: ReadableCell<readonly ImagePrefetch[]>;
   /** The results of this node's storage probes. */
@@ -162,6 +164,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(isDialOutOnly.get() ? { isDialOutOnly: true } : {}),
       ...(options.discovery && !options.discovery.get()?.filtersPods && { lacksPodFilter: true }),
       ...(isEngineSilent.get() ? { isEngineSilent: true } : {}),
+      ...(options.cannotWrite?.() && { cannotWrite: true }),
       ...(feeder === undefined ? {} : { feeder }),
       ...(used === undefined ? {} : { usage: used }),
       ...(stateDigest === undefined ? {} : { digest: stateDigest }),

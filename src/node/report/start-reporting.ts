@@ -12,6 +12,7 @@ import { raftTimings } from "../../raft/index.ts";
 import { startAckLoop } from "../acks/ack-loop.ts";
 import { createLagCheck } from "../consensus/log-head.ts";
 import type { NodeContext } from "../context.ts";
+import type { DiskWatch } from "../disks/watch-disks.ts";
 import { judgeClocks } from "../expiry-clock.ts";
 import type { Warnings } from "../feature.ts";
 import type { PortHistory } from "../ports/port-history.ts";
@@ -34,6 +35,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly portHistory: ReadableCell<PortHistory>;
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly meter: HostMeter;
+  readonly disks: DiskWatch;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
   readonly replication: ReadableCell<NodeReport["replication"]>;
   readonly vrrp: ReadableCell<NodeReport["vrrp"]>;
@@ -62,7 +64,7 @@ export async function startReporting(
   sources: ReportSources,
 ): Promise<NodeWarnings> {
   const { self, state, store, raft, gossip, proxy, clock, logger, resources } = context;
-  const { agent, routes, meter } = sources;
+  const { agent, routes, meter, disks } = sources;
   const info = await context.runtime.info({ signal: context.signal });
   const signal = abortOnDispose(resources);
   const reachability = watchReachability({
@@ -106,6 +108,7 @@ export async function startReporting(
       statuses: agent.statuses,
       hasListed: agent.hasListed,
       isEngineSilent: agent.isEngineDown,
+      cannotWrite: disks.cannotWrite,
       eventsHead: sources.eventsHead,
       ...acked,
       isLogPositionNeeded: () => isAnyNodeLagging() || sources.hasDiverged(),
@@ -115,7 +118,13 @@ export async function startReporting(
       portHistory: sources.portHistory,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
-      warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
+      warningSources: [
+        agent.isEngineUnreachable,
+        proxy.outage,
+        clockAheadMs,
+        mtuWarnings,
+        disks.changes,
+      ],
       replication: sources.replication,
       keys: reportKeys(context.trust),
       vrrp: sources.vrrp,
@@ -161,12 +170,13 @@ function fixedFields(
 
 function collectWarnings(
   { settings, paths, state, raft, gossip, proxy, trust, content, isLeader }: NodeContext,
-  { agent, featureWarnings, discoveryWarnings }: ReportSources,
+  { agent, disks, featureWarnings, discoveryWarnings }: ReportSources,
   { isDialOutOnly, clockAheadMs }: ReturnType<typeof watchReachability>,
   mtuWarnings: ReturnType<typeof watchPathMtu>,
 ): NodeWarnings {
   const componentWarnings = () => [
     ...[proxy.outage.get() ?? []].flat(),
+    ...disks.warnings(),
     ...gossip.warnings(),
     ...trust.warnings(),
     ...proxy.warnings(),

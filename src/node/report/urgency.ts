@@ -49,6 +49,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     report.proxyPid !== last.proxyPid ||
     report.oldProxies?.length !== last.oldProxies?.length ||
     report.isEngineSilent !== last.isEngineSilent ||
+    report.cannotWrite !== last.cannotWrite ||
     !hasSameAlerts(report, last) ||
     !sameValue(report.portProblems, last.portProblems) ||
     !sameValue(report.sshPorts, last.sshPorts) ||

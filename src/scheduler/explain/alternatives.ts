@@ -118,6 +118,7 @@ export function simulateNewNode(
     capacity,
     appliedIndex: state.index,
     isEngineSilent: false,
+    cannotWrite: false,
     tasks: [],
     volumes: [],
     portAddresses: {},

@@ -18,6 +18,7 @@ export type RefusalCode =
   | "pod_topology"
   | "no_report"
   | "engine_silent"
+  | "disk_unwritable"
   | "network_policy"
   | "max_replicas_per_node"
   | "equipment"

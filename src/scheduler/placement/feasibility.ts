@@ -60,6 +60,7 @@ export function checkFeasibility(
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
     return refuse("engine_silent", "its container engine is not responding");
+  if (report.cannotWrite) return refuse("disk_unwritable", "its disk takes no writes");
   if (report.lacksPodFilter && needs.podFilter)
     return refuse("network_policy", "it has no firewall to enforce the pod's NetworkPolicy");
   const address = findMissingAddress(request, report);

@@ -62,7 +62,12 @@ export function standbyProblem(
 }
 
 /** A node with one of these is unhealthy, and could not complete a move. */
-const faultCodes: readonly RefusalCode[] = ["not_alive", "no_report", "engine_silent"];
+const faultCodes: readonly RefusalCode[] = [
+  "not_alive",
+  "no_report",
+  "engine_silent",
+  "disk_unwritable",
+];
 
 /** Whether a replica has no task, as after a preemption, and its healthy primary refuses a new one. */
 export function isDisplacedFromPrimary(cluster: Cluster, group: VolumeGroup): boolean {

@@ -203,6 +203,7 @@ const alertLabels: Readonly<Record<string, string>> = {
   job_overdue: "run overdue",
   engine_silent: "engine down",
   disk_full: "disk full",
+  disk_unwritable: "disk fails",
   port_closed: "port closed",
   proxy_down: "proxy down",
   link_broken: "link broken",

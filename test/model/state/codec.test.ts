@@ -248,6 +248,7 @@ t.test("a report with every field round-trips", async (t) => {
     logIndex: 7,
     isDialOutOnly: true,
     kernel: "6.12",
+    cannotWrite: true,
     lacksPodFilter: true,
     isEngineSilent: true,
     digest: { index: 7, value: 2 ** 53 - 1 },

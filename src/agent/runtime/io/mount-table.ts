@@ -2,13 +2,18 @@
 
 import { readFile } from "node:fs/promises";
 
-type Mount = {
+export const networkTypes =
+  /^(?:nfs4?|cifs|smb3|ceph|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(?:glusterfs|ceph(?:-fuse)?|sshfs|rclone|s3fs|juicefs|seaweedfs|mfs))$/;
+
+export type Mount = {
   /** A name for the mounted device that is the same in every mount namespace. */
   readonly device: string;
   /** The directory within the device that is mounted. */
   readonly root: string;
   readonly at: string;
   readonly type: string;
+  /** The mount is read-only, although its file system is not. */
+  readonly isReadOnlyView: boolean;
 };
 
 /**
@@ -16,8 +21,15 @@ type Mount = {
  * Linux.
  */
 export async function findMount(path: string): Promise<Mount> {
-  const mounts = (await readMounts()).filter(({ at }) => isPathWithin(path, at));
-  return mounts.reduce((best, each) => (each.at.length >= best.at.length ? each : best));
+  const mount = selectMount(await readMounts(), path);
+  if (mount === undefined) throw new Error(`No mount holds ${path}.`);
+  return mount;
+}
+
+/** Of several mounts at one place, the last hides the others. */
+export function selectMount(mounts: readonly Mount[], path: string): Mount | undefined {
+  const holders = mounts.filter(({ at }) => isPathWithin(path, at));
+  return holders.sort((a, b) => a.at.length - b.at.length).at(-1);
 }
 
 export async function readMounts(): Promise<readonly Mount[]> {
@@ -28,12 +40,15 @@ export async function readMounts(): Promise<readonly Mount[]> {
 /** Parses a line as described in proc_pid_mountinfo(5). */
 function parseMount(line: string): Mount {
   const [front = "", back = ""] = line.split(" - ");
-  const [, , number = "", root = "", at = ""] = front.split(" ").map(unescapeOctal);
+  const [, , number = "", root = "", at = "", mountOptions = ""] = front
+    .split(" ")
+    .map(unescapeOctal);
   const [type = "", source = "", options = ""] = back.split(" ").map(unescapeOctal);
   const upper = /(?:^|,)upperdir=([^,]*)/.exec(options)?.[1];
   // A disk's name survives a reboot. In-memory filesystems are identified by device number.
   const device = upper ?? (source.startsWith("/") ? source : `${number}:${type}:${source}`);
-  return { device: device.replaceAll(" ", "_"), root, at, type };
+  const isReadOnlyView = mountOptions.startsWith("ro") && options.startsWith("rw");
+  return { device: device.replaceAll(" ", "_"), root, at, type, isReadOnlyView };
 }
 
 function unescapeOctal(text: string): string {

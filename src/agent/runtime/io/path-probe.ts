@@ -7,10 +7,8 @@ import { type Abortable, codeOf, onAbort } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { networkShareId } from "../../../model/spec/index.ts";
 import type { StorageState } from "../volume-store.ts";
-import { findMount } from "./mount-table.ts";
+import { findMount, networkTypes } from "./mount-table.ts";
 
-const networkTypes =
-  /^(?:nfs4?|cifs|smb3|ceph|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(?:glusterfs|ceph(?:-fuse)?|sshfs|rclone|s3fs|juicefs|seaweedfs|mfs))$/;
 const stableTypes = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|overlay|tmpfs)$/;
 const onNetwork: StorageState = { shareId: networkShareId };
 

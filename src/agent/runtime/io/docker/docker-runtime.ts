@@ -45,6 +45,7 @@ import { DockerStarter } from "./containers/docker-start.ts";
 import { InspectionCache } from "./containers/inspection-cache.ts";
 import { DockerEngine } from "./docker-engine.ts";
 import { followEvents } from "./docker-events.ts";
+import { findEngineDirectories } from "./engine-directories.ts";
 import { readEngineDns } from "./engine-dns.ts";
 import { isNetworkIsolated } from "./engine-network.ts";
 import { EngineRestartDetector } from "./engine-restart-detector.ts";
@@ -189,6 +190,7 @@ class DockerRuntime implements ContainerRuntime {
     const { name, version, apiVersion } = await this.#engine.identify({ signal });
     const remappedRoot = parseRemappedRoot(info);
     const devices = parseEngineDevices(info);
+    const directories = await findEngineDirectories(info);
     return {
       kind: "docker",
       version: name === "unknown" ? String(info.ServerVersion) : version,
@@ -199,6 +201,7 @@ class DockerRuntime implements ContainerRuntime {
       cpuMillis: Number(info.NCPU) * 1000,
       memoryBytes: Number(info.MemTotal),
       ...(devices && { equipment: devices }),
+      ...(directories && { directories }),
     };
   }
 

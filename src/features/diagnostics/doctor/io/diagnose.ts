@@ -343,8 +343,10 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     );
   }
   for (const [i, message] of result.warnings.entries()) {
-    // A port may be closed on purpose, such as on nodes that take no outside traffic.
-    const severity = result.warningReasons?.[i] === "port_blocked" ? "warning" : "problem";
+    // A port may be closed on purpose, such as on nodes that take no outside traffic. A disk that
+    // is nearly full still works.
+    const reason = result.warningReasons?.[i];
+    const severity = reason === "port_blocked" || reason === "disk_full" ? "warning" : "problem";
     findings.push({ severity, message: `${name}: ${message}`, remedy: "" });
   }
   if (result.portProbe !== undefined) findings.push(...findClosedPorts(name, result.portProbe));
@@ -356,14 +358,15 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
       remedy: `On ${name}: sysctl -w net.ipv4.ip_forward=1`,
     });
   }
-  if (diskSyncMs === null) {
+  // A node's own warning names the file system and the cause.
+  if (diskSyncMs === null && !result.warningReasons?.includes("disk_unwritable")) {
     findings.push(
       problem(
         `The data directory of ${name} is not writable.`,
         "Check whether the disk is full or mounted read-only.",
       ),
     );
-  } else if (diskSyncMs > slowSyncMs) {
+  } else if (diskSyncMs !== null && diskSyncMs > slowSyncMs) {
     findings.push({
       severity: "warning",
       message: `The disk of ${name} takes ${Math.round(diskSyncMs)} ms to sync a write.`,
