@@ -26,7 +26,11 @@ export function summarizeLiveRead({ method, command }: BackupView): string | und
 }
 
 /** `volume` has received the backup. Empty unless a command ran before the backup. */
-export function describeDump(backup: BackupView, volume: string): string {
+export function describeDump(
+  backup: BackupView,
+  volume: string,
+  { isPaused = false } = {},
+): string {
   const { command, method, database } = backup;
   if (command === undefined) return "";
   const { dump } = command;
@@ -41,8 +45,13 @@ export function describeDump(backup: BackupView, volume: string): string {
     lines = [`${risk} Load its dump, which ${command.task} wrote as ${dump}.`];
   else
     lines = [
-      `${risk} Load the dump ${dump} now, since the next backup replaces it.`,
+      `${risk} Load the dump ${dump}.`,
       ...listLoadSteps(volume, { ...command, dump }, database).map((step) => `  ${step}`),
+    ];
+  if (volume === backup.volume && !isPaused)
+    lines = [
+      ...lines,
+      `  Its backups wait for up to a day, since they replace the dump. Once it is loaded, run: skein volume backup ${quote(volume)}`,
     ];
   return lines.map((line) => `${escapeControls(line)}\n`).join("");
 }

@@ -199,11 +199,7 @@ export async function runRestore(session: Session, plan: Plan) {
   const changes = await plan.state.store({ loadsData: true });
   const left = [...stillMissing, ...(await restoreVolumes(session, plan.volumes))];
   for (const data of left) session.note(describeLeft(data));
-  for (const { name, backup, target } of plan.volumes.data) {
-    const isRestored = target === "vacant" && !left.some((data) => data.backup === backup);
-    if (backup?.command && isRestored)
-      session.note(describeDump(backup, backup.kind === "path" ? backup.volume : name));
-  }
+  noteDumps(session, plan, left);
   const { sharedBackups } = plan.volumes;
   for (const backup of sharedBackups) session.note(describeSharedLeft(backup));
   const services = new Set<string>(allServices(content).map(serviceKeyOf));
@@ -224,4 +220,13 @@ export async function runRestore(session: Session, plan: Plan) {
   ].filter(Boolean);
   if (failures.length > 0) throw new CliError("failed", failures.join("\n"));
   return changes;
+}
+
+/** Names the dumps in the data that this run has restored. A rebuilt cluster is paused. */
+function noteDumps({ note }: Session, { volumes, namespace }: Plan, left: readonly PlannedData[]) {
+  for (const { name, location, backup, target } of volumes.data) {
+    const isRestored = target === "vacant" && !left.some((data) => data.backup === backup);
+    if (backup?.command && isRestored)
+      note(describeDump(backup, location.source ?? name, { isPaused: namespace === undefined }));
+  }
 }

@@ -10,7 +10,7 @@ import { assert } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
-import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { printSummary } from "./scripted-restic.ts";
 
 const before = { command: "make-dump", dump: "/data/dump.sql" };
@@ -133,6 +133,27 @@ t.test("a backup is discarded if its service starts after the command was skippe
   };
   await t.rejects(backups.backUp("data", { ...options, report }), /its command has not run/);
   t.equal(restic.callsOf("forget").length, 1);
+});
+
+t.test("after a restore, only a requested backup replaces the dump within a day", async (t) => {
+  const { backups, restic, engine, backup, spec, time, deploy, statusOf } = await arrange(t);
+  deploy({ volumes: { data: { coverage: { before, cron: "@hourly" } } } });
+  const command = { task: "shop/web", dump: before.dump };
+  restic.on("restore", 'mkdir -p "$target/_data"; echo 1 >"$target/_data/dump.sql"');
+  const request = { volume: "data", access: spec, replace: true, author: "" };
+  const restore = () => backups.restore({ ...request, backup: { ...backup, command } }, options);
+  const countCommandsAfter = async (ms: number) => {
+    engine.commands.length = 0;
+    time.nowMs += ms;
+    await backups.runDue(options);
+    return engine.commands.length;
+  };
+  await restore();
+  t.equal(await countCommandsAfter(dayMs / 2), 0, "the schedule waits");
+  await backups.backUp("data", options);
+  t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");
+  await restore();
+  t.equal(await countCommandsAfter(dayMs), 1, "so does a day");
 });
 
 t.test("with `stop`, the command runs before the tasks stop", async (t) => {

@@ -318,7 +318,12 @@ async function upload(deps: BackupDeps, prepared: Prepared, source: Source, opti
   }
   const success = { atMs, id, bytes, ...(wasInUse && describeLiveRead(deps, command, database)) };
   const drop = nextDrop(deps.state.get(), currentStatus(deps, volume) ?? prepared.status, success);
-  await updateStatus(deps, prepared, { success, drop, failure: undefined }, options);
+  await updateStatus(
+    deps,
+    prepared,
+    { success, drop, failure: undefined, dumpRestoredAtMs: undefined },
+    options,
+  );
   const { address } = repository;
   deps.recordEvent(
     "VolumeBackedUp",

@@ -5,12 +5,17 @@ import { locationsOfData } from "../../../model/state/backups/data-locations.ts"
 import { isOutsideCluster, isRehearsal } from "../../../model/state/backups/rehearsal.ts";
 import { sharedVolumes } from "../../../model/state/backups/shared-volumes.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
-import { type ClusterState, definitionsOfVolume } from "../../../model/state/index.ts";
+import { dumpsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import {
+  type ClusterState,
+  clusterVersionOf,
+  definitionsOfVolume,
+} from "../../../model/state/index.ts";
 import { BackupError } from "../errors.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import type { RestoreRequest } from "./download.ts";
 import { fillEmpty, importArchive, replaceFiles } from "./fill-volumes.ts";
-import { ensureStatus } from "./record-status.ts";
+import { ensureStatus, updateStatus } from "./record-status.ts";
 import { findResticProblem } from "./restic.ts";
 import { restorePath } from "./restore-path.ts";
 
@@ -33,17 +38,31 @@ export async function restoreVolume(
   );
   const state = deps.state.get();
   if (locationsOfData(state, volume).some(({ nodeId }) => nodeId === deps.self)) {
-    const { repository } = backupSpecOf(state, volume) ?? access;
     // The data is in place. At worst its next backups get another lineage.
-    await ensureStatus(deps, { volume, repository, lineage: backup.lineage }, deps).catch(
-      (error: unknown) =>
-        deps.logger.warn(
-          { volume, error: messageOf(error) },
-          "cannot record the lineage of a restored volume",
-        ),
+    await recordRestore(deps, request).catch((error: unknown) =>
+      deps.logger.warn(
+        { volume, error: messageOf(error) },
+        "cannot record the lineage of a restored volume",
+      ),
     );
   }
   report({ ...filled, step: "done", volume });
+}
+
+/** Continues the backup's lineage, and notes whether its dump has yet to be loaded. */
+async function recordRestore(deps: BackupDeps, { volume, access, backup }: RestoreRequest) {
+  const state = deps.state.get();
+  const { repository } = backupSpecOf(state, volume) ?? access;
+  const status = await ensureStatus(deps, { volume, repository, lineage: backup.lineage }, deps);
+  // A paused cluster holds all backups anyway, until the operator has checked the applications.
+  const holdsBackups =
+    backup.method === "live" &&
+    backup.command !== undefined &&
+    !state.clusterBackup?.isPaused &&
+    clusterVersionOf(state) >= dumpsMinVersion;
+  if (!holdsBackups && status.dumpRestoredAtMs === undefined) return;
+  const dumpRestoredAtMs = holdsBackups ? deps.clock.now() : undefined;
+  await updateStatus(deps, { volume, status }, { dumpRestoredAtMs }, deps);
 }
 
 function checkSharedTarget(state: ClusterState, name: string): void {

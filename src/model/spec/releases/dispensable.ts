@@ -11,6 +11,7 @@ const dispensableFields = [
   "backup.success.isLive",
   "backup.success.hasDump",
   "backup.success.liveDatabase",
+  "backup.dumpRestoredAtMs",
   "backup.drop",
   // Release 0.3 ran the same pods and Services without these.
   "countedResources",

@@ -28,7 +28,7 @@ export type MountingContainer = {
   readonly storage: readonly StorageMount[];
 };
 
-export type CommandSite =
+type CommandSite =
   | { readonly container: MountingContainer; readonly problem?: undefined }
   | { readonly container?: undefined; readonly problem: string };
 

@@ -40,6 +40,8 @@ export const backupStatusSchema = z.object({
       liveDatabase: databaseSchema.optional(),
     })
     .optional(),
+  /** When a restore brought back a dump that has to be loaded. The next backup clears it. */
+  dumpRestoredAtMs: z.number().optional(),
   /** When the data last shrank sharply, with the id and size of the backup before that. */
   drop: z.object({ atMs: z.number(), id, bytes: z.number() }).optional(),
   /** The last attempt, if it failed. */

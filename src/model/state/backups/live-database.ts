@@ -48,7 +48,7 @@ export function describeDatabaseRemedy(
  * The commands for the official images. Each deletes the last dump first: a command that has
  * outlived its daemon then writes to the deleted file, and not into the new dump.
  */
-export function suggestDump(type: Database["type"], directory: string, file: string) {
+function suggestDump(type: Database["type"], directory: string, file: string) {
   const recipes = {
     postgres: {
       name: "dump.sql",

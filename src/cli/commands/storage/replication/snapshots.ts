@@ -76,7 +76,8 @@ export async function listSnapshots(
   );
   for (const each of backups) {
     const origin = differing.map((key) => `${key} ${each[key]}`);
-    const kind = ["backup", ...(each.isEmpty ? ["empty"] : []), ...origin].join(", ");
+    const remarks = [each.isEmpty && "empty", each.command?.dump && "with a dump"].filter(Boolean);
+    const kind = ["backup", ...remarks, ...origin].join(", ");
     rows.push([each.id, ...times(formatIsoTime(each.atMs)), kind, repository]);
   }
   const future = describeFutureDates(backups);
