@@ -53,7 +53,7 @@ t.test("a prune deletes no data that a service uses", { skip, timeout: 300_000 }
   await skein("stop", "shop/whole");
   await untilKept(1);
   t.match(await prune(), /^unused$/m, "the prune deletes other volumes");
-  t.equal(await read("part"), "part\n", "a folder of a synced volume survives");
+  t.equal(await read("part"), "part", "a folder of a synced volume survives");
 
   await skein("stop", "shop/part", "shop/anonymous");
   await skein("scale", "shop/named=0");
@@ -61,9 +61,9 @@ t.test("a prune deletes no data that a service uses", { skip, timeout: 300_000 }
   await prune();
   await skein("start", "shop/part", "shop/anonymous");
   await skein("scale", "shop/named=1");
-  t.equal(await read("part"), "part\n", "the data of a stopped service survives");
-  t.equal(await read("anonymous"), "anonymous\n", "so does its anonymous volume");
-  t.equal(await read("named"), "named\n", "the data of a service without replicas survives");
+  t.equal(await read("part"), "part", "the data of a stopped service survives");
+  t.equal(await read("anonymous"), "anonymous", "so does its anonymous volume");
+  t.equal(await read("named"), "named", "the data of a service without replicas survives");
 
   await skein("stop", "shop/named");
   await untilKept(2);
