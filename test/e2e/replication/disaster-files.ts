@@ -14,7 +14,9 @@ export function fromGuide(text: string): string {
   const blocks = guide.matchAll(/`{3}\w+\n(.*?) *`{3}/gs).map(([, code = ""]) => code);
   const block = blocks.find((code) => code.includes(text));
   if (block === undefined) throw new Error(`The guide has no code block with ${text}`);
-  return block.replace(/^ {3}/gm, "");
+  // A block in a list is indented.
+  const [indent = ""] = /^ */.exec(block) ?? [];
+  return block.replace(new RegExp(`^${indent}`, "gm"), "");
 }
 
 const image = "skein-test/web:1";
