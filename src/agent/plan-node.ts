@@ -26,6 +26,7 @@ import { planSandboxedPod } from "./sandbox/plan-pod.ts";
 import {
   containerNameOf,
   describeExit,
+  describeMissingNetwork,
   describeRemoval,
   describeUnhealthyStop,
   hasStartGrace,
@@ -300,13 +301,14 @@ function checkPresentContainer(
   input: NodePlanInput,
   { task, record }: { readonly task: Task; readonly record: TaskRecord },
   container: TaskContainer,
-  { id, state }: Container,
+  { id, state, lacksNetwork }: Container,
 ): ContainerTermination | undefined {
   const { healthOf, lastOutputOf } = input;
   if (state.kind === "exited") {
     if (isContainerComplete(container, state)) return undefined;
     return describeExit(record, container, { ...state, lastOutput: lastOutputOf?.(id) ?? "" });
   }
+  if (lacksNetwork) return describeMissingNetwork(container.name);
   const health = healthOf(id);
   if (health?.health !== "unhealthy" || hasStartGrace(record, health)) return undefined;
   const isKept = !health.isPermanent && isKeptUnhealthy(input, task, container.template);

@@ -218,6 +218,18 @@ export function describeRemoval(
   };
 }
 
+/** Describes the termination of a container that is replaced because it has no network. */
+export function describeMissingNetwork(name: string): ContainerTermination {
+  const summary = "the engine ran it without its network";
+  const message = `${formatContainerSubject(name)} was stopped: ${summary}.`;
+  const details = { summary, ...(name && { container: name }) };
+  return {
+    cause: "start_failed",
+    failure: { reason: "start_failed", message, details },
+    uptimeMs: 0,
+  };
+}
+
 /** Describes the termination of a container that is stopped because a probe or a hook failed. */
 export function describeUnhealthyStop(name: string, health: ContainerHealth): ContainerTermination {
   const { reason, message, details, output } = health;

@@ -146,3 +146,16 @@ t.test(
     t.strictSame(transitions, ["true 0", "false 1"]);
   },
 );
+
+t.test("a container that runs without its network is replaced", async (t) => {
+  await using harness = new AgentHarness({ template: { restart: onFailure } });
+  const agent = await harness.start();
+  await harness.clock.advance(500);
+  const id = harness.running[0]?.id ?? "";
+  harness.host.disconnect(id);
+  await harness.clock.advance(100);
+  t.match(only(agent.statuses.get()), { message: /the engine ran it without its network/ });
+  await harness.clock.advance(10_000);
+  t.match(only(agent.statuses.get()), { phase: "running", restarts: 1 });
+  t.equal(harness.host.find(id), undefined, "the old container is removed");
+});

@@ -32,7 +32,8 @@ export type ContainerRequest = {
   /**
    * The id of an exited container of the same task. It is restarted with its writable layer and
    * logs, under this request's name and labels. If it is already running, only those are updated.
-   * If it cannot be restarted, a new container is created.
+   * If it cannot be restarted, a new container is created. An engine's container is never reused
+   * after a failed start or without its network: Docker 29 would run it with only loopback.
    */
   readonly reuseId?: string;
   /**
@@ -124,6 +125,8 @@ export type Container = {
     /** The ports declared by its template or image. A port without a protocol is in both lists. */
     readonly declared: { readonly tcp: readonly number[]; readonly udp: readonly number[] };
   };
+  /** It is running, but not attached to the network that it asked for. Only a new one is. */
+  readonly lacksNetwork?: true;
   /** It has anonymous volumes, which a successor can use only after it has stopped. */
   readonly holdsVolumes?: true;
 };

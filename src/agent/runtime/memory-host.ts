@@ -58,6 +58,9 @@ export type MemoryContainer = {
   endpoints: Container["endpoints"];
   hostPorts: Container["hostPorts"];
   onSignal: ((signal: string) => void) | undefined;
+  /** Set by {@link MemoryHost.disconnect}. It lasts through restarts. */
+  lacksNetwork?: true;
+  hasFailedStart?: true;
 };
 
 const defaultInfo: RuntimeInfo = {
@@ -128,6 +131,15 @@ export class MemoryHost {
     if (container.state.kind !== "running") return;
     const { startedAtMs } = container.state;
     container.state = { kind: "running", startedAtMs, ...(isPaused ? { isPaused } : {}) };
+    this.#notify(container);
+  }
+
+  /** Simulates `docker network disconnect`. */
+  disconnect(containerId: string): void {
+    const container = this.#require(containerId);
+    container.lacksNetwork = true;
+    container.endpoints = [];
+    container.hostPorts = [];
     this.#notify(container);
   }
 

@@ -61,12 +61,13 @@ export class MemoryRuntime implements ContainerRuntime {
       ...request.labels,
       ...this.#owner,
     });
-    const reused = request.reuseId === undefined ? undefined : this.#find(request.reuseId);
+    const existing = request.reuseId === undefined ? undefined : this.#find(request.reuseId);
     const labelled = { ...request, labels };
-    if (reused?.state.kind === "running") {
-      reused.request = labelled;
-      return reused.id;
+    if (existing?.state.kind === "running") {
+      existing.request = labelled;
+      return existing.id;
     }
+    const reused = existing?.hasFailedStart || existing?.lacksNetwork ? undefined : existing;
     if (reused !== undefined) this.#host.prepareRestart(reused, labelled);
     const container = reused ?? this.#host.create(labelled);
     try {
@@ -77,6 +78,7 @@ export class MemoryRuntime implements ContainerRuntime {
       return container.id;
     } catch (error) {
       if (reused === undefined) this.#host.remove(container.id);
+      else reused.hasFailedStart = true;
       throw error;
     }
   }
@@ -239,11 +241,13 @@ function toContainer(container: MemoryContainer): Container {
   return { id, taskId, labels, state, ...health, endpoints, hostPorts, ...network, ...volumes };
 }
 
-function networkOf({ request, state, address }: MemoryContainer): Pick<Container, "network"> {
+function networkOf(container: MemoryContainer): Pick<Container, "network" | "lacksNetwork"> {
+  const { request, state, address, lacksNetwork } = container;
   const { networkMode, exposedPorts, hostPorts } = request.template;
   if (state.kind !== "running" || request.networkOf !== undefined || networkMode === "none") {
     return {};
   }
+  if (lacksNetwork) return { lacksNetwork };
   const udp = hostPorts.filter(({ protocol }) => protocol === "udp").map(({ target }) => target);
   return {
     network: {

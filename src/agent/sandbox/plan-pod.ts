@@ -7,7 +7,13 @@ import type { NodeAction, NodePlanInput, TaskPlan } from "../node-plan.ts";
 import { containerLabels } from "../runtime/container-labels.ts";
 import type { Container } from "../runtime/index.ts";
 import { isSandbox, isSandboxed, sandboxName, sandboxRunOf } from "../runtime/sandbox.ts";
-import { containerNameOf, emptyTaskRecord, restartsOf, type TaskRecord } from "../task-record.ts";
+import {
+  containerNameOf,
+  describeMissingNetwork,
+  emptyTaskRecord,
+  restartsOf,
+  type TaskRecord,
+} from "../task-record.ts";
 import {
   deadlineOf,
   findProgress,
@@ -78,7 +84,7 @@ function planRemoval(
   return { record, action: { ...buildStop(pod, running), removals: inRemovalOrder(listed) } };
 }
 
-/** Stops a container whose start hook, startup probe or liveness probe has failed. */
+/** Stops a container whose start hook or probe has failed, and a sandbox without its network. */
 function planUnhealthy(
   { probeStateOf }: NodePlanInput,
   pod: Pod,
@@ -86,7 +92,11 @@ function planUnhealthy(
   running: readonly Member[],
 ): TaskPlan | undefined {
   for (const member of running) {
-    const stop = probeStateOf?.(member.record.running?.id)?.stop;
+    const id = member.record.running?.id;
+    const lacksNetwork = pod.listed.some((each) => each.id === id && each.lacksNetwork);
+    const stop = lacksNetwork
+      ? { cause: describeMissingNetwork(member.name).failure, graceMs: 0 }
+      : probeStateOf?.(id)?.stop;
     if (stop === undefined) continue;
     const containers = new Map(record.containers);
     containers.set(member.name, { ...member.record, stopCause: stop.cause });

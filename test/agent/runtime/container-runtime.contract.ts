@@ -138,6 +138,16 @@ export function containerRequest(template: TaskTemplate): ContainerRequest {
   };
 }
 
+/** Returns the request that restarts a container, as the agent makes it. */
+export function restartRequest(
+  request: ContainerRequest,
+  id: string,
+  restarts: number,
+): ContainerRequest {
+  const labels = { ...request.labels, [containerLabels.restarts]: String(restarts) };
+  return { ...request, labels, name: formatEngineName(labels), reuseId: id };
+}
+
 /** Lists after every event until the container matches. Rejects when the signal aborts. */
 export async function waitForContainer(
   runtime: ContainerRuntime,
@@ -276,15 +286,6 @@ export async function containerRuntimeContract(
   });
 
   /** Builds the request that restarts a container with this restart count. */
-  const restartRequest = (
-    request: ContainerRequest,
-    id: string,
-    restarts: number,
-  ): ContainerRequest => {
-    const labels = { ...request.labels, [containerLabels.restarts]: String(restarts) };
-    return { ...request, labels, name: formatEngineName(labels), reuseId: id };
-  };
-
   await t.test("restarts a container with its files and logs", async (t) => {
     const request = shell("countsRuns");
     const id = await runtime.run(
@@ -352,7 +353,7 @@ export async function containerRuntimeContract(
     );
   });
 
-  await t.test("a failed restart leaves the container unchanged", async (t) => {
+  await t.test("a failed restart keeps the logs, and the next start succeeds", async (t) => {
     const published = 20_000 + Math.floor(systemRandom.next() * 10_000);
     const port = { target: 80, published, protocol: "tcp", mode: "host", appProtocol: "auto" };
     const hostPorts = [port] as TaskTemplate["hostPorts"];
@@ -363,13 +364,12 @@ export async function containerRuntimeContract(
     await t.rejects(runtime.run(restartRequest(request, id, 1), { signal }), {
       code: "port_in_use",
     });
-    await runtime.remove(other, { signal });
-    t.equal(await runtime.run(restartRequest(request, id, 2), { signal }), id);
-    t.equal(await exitCodeOf(id), 7);
     const lines = await collect(
       runtime.logs(id, { follow: false, tail: 1, signal: shortTimeout() }),
     );
-    t.equal(lines[0]?.text, "run 2");
+    t.equal(lines[0]?.text, "run 1");
+    await runtime.remove(other, { signal });
+    t.equal(await exitCodeOf(await runtime.run(restartRequest(request, id, 2), { signal })), 7);
   });
 
   await t.test("remove with onlyIfStopped keeps a running container", async (t) => {

@@ -8,6 +8,7 @@ import {
   runContractProgram,
   taskTemplate,
 } from "./container-runtime.contract.ts";
+import { engineContract } from "./engine.contract.ts";
 import { execSessionContract, runContractCommand } from "./exec-session.contract.ts";
 
 t.test("the memory runtime satisfies the contract", async (t) => {
@@ -35,6 +36,16 @@ t.test("the memory runtime satisfies the contract", async (t) => {
       removeFromOutside: async ({ id }) => host.remove(id),
       [Symbol.asyncDispose]: async () => await runtime[Symbol.asyncDispose](),
     };
+  });
+});
+
+t.test("the memory runtime satisfies the engine contract", async (t) => {
+  const host = new MemoryHost({ clock: systemClock });
+  await engineContract(t, {
+    runtime: new MemoryRuntime({ host, ...contractOwner }),
+    image: "shell",
+    disconnect: async (id) => host.disconnect(id),
+    restartEngine: async () => host.reboot({ exitCode: 0 }),
   });
 });
 

@@ -2,6 +2,7 @@ import t from "tap";
 import type { AgentOptions, TaskIncident } from "../../../src/agent/index.ts";
 import { RuntimeError } from "../../../src/agent/runtime/errors.ts";
 import { containerLabels, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import { sandboxName } from "../../../src/agent/runtime/sandbox.ts";
 import { containerNameOf } from "../../../src/agent/task-record.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import type { LifecycleSpec, ProbeSpec } from "../../../src/model/spec/pods/lifecycle-spec.ts";
@@ -409,3 +410,18 @@ t.test(
     t.strictSame([pod.running(), countNew()], ["POD web", 2]);
   },
 );
+
+t.test("a pod whose sandbox has lost its network gets a new one", async (t) => {
+  const pod = await startPod();
+  t.teardown(() => pod.node[Symbol.asyncDispose]());
+  const before = pod.node.running.map(({ id }) => id);
+  pod.node.host.disconnect(pod.idOf(sandboxName));
+  await pod.wait(5_000);
+  const after = pod.node.running.map(({ id }) => id);
+  t.equal(after.length, 2, "the sandbox and the container run");
+  t.strictSame(
+    after.filter((id) => before.includes(id)),
+    [],
+    "both are new",
+  );
+});

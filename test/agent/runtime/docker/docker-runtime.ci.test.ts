@@ -33,6 +33,7 @@ import {
   whyNoDocker,
   whyNoRegistry,
 } from "../docker-fixture.ts";
+import { engineContract } from "../engine.contract.ts";
 import { collectOutput, execRequest, execSessionContract } from "../exec-session.contract.ts";
 
 const skip = (await whyNoDocker()) ?? false;
@@ -70,6 +71,15 @@ t.test("the Docker runtime satisfies the contract", { skip, timeout: 120_000 }, 
       removeFromOutside: async ({ id }) => void (await docker("rm", "-f", id)),
       [Symbol.asyncDispose]: async () => await runtime[Symbol.asyncDispose](),
     };
+  });
+});
+
+t.test("the Docker runtime satisfies the engine contract", { skip, timeout: 60_000 }, async (t) => {
+  await engineContract(t, {
+    runtime: await open(),
+    image: testImage,
+    disconnect: async (id) =>
+      void (await docker("network", "disconnect", isPodman ? "podman" : "bridge", id)),
   });
 });
 

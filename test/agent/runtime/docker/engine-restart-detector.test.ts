@@ -11,12 +11,12 @@ import { silentLogger, taskId } from "../../../../src/lib/index.ts";
 const { signal } = new AbortController();
 
 /** Starts a fake engine that serves its bridge id and live-restore setting. */
-async function startEngine(t: Test) {
+async function startEngine(t: Test, { hasLiveRestore = false } = {}) {
   // Not tap's directory, which is too long for a socket path.
   const folder = await mkdtemp(join(tmpdir(), "skein-"));
   t.teardown(() => rm(folder, { recursive: true }));
   const socketPath = join(folder, "engine.sock");
-  const engine = { bridge: "b1", hasLiveRestore: false };
+  const engine = { bridge: "b1", hasLiveRestore };
   const open = async () => {
     const server = createServer(({ url }, response) => {
       const networks = [{ Name: "bridge", Id: engine.bridge }];
@@ -122,6 +122,16 @@ t.test("with live restore, exits during an engine outage are normal exits", asyn
   await engine.start({ bridge: "b2", hasLiveRestore: true }); // A new bridge, since no container was running.
   t.strictSame(await listInterrupted(detector, [container("a", 12), container("b", 9)]), []);
 });
+
+for (const hasLiveRestore of [true, false]) {
+  t.test(`the restart that sets live-restore to ${hasLiveRestore} interrupts`, async (t) => {
+    const engine = await startEngine(t, { hasLiveRestore: !hasLiveRestore });
+    await listInterrupted(engine.createDetector(), [container("a")]);
+    await engine.stop();
+    await engine.start({ bridge: "b2", hasLiveRestore });
+    t.strictSame(await listInterrupted(engine.createDetector(), [container("a", 9)]), ["a"]);
+  });
+}
 
 t.test("an error during an engine shutdown becomes engine_unreachable", async (t) => {
   const engine = await startEngine(t);

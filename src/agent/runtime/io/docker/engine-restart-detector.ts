@@ -23,11 +23,14 @@ const infoSchema = z.object({ LiveRestoreEnabled: z.boolean().default(false) });
 const recordSchema = z.object({
   bridge: z.string(),
   bootId: z.string(),
+  /** The `live-restore` setting of the engine that has this bridge. Absent before 0.5. */
+  hasLiveRestore: z.boolean().optional(),
   /** For each container exit: whether the engine or the host caused it. */
   ends: z.record(z.string(), z.boolean()),
 });
 
 type EngineRecord = z.infer<typeof recordSchema>;
+type EngineFacts = Omit<EngineRecord, "ends">;
 type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
 export type EngineRestartDetectorOptions = {
@@ -86,10 +89,12 @@ export class EngineRestartDetector {
     const isKnown = exited.every((each) => record?.ends[exitKey(each)] !== undefined);
     const generation = this.#generation;
     if (generation !== this.#checkedGeneration || !isKnown) {
-      const bridge = await this.#readBridgeId(options);
-      const bootId = await readBootId();
-      const hasRestarted =
-        record !== undefined && (await this.#hasRestarted(record, { bridge, bootId }, options));
+      const engine = await this.#readEngine(
+        record,
+        generation !== this.#checkedGeneration,
+        options,
+      );
+      const hasRestarted = record !== undefined && hasStoppedContainers(record, engine);
       if (hasRestarted) {
         const running = containers.filter(({ state }) => state.kind !== "exited");
         this.#runningAtRestart = {
@@ -105,7 +110,7 @@ export class EngineRestartDetector {
           record?.ends[exitKey(each)] ?? (hasRestarted || exitedBeforeRestart),
         ] as const;
       });
-      await this.#write({ bridge, bootId, ends: Object.fromEntries(ends) });
+      await this.#write({ ...engine, ends: Object.fromEntries(ends) });
       this.#checkedGeneration = generation;
     }
     return containers.map((each) => {
@@ -131,18 +136,20 @@ export class EngineRestartDetector {
     return new RuntimeError("engine_unreachable", message, { cause: error });
   }
 
-  /** Whether an engine restart or a reboot has terminated the running containers. */
-  async #hasRestarted(
-    before: EngineRecord,
-    { bridge, bootId }: Pick<EngineRecord, "bridge" | "bootId">,
+  /** `/info` is slow on a busy engine, so the setting is read only if this may be a new engine. */
+  async #readEngine(
+    before: EngineFacts | undefined,
+    hasReconnected: boolean,
     options: Abortable,
-  ): Promise<boolean> {
-    if (bootId !== before.bootId) return true;
-    if (bridge === before.bridge) return false;
-    // With live restore, containers survive the restart. A new bridge then means that all had
-    // exited on their own.
-    const info = infoSchema.parse(await this.#get("/info", options));
-    return !info.LiveRestoreEnabled;
+  ): Promise<EngineFacts> {
+    const readSetting = async () =>
+      infoSchema.parse(await this.#get("/info", options)).LiveRestoreEnabled;
+    let hasLiveRestore = before?.hasLiveRestore;
+    // Read it before the bridge, so that a new engine's setting is never stored with an old bridge.
+    if (hasReconnected) hasLiveRestore = await readSetting().catch(() => before?.hasLiveRestore);
+    const bridge = await this.#readBridgeId(options);
+    if (before !== undefined && bridge !== before.bridge) hasLiveRestore = await readSetting();
+    return { bridge, bootId: await readBootId(), hasLiveRestore };
   }
 
   /** Returns the default bridge's id, or an empty string if it is disabled. */
@@ -203,6 +210,16 @@ export class EngineRestartDetector {
       );
     }
   }
+}
+
+/** Whether an engine restart or a reboot has terminated the running containers. */
+function hasStoppedContainers(before: EngineFacts, now: EngineFacts): boolean {
+  if (now.bootId !== before.bootId) return true;
+  if (now.bridge === before.bridge) return false;
+  // Containers survive only if both engines have live restore. Otherwise the old one stops them at
+  // its end, or the new one at its start. If they survive, a new bridge means that all had exited.
+  const haveSurvived = before.hasLiveRestore !== false && now.hasLiveRestore === true;
+  return !haveSurvived;
 }
 
 /** Identifies an exit. A container can exit more than once. */

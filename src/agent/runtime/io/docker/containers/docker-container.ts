@@ -30,6 +30,7 @@ const inspectionSchema = z.object({
     ExposedPorts: z.record(z.string(), z.unknown()).nullish(),
     StopSignal: z.string().optional(),
     Tty: z.boolean().default(false),
+    NetworkDisabled: z.boolean().default(false),
   }),
   Mounts: z
     .array(z.object({ Type: z.string(), Name: z.string().default(""), Destination: z.string() }))
@@ -54,6 +55,8 @@ export type InspectedContainer = {
   readonly name: string;
   /** Whether its removal is in progress or has failed. */
   readonly isBeingRemoved: boolean;
+  /** False after a failed start, or once it has lost its network. */
+  readonly isRestartable: boolean;
   /**
    * The pid of its init process in the engine's namespace. Undefined if it is stopped or has its
    * own kernel.
@@ -87,6 +90,7 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
   const isRunning = state.kind === "running";
   const imageHealth = isRunning ? parseImageHealth(inspection.State) : undefined;
   const network = isRunning ? parseNetwork(inspection, labels) : undefined;
+  const lacksNetwork = hasLostNetwork(inspection);
   const container = {
     id: inspection.Id,
     taskId: taskId(task),
@@ -96,6 +100,7 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
     endpoints: isRunning ? parseEndpoints(inspection, labels) : [],
     hostPorts: isRunning ? parseHostPorts(inspection) : [],
     ...(network !== undefined && { network }),
+    ...(isRunning && lacksNetwork && { lacksNetwork }),
     ...(holdsVolumes && { holdsVolumes }),
   };
   const { StopSignal: stopSignal, Tty: tty } = inspection.Config;
@@ -103,7 +108,32 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
   const hasHostProcess = isRunning && !hasOwnKernel(inspection.HostConfig.Runtime);
   const enginePid = hasHostProcess ? inspection.State.Pid : undefined;
   const hostsPath = inspection.HostsPath;
-  return { container, name, isBeingRemoved, enginePid, hostsPath, stopSignal, tty, mounts };
+  // The engine keeps the error of a failed start until the next start succeeds.
+  const isRestartable = inspection.State.Error === "" && !lacksNetwork;
+  return {
+    container,
+    name,
+    isBeingRemoved,
+    isRestartable,
+    enginePid,
+    hostsPath,
+    stopSignal,
+    tty,
+    mounts,
+  };
+}
+
+/** The modes in which a container is attached to none of the engine's networks. */
+const unattachedModes = /^(?:host|none|private|(?:container|ns):.*|(?:pasta|slirp4netns)(?::.*)?)$/;
+
+/**
+ * If a start fails while Docker 29 sets up the network, it drops that network from the container's
+ * record, and later starts succeed without it. `docker network disconnect` has the same effect.
+ */
+function hasLostNetwork({ Config, HostConfig, NetworkSettings }: Inspection): boolean {
+  // Docker sets `NetworkDisabled` if its default bridge is turned off.
+  if (Config.NetworkDisabled || unattachedModes.test(HostConfig.NetworkMode)) return false;
+  return Object.keys(NetworkSettings.Networks ?? {}).length === 0;
 }
 
 /** Whether an OCI runtime hides its containers' processes and network from the host. */

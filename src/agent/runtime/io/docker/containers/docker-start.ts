@@ -19,6 +19,7 @@ import { type LogLimits, requiredLogLimits } from "../streams/docker-log-limits.
 import type { RetainedVolumes } from "../volumes/anonymous-volumes.ts";
 import { assertMountsSupported } from "../volumes/docker-mounts.ts";
 import { resolveAnonymousVolumes } from "../volumes/resolve-anonymous-volumes.ts";
+import type { InspectedContainer } from "./docker-container.ts";
 import { buildCreateOptions, type DockerNodeSettings } from "./docker-create.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
 import type { DockerOrphans } from "./docker-orphans.ts";
@@ -87,7 +88,7 @@ export class DockerStarter {
     return restartedId ?? (await this.#startNew(request, options));
   }
 
-  /** Returns undefined if there is no container to reuse, or it can no longer start. */
+  /** Returns undefined if there is no container to reuse, or it can no longer start properly. */
   async #restart(
     request: ContainerRequest,
     options: ContainerRunOptions,
@@ -100,6 +101,10 @@ export class DockerStarter {
     // fail.
     if (existing === undefined || existing.isBeingRemoved) return;
     const { id, state, labels } = existing.container;
+    if (state.kind !== "running" && !existing.isRestartable) {
+      await this.#passOnVolumes(request, existing);
+      return undefined;
+    }
     const errorPrefix = `The container ${request.name} cannot be restarted`;
     const container = this.#engine.docker.getContainer(id);
     const rename = async (name: string, from: string) => {
@@ -135,8 +140,14 @@ export class DockerStarter {
       );
       if (waitsForAddress) await this.#containers.stop(id, { graceMs: 0, signal });
       await rename(existing.name, request.name);
+      await this.#passOnVolumes(request, existing);
       return undefined;
     }
+  }
+
+  /** The replaced container is removed only after its successor has started with these volumes. */
+  async #passOnVolumes({ volumeOwner }: ContainerRequest, { mounts }: InspectedContainer) {
+    if (volumeOwner !== undefined) await this.retainedVolumes.retain(volumeOwner, mounts);
   }
 
   /**
