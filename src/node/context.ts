@@ -80,6 +80,8 @@ export type LocalContext = DaemonOptions & {
   readonly removedBy: Cell<string | undefined>;
   /** True once the whole daemon has started. */
   readonly hasStarted: Cell<boolean>;
+  /** Whether the host's firewall drops forwarded connections between containers. */
+  readonly isForwardingBlocked: Cell<boolean>;
   readonly shutdown: HostShutdown;
   readonly clock: Clock;
   /** Use it in place of `clock` to delete anything by its age. */

@@ -48,6 +48,7 @@ export async function openNode(
     state: store.state,
     removedBy: new Cell<string | undefined>(undefined),
     hasStarted: new Cell(false),
+    isForwardingBlocked: new Cell(false),
     shutdown: new HostShutdown(),
     clock,
     expiryClock: await openExpiryClock({ paths, clock, logger: options.logger, resources }),

@@ -70,6 +70,8 @@ type RouteLoopOptions = {
   readonly ports?: PortFilter;
   readonly engineDns?: ContainerRuntime["dns"];
   readonly isBridgeIsolated?: ContainerRuntime["isBridgeIsolated"];
+  /** Like an isolated bridge, this makes the proxy carry the connections to local replicas. */
+  readonly isForwardingBlocked?: ReadableCell<boolean>;
   /** The proxy keeps its existing table until this is true. */
   readonly isReady: ReadableCell<boolean>;
   /** These two decide the readiness check. */
@@ -173,7 +175,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       routeUsers,
       previous,
       dnsServers: options.engineDns?.get().dnsServers,
-      isBridgeIsolated: options.isBridgeIsolated?.get(),
+      isBridgeIsolated: options.isBridgeIsolated?.get() || options.isForwardingBlocked?.get(),
       starting: starting.get(),
       isCatchingUp: options.isSettled?.get() === false,
       isShuttingDown: options.isShuttingDown?.get(),
@@ -200,6 +202,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       options.routeUsers ?? [],
       options.engineDns ?? [],
       options.isBridgeIsolated ?? [],
+      options.isForwardingBlocked ?? [],
     ].flat(),
     reconcile,
     resyncMs,

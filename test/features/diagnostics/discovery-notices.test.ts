@@ -9,7 +9,10 @@ import {
   type NodeDiscovery,
 } from "../../../src/features/diagnostics/network/io/discovery-status.ts";
 import { isMasqueradeMissing } from "../../../src/features/diagnostics/network/io/masquerade.ts";
-import { suggestFirewallRule } from "../../../src/features/diagnostics/network/suggest-firewall-rule.ts";
+import {
+  suggestFirewallRule,
+  suggestForwardRule,
+} from "../../../src/features/diagnostics/network/suggest-firewall-rule.ts";
 import type { EventDraft } from "../../../src/features/events/index.ts";
 import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
 import { unusedNetworkNotices } from "../../../src/features/services/unused-networks.ts";
@@ -142,6 +145,7 @@ t.test(
       found({ names: discoveryOn, blocked: { rule: "ufw allow" } }),
       "problem On n1: ufw allow",
     );
+    t.equal(found({ names: discoveryOn, forwardRule: "ufw route" }), "warning On n1: ufw route");
   },
 );
 
@@ -177,6 +181,27 @@ t.test("the suggested rule is for the firewall that the host uses", async (t) =>
   t.equal(
     await rule({ nft: table("ip skein", "guard") + table("inet wall", "in") }),
     "nft insert rule inet wall in iifname br0 ip daddr R accept",
+  );
+});
+
+t.test("the suggested forward rule is for the firewall that filters forwarding", async (t) => {
+  const rule = (outputs: Record<string, string>) =>
+    suggestForwardRule(
+      "br0",
+      async (tool) => outputs[tool] ?? Promise.reject(new Error("missing")),
+    );
+  const table = (name: string, hook: string) =>
+    `table ${name} {\n\tchain c {\n\t\ttype filter hook ${hook} priority 0; policy drop;\n\t}\n}\n`;
+  t.equal(await rule({ ufw: "Status: active" }), "ufw route allow in on br0 out on br0");
+  t.match(await rule({ "firewall-cmd": "public\n" }), /--add-interface=br0 .* --add-forward /);
+  t.equal(
+    await rule({ iptables: "-P FORWARD DROP" }),
+    "iptables -I FORWARD -i br0 -o br0 -j ACCEPT",
+  );
+  const others = table("ip docker-bridges", "forward") + table("inet inbound", "input");
+  t.equal(
+    await rule({ nft: others + table("inet wall", "forward") }),
+    "nft insert rule inet wall c iifname br0 oifname br0 accept",
   );
 });
 

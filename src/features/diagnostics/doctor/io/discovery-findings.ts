@@ -12,7 +12,7 @@ export function toDiscoveryView({ names, untried }: ProbeReport): DoctorNode["na
 /** A fallback backend is only a warning: without root, everything but service connections works. */
 export function findDiscoveryProblems(
   node: string,
-  { names, blocked, lacksWayOut }: ProbeReport,
+  { names, blocked, lacksWayOut, forwardRule }: ProbeReport,
 ): readonly Finding[] {
   const problems = names.problems.map((text) => ({ message: `${node}: ${text}`, remedy: "" }));
   if (blocked !== undefined) problems.push(describeBlockedResolver(node, blocked));
@@ -23,6 +23,13 @@ export function findDiscoveryProblems(
       severity: "warning",
       message: `${node} has no masquerade rule, as after a firewall flush: its containers cannot reach hosts outside the cluster.`,
       remedy: `Restart Docker on ${node}, which recreates the rule.`,
+    });
+  }
+  if (forwardRule !== undefined) {
+    findings.push({
+      severity: "warning",
+      message: `A firewall on ${node} drops forwarded connections between its containers. The proxy carries them instead, which is slower.`,
+      remedy: `On ${node}: ${forwardRule}`,
     });
   }
   if (names.way === "nftables") return findings;

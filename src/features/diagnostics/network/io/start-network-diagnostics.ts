@@ -6,6 +6,7 @@ import type { ConnectivityBackend } from "../network-handlers.ts";
 import { findMissingDiscoveryNotices, findUnenforcedPolicyNotices } from "./discovery-notices.ts";
 import { findDiscoveryWarnings, readLocalDiscovery } from "./discovery-status.ts";
 import { watchEngineNetwork } from "./engine-network-watch.ts";
+import { ForwardFilterWatch } from "./forward-filter-watch.ts";
 import { serveRemoteProbes } from "./probe-protocol.ts";
 import { checkReachability } from "./reach-view.ts";
 import { TaskProber } from "./task-prober.ts";
@@ -21,7 +22,13 @@ export function startNetworkDiagnostics(
     names: () => readLocalDiscovery(context),
     statuses: () => observations.get().reports.get(self)?.tasks ?? [],
   };
-  const prober = new TaskProber({ ...local, range: () => state.get().addresses?.range });
+  const forwardFilter =
+    context.runtimeKind === "docker" ? resources.use(new ForwardFilterWatch(context)) : undefined;
+  const prober = new TaskProber({
+    ...local,
+    range: () => state.get().addresses?.range,
+    isForwardingBlocked: async (signal) => (await forwardFilter?.refresh(signal)) === true,
+  });
   const probeNode = serveRemoteProbes({ ...local, network, clock, prober });
   const probeContext = (signal: AbortSignal) => ({
     self,

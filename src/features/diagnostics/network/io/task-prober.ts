@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
 import {
   isInRange,
   numberToIpv4,
@@ -13,7 +14,7 @@ import {
   type TaskStatus,
 } from "../../../../model/state/index.ts";
 import { serviceZone, taskSearchDomain } from "../../../../proxy/discovery/index.ts";
-import { suggestFirewallRule } from "../suggest-firewall-rule.ts";
+import { suggestFirewallRule, suggestForwardRule } from "../suggest-firewall-rule.ts";
 import { type NodeDiscovery, nodeDiscoverySchema } from "./discovery-status.ts";
 import { isMasqueradeMissing } from "./masquerade.ts";
 import { type ConnectionProbe, probeFrom, probeResultSchema } from "./probe.ts";
@@ -31,6 +32,8 @@ export const probeReportSchema = z.object({
    */
   blocked: z.object({ rule: text.optional() }).optional(),
   lacksWayOut: z.boolean().optional(),
+  /** Set if a firewall drops forwarded connections between containers. This command allows them. */
+  forwardRule: text.optional(),
 });
 
 /**
@@ -43,6 +46,7 @@ type TaskProberOptions = {
   readonly names: () => NodeDiscovery;
   readonly range: () => string | undefined;
   readonly statuses: () => readonly TaskStatus[];
+  readonly isForwardingBlocked: (signal: AbortSignal) => Promise<boolean>;
 };
 
 const timeoutMs = 2_000;
@@ -65,11 +69,12 @@ export class TaskProber {
       .filter(({ phase, network }) => phase === "running" && network?.address !== undefined)
       .sort((a, b) => a.sinceMs - b.sinceMs);
     return await this.#runFrom(oldest?.network, async (origin) => {
-      const [resolverCheck, isMissing] = await Promise.all([
+      const [resolverCheck, forwardCheck, isMissing] = await Promise.all([
         this.#checkResolver(origin, signal),
+        this.#checkForwarding(origin, signal),
         isMasqueradeMissing(runTool),
       ]);
-      return { ...resolverCheck, ...(isMissing && { lacksWayOut: true }) };
+      return { ...resolverCheck, ...forwardCheck, ...(isMissing && { lacksWayOut: true }) };
     });
   }
 
@@ -118,6 +123,16 @@ export class TaskProber {
     } finally {
       this.#activeProbes -= 1;
     }
+  }
+
+  async #checkForwarding(
+    { address }: ProbeOrigin,
+    signal: AbortSignal,
+  ): Promise<Pick<ProbeReport, "forwardRule">> {
+    const bridge = address === undefined ? undefined : findBridge(address)?.bridge;
+    if (bridge === undefined) return {};
+    if (!(await this.#options.isForwardingBlocked(timeoutSignal(timeoutMs, signal)))) return {};
+    return { forwardRule: await suggestForwardRule(bridge, runTool) };
   }
 
   /** If the host reaches the resolver but the container does not, a firewall is the cause. */
