@@ -22,7 +22,10 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       "a btrfs mount point for replicated volumes (default: image files in the data directory)",
     )
     .option("--listen <ADDR:PORT>", "the cluster port (default: *:7946, all addresses)")
-    .option("--advertise <ADDR:PORT>", "the address that other nodes connect to, when behind NAT")
+    .option(
+      "--advertise <ADDR:PORT>",
+      "the address that other nodes connect to, behind NAT or in a VPN",
+    )
     .option("--join <ADDR,…>", "members to join through")
     .option(
       "--token <TOKEN>",

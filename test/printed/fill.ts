@@ -61,6 +61,8 @@ const holes: readonly Substitution[] = [
   [/^directory$/, "data"],
   [/^daemonUid/, "0"],
   [/^chain$/, "inet filter input"],
+  [/^match\.nft$/, "iifname docker0 ip daddr 198.18.0.0/15"],
+  [/^match\.iptables$/, "INPUT -i docker0 -d 198.18.0.0/15"],
   [/repository\)$/, "/run/stage/off-site", /^skein owner set /],
   [/name\)$/, "old.example.com", /^skein owner release /],
   [/^published$/, "9100", /^skein owner /],

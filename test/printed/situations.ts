@@ -73,7 +73,7 @@ const engineSituations: readonly Situation[] = (
       before: ["gpg --batch --passphrase '' --quick-gen-key ops future-default"],
     },
     {
-      pattern: /^ufw allow /,
+      pattern: /^ufw (?:route )?allow /,
       before: ["cp -a /etc/ufw /run/ufw && mount --bind /run/ufw /etc/ufw"],
       after: ["umount /etc/ufw && rm -r /run/ufw"],
     },

@@ -122,7 +122,7 @@ t.test("node add", options, async (t) => {
   });
 
   await t.test("adds a host to a named cluster, after a failed installation", async (t) => {
-    const command = `skein node add --context default ssh://c ${fixes}`;
+    const command = `skein node add --context default ssh://c --advertise ${secondAddress(c)} ${fixes}`;
     t.match(await run(`${command} --operator nobody-here`), {
       status: 1,
       stdout: /has no user.*Repeat the command/s,

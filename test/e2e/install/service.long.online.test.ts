@@ -140,7 +140,10 @@ t.test(
     const [daemon, containers] = [await a.must(daemonId), await a.must("docker ps -q")];
     t.match(await a.must("sudo skein install", "ann"), "nothing to change");
     t.equal(await a.must(daemonId), daemon);
-    await a.must(`sudo skein install --label 'rack=a "$1" %H \\'`, "ann");
+    await a.must(
+      `sudo skein install --advertise ${a.address}:7946 --label 'rack=a "$1" %H \\'`,
+      "ann",
+    );
     await a.eventually(`skein node inspect a | grep -F 'a "$1" %H \\'`);
     t.equal(await a.must("docker ps -q"), containers);
 
