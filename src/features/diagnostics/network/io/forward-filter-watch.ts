@@ -9,7 +9,7 @@ import {
   startController,
 } from "../../../../lib/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import type { ForwardProbe, ForwardVerdict } from "./forward-probe.ts";
+import { type ForwardProbe, probeForwarding } from "./forward-probe.ts";
 
 const checkEveryMs = 60_000;
 /** A container that has just started gives no verdict until the proxy has added its rules. */
@@ -24,13 +24,7 @@ type WatchContext = Pick<
   readonly runtime: Pick<NodeContext["runtime"], "isBridgeIsolated">;
 };
 
-type Probe = (probe: ForwardProbe, signal: AbortSignal) => Promise<ForwardVerdict>;
 type BridgedContainer = ForwardProbe["source"] & { readonly namespace: string };
-
-const loadAndProbe: Probe = async (probe, signal) => {
-  const { probeForwarding } = await import("./forward-probe.ts");
-  return await probeForwarding(probe, signal);
-};
 
 /**
  * Keeps `isForwardingBlocked` current. The kernel forwards a service connection to a local replica
@@ -39,12 +33,12 @@ const loadAndProbe: Probe = async (probe, signal) => {
  */
 export class ForwardFilterWatch implements AsyncDisposable {
   readonly #context: WatchContext;
-  readonly #probe: Probe;
+  readonly #probe: typeof probeForwarding;
   readonly #controller: Controller;
   #inFlight: Promise<void> | undefined;
   #unknownVerdicts = 0;
 
-  constructor(context: WatchContext, probe = loadAndProbe) {
+  constructor(context: WatchContext, probe = probeForwarding) {
     const { observations, proxy, runtime, clock, logger } = context;
     this.#context = context;
     this.#probe = probe;

@@ -1,3 +1,4 @@
+import { runWhile } from "../../../../lib/run-while.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { Warnings } from "../../../../node/feature.ts";
 import type { EventRecorder } from "../../../events/io/event-recorder.ts";
@@ -6,7 +7,7 @@ import type { ConnectivityBackend } from "../network-handlers.ts";
 import { findMissingDiscoveryNotices, findUnenforcedPolicyNotices } from "./discovery-notices.ts";
 import { findDiscoveryWarnings, readLocalDiscovery } from "./discovery-status.ts";
 import { watchEngineNetwork } from "./engine-network-watch.ts";
-import { ForwardFilterWatch } from "./forward-filter-watch.ts";
+import type { ForwardFilterWatch } from "./forward-filter-watch.ts";
 import { serveRemoteProbes } from "./probe-protocol.ts";
 import { checkReachability } from "./reach-view.ts";
 import { TaskProber } from "./task-prober.ts";
@@ -22,12 +23,10 @@ export function startNetworkDiagnostics(
     names: () => readLocalDiscovery(context),
     statuses: () => observations.get().reports.get(self)?.tasks ?? [],
   };
-  const forwardFilter =
-    context.runtimeKind === "docker" ? resources.use(new ForwardFilterWatch(context)) : undefined;
   const prober = new TaskProber({
     ...local,
     range: () => state.get().addresses?.range,
-    isForwardingBlocked: async (signal) => (await forwardFilter?.refresh(signal)) === true,
+    isForwardingBlocked: watchForwardFilter(context),
   });
   const probeNode = serveRemoteProbes({ ...local, network, clock, prober });
   const probeContext = (signal: AbortSignal) => ({
@@ -47,6 +46,21 @@ export function startNetworkDiagnostics(
     },
     checkDiscovery: (signal) => prober.checkDiscovery(signal),
   };
+}
+
+/** Returns a function that checks now. Only a node with an engine and discovery loads the watch. */
+function watchForwardFilter(context: NodeContext): (signal: AbortSignal) => Promise<boolean> {
+  const { proxy, runtimeKind, clock, logger, resources } = context;
+  let watch: ForwardFilterWatch | undefined;
+  const isNeeded = () => runtimeKind === "docker" && proxy.discovery.get()?.resolver !== undefined;
+  const start = async () => {
+    const { ForwardFilterWatch } = await import("./forward-filter-watch.ts");
+    watch = new ForwardFilterWatch(context);
+    return watch;
+  };
+  const name = "the forward filter check";
+  resources.use(runWhile({ name, watch: [proxy.discovery], isNeeded, start, clock, logger }));
+  return async (signal) => isNeeded() && (await watch?.refresh(signal)) === true;
 }
 
 /** Warns when service discovery or the engine's network does not work on this node as configured. */
