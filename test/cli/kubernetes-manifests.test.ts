@@ -101,6 +101,14 @@ t.test(
         "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: b}",
         /^custom:5: .*no custom resources/,
       ],
+      traefik: [
+        "apiVersion: traefik.io/v1alpha1\nkind: IngressRoute\nmetadata: {name: b}",
+        /^traefik:5: .*Rewrite it as an Ingress or an HTTPRoute/,
+      ],
+      certificate: [
+        "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: b}",
+        /^certificate:5: .*Skein obtains a certificate for each host/,
+      ],
       elsewhere: [config("b, namespace: blog"), /namespace blog, but shop is selected/],
     } as const;
     const run = connect(

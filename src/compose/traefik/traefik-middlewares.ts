@@ -3,7 +3,7 @@
 import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import { isAddressRange } from "../../model/spec/network/address-ranges.ts";
 import { intersectRanges } from "../../model/spec/network/allow-list.ts";
-import { parseAuthUrl } from "../../model/spec/network/auth-url.ts";
+import { isSignInUrl, parseAuthUrl } from "../../model/spec/network/auth-url.ts";
 import {
   detectHashKind,
   framingHeaderPattern,
@@ -77,7 +77,7 @@ const translators = new Map(
     ipwhitelist: allowList,
     forwardauth: {
       reads:
-        /^(?:address|trustforwardheader|preservelocationheader|authresponseheaders|addauthcookiestoresponse)(?:\[\d+\])?$/,
+        /^(?:address|authsigninurl|trustforwardheader|preservelocationheader|authresponseheaders|addauthcookiestoresponse)(?:\[\d+\])?$/,
       ignores: /^(?:headerfield|maxresponsebodysize)$/,
       keys: forwardAuthKeys,
     },
@@ -189,7 +189,10 @@ function allowKeys(settings: TraefikLabels): IngressKeys | undefined {
 function forwardAuthKeys(settings: TraefikLabels): IngressKeys | undefined {
   const url = settings.get("address") ?? "";
   const headers = listAt(settings, "authresponseheaders").filter(Boolean);
-  return parseAuthUrl(url) && { forward_auth: omitEmpty({ url, headers }) };
+  const signIn = settings.get("authsigninurl") || undefined;
+  // Traefik expands no variables in this URL.
+  if (signIn !== undefined && (signIn.includes("$") || !isSignInUrl(signIn))) return undefined;
+  return parseAuthUrl(url) && { forward_auth: omitEmpty({ url, headers, sign_in: signIn }) };
 }
 
 function stripKeys(settings: TraefikLabels, { path }: RouteTarget): IngressKeys | undefined {

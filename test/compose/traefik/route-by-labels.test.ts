@@ -93,6 +93,14 @@ t.test("allow-lists and forwardAuth are translated, converted and exported", asy
   t.strictSame(single?.options, { allow: ["10.0.0.0/8", "fd00::/8"] });
 });
 
+t.test("forwardAuth's authSigninURL becomes the sign-in page", async (t) => {
+  const signIn = "middlewares.sso.forwardAuth.authSigninURL=https://sso.test/start";
+  const [rule] = rulesOf(
+    deploy({ labels: ["routers.a.middlewares=sso", signIn, ...restrictions] }),
+  );
+  t.equal(rule?.options?.forwardAuth?.signIn, "https://sso.test/start");
+});
+
 t.test("a restriction that would be weaker than Traefik's leaves no route", async (t) => {
   for (const [used, label] of [
     ["x", "x.chain.middlewares=lan,missing"],

@@ -3,6 +3,7 @@
 import type { ApiTransport } from "../../../api/client/client.ts";
 import { ApiError, isProblem, type ProblemCode } from "../../../api/contract/problem.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
+import { findReplacement } from "./replaced-kinds.ts";
 
 /** An object with its namespace filled in, and its URL path. */
 export type Located = { readonly object: KubeObject; readonly path: string };
@@ -46,11 +47,12 @@ export class ObjectClient {
     const resource = list?.resources?.find(
       (each) => each.kind === kind && !each.name.includes("/"),
     );
-    if (resource === undefined)
-      throw new ApiError(
-        "invalid",
-        `Skein has no ${kind} in ${apiVersion}. It serves the built-in kinds for applications of Kubernetes 1.34, and no custom resources.`,
-      );
+    if (resource === undefined) {
+      const advice =
+        findReplacement(object) ??
+        "It serves the built-in kinds for applications of Kubernetes 1.34, and no custom resources.";
+      throw new ApiError("invalid", `Skein has no ${kind} in ${apiVersion}. ${advice}`);
+    }
     const path = `${resource.name}/${encodeURIComponent(nameOf(object))}`;
     if (!resource.namespaced)
       return { object: withMetadata(object, { namespace: "" }), path: `${base}/${path}` };

@@ -10,7 +10,7 @@ export const refusedResources: readonly Resource[] = [
     shortNames: ["crd", "crds"],
     isNamespaced: false,
     readOnlyReason:
-      "Skein runs applications, but not operators or custom resources. Deploy the application itself, without its operator",
+      "Skein runs applications, but not operators or custom resources. Deploy the application itself, without its operator. In place of Traefik and cert-manager, Skein itself serves Ingresses and HTTPRoutes, and obtains their certificates",
   },
   ...["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"].map((kind) => ({
     group: "admissionregistration.k8s.io",

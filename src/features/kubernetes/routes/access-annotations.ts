@@ -34,11 +34,16 @@ const tuning = [
 const impliedDirective =
   /^proxy_set_header\s+X-Forwarded-(?:Host\s+\$(?:http_)?host|Method\s+\$request_method|Proto\s+\$scheme|Uri\s+\$request_uri)$/i;
 
-/** Removes from `unread` what it translates. The caller refuses the restrictions that remain. */
+const literalHostDirective = /^proxy_set_header\s+X-Forwarded-Host\s+([\w.-]+)(?::\d+)?$/i;
+
+/**
+ * Removes from `unread` what it translates. The caller refuses the restrictions that remain.
+ * `soleHost` is the host name of all requests that the Ingress serves, if there is only one.
+ */
 export function takeAccessSettings(
   findings: Findings,
   unread: Map<string, string>,
-  namespace: string,
+  { namespace, soleHost }: { readonly namespace: string; readonly soleHost: string | undefined },
 ): AccessSettings {
   const take: Take = (name) => {
     const keys = prefixes.map((prefix) => prefix + name).filter((key) => unread.has(key));
@@ -52,7 +57,7 @@ export function takeAccessSettings(
     .map((list) => list && readSourceRanges(findings, list.at, list.value.split(",")));
   const allow = intersectRanges(allowlist, whitelist);
   const usersSecret = readBasicAuth(findings, take, namespace);
-  const forwardAuth = readExternalAuth(findings, take);
+  const forwardAuth = readExternalAuth(findings, take, soleHost);
   const satisfy = take("satisfy");
   const restrictions = [allow, usersSecret, forwardAuth].filter(Boolean);
   if (satisfy && satisfy.value !== "all" && restrictions.length > 1)
@@ -100,17 +105,17 @@ function readBasicAuth(
   return format?.value === "auth-map" ? { name } : { name, key: "auth" };
 }
 
-function readExternalAuth(findings: Findings, take: Take): ProxyOptions["forwardAuth"] {
+function readExternalAuth(
+  findings: Findings,
+  take: Take,
+  soleHost: string | undefined,
+): ProxyOptions["forwardAuth"] {
   const url = take("auth-url");
   if (url === undefined) return undefined;
   const method = take("auth-method");
   if (method) findings.oneOf(method.at, method.value, ["GET"]);
   const snippet = take("auth-snippet");
-  if (snippet && !splitList(snippet.value, ";").every((line) => impliedDirective.test(line)))
-    findings.forbidden(
-      snippet.at,
-      "the proxy runs no nginx directives. It always sends the X-Forwarded and X-Original headers. Remove the snippet",
-    );
+  if (snippet) checkSnippet(findings, snippet, soleHost);
   for (const { at } of tuning.flatMap((name) => take(name) ?? []))
     findings.warn(at, "has no effect: the proxy asks for each request, and passes on all cookies");
 
@@ -120,7 +125,7 @@ function readExternalAuth(findings: Findings, take: Take): ProxyOptions["forward
   let forwardAuth: NonNullable<ProxyOptions["forwardAuth"]> = { url: url.value };
   if (!checkOptions(findings, url.at, url.value, { forwardAuth })) return undefined;
   if (headers) {
-    forwardAuth = { ...forwardAuth, headers: splitList(headers.value, ",") };
+    forwardAuth = { ...forwardAuth, headers: splitList(stripComments(headers.value), ",") };
     if (!checkOptions(findings, headers.at, headers.value, { forwardAuth })) return undefined;
   }
   if (signIn) {
@@ -128,6 +133,27 @@ function readExternalAuth(findings: Findings, take: Take): ProxyOptions["forward
     checkOptions(findings, signIn.at, signIn.value, { forwardAuth });
   }
   return forwardAuth;
+}
+
+/** Refuses a snippet unless the authenticator gets the same request without it. */
+function checkSnippet(findings: Findings, snippet: Annotation, soleHost: string | undefined): void {
+  for (const directive of splitList(stripComments(snippet.value), ";")) {
+    if (impliedDirective.test(directive)) continue;
+    const host = literalHostDirective.exec(directive)?.[1]?.toLowerCase();
+    if (host !== undefined && host === soleHost) continue;
+    findings.forbidden(
+      snippet.at,
+      host === undefined
+        ? "the proxy runs no nginx directives. It always sends the X-Forwarded and X-Original headers. Remove the snippet"
+        : `the proxy sends the request's own host in X-Forwarded-Host, which is not always ${host}. Use an Ingress for each host, or remove the snippet`,
+    );
+    return;
+  }
+}
+
+/** authentik's guide has comments inside its values, both in the snippet and in the header list. */
+function stripComments(text: string): string {
+  return text.replace(/(?<=^|[\s;])#.*/g, "");
 }
 
 function withReturnUrl(url: string, parameter: string): string {

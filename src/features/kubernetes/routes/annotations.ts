@@ -100,6 +100,7 @@ export function readOwnAnnotations(
 export function translateAnnotations(
   findings: Findings,
   { annotations = {}, namespace = "" }: ObjectMeta = {},
+  soleHost?: string,
 ): IngressSettings {
   const unread = new Map<string, string>();
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
@@ -112,7 +113,7 @@ export function translateAnnotations(
   }
   let all: IngressSettings = {
     ...readOwnAnnotations(findings, annotations),
-    ...takeAccessSettings(findings, unread, namespace),
+    ...takeAccessSettings(findings, unread, { namespace, soleHost }),
   };
   for (const [key, value] of unread) {
     const settings = translate(findings, key, value);

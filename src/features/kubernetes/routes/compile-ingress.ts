@@ -30,7 +30,7 @@ export function compileRules(
   { metadata, spec = {} }: IIngress,
   { mayUseAnyHost = true } = {},
 ): RouteRule[] {
-  const settings = translateAnnotations(findings, metadata);
+  const settings = translateAnnotations(findings, metadata, findSoleHost(spec));
   const paths = (spec.rules ?? []).flatMap(({ host = anyHost, http }, i) =>
     (http?.paths ?? []).map((path, j) => ({
       host,
@@ -202,4 +202,10 @@ function withTls(
       "names no host of a rule, so only plain HTTP is served. Name the host in both",
     );
   return all;
+}
+
+/** A default backend and a rule without a host serve any host name. */
+function findSoleHost({ rules = [], defaultBackend }: NonNullable<IIngress["spec"]>) {
+  const [host, ...others] = new Set(rules.map((rule) => rule.host));
+  return others.length === 0 && defaultBackend === undefined ? host : undefined;
 }

@@ -48,6 +48,28 @@ t.test("restrictions cover the paths, the root's redirect and the default backen
   }
 });
 
+t.test("comments and the route's own host are accepted, as in authentik's guide", async (t) => {
+  await using kube = await KubeHarness.start();
+  const protect = (...hosts: readonly string[]) =>
+    ingress(
+      "web",
+      { rules: hosts.map((host) => rule(host, "/", "a")) },
+      {
+        [`${prefix}auth-url`]: external["auth-url"],
+        [`${prefix}auth-response-headers`]: "Set-Cookie,X-User\n# Add more, if you need them",
+        [`${prefix}auth-snippet`]:
+          "# The outpost's host; with its port.\nproxy_set_header X-Forwarded-Host shop.test:8443;\n",
+      },
+    );
+  await kube.apply(protect("shop.test"));
+  const [target] = [...activeRules(kube.cluster.state).values()].flatMap(({ targets }) => targets);
+  t.same(target?.options?.forwardAuth?.headers, ["Set-Cookie", "X-User"]);
+  for (const hosts of [["other.test"], ["shop.test", "other.test"]]) {
+    const refused = refusedFields(await kube.tryApply(protect(...hosts)));
+    t.same(refused, [`metadata.annotations[${prefix}auth-snippet]`], hosts.join());
+  }
+});
+
 t.test("a restriction that is invalid, incomplete or not translated is refused", async (t) => {
   await using kube = await KubeHarness.start();
   for (const [name, value, others = {}] of [
