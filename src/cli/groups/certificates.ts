@@ -21,6 +21,12 @@ export function addCertificateCommands(program: Command): void {
     async (session, [host]) => (await load()).renewCertificate(session, String(host)),
   );
   clientAction(
+    certificate
+      .command("rotate-account-key")
+      .description("replace the key of the ACME account; certificates stay valid"),
+    async (session) => (await load()).rotateAccountKey(session),
+  );
+  clientAction(
     program
       .command("ca")
       .description("show how to trust the cluster's local CA")

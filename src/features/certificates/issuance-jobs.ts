@@ -1,7 +1,10 @@
 // Runs certificate issuance attempts with bounded concurrency and backoff.
 
 import { CodedError, messageOf } from "../../lib/index.ts";
-import type { DesiredCertificate } from "../../model/state/certificates/desired-certificates.ts";
+import {
+  type DesiredCertificate,
+  isAcme,
+} from "../../model/state/certificates/desired-certificates.ts";
 import { getStoredHost } from "../../model/state/index.ts";
 import { HostRecordWriter } from "./host-record-writer.ts";
 import { obtainCertificate } from "./obtain.ts";
@@ -39,6 +42,10 @@ export class IssuanceJobs {
   constructor(deps: IssuingDeps, onEnd: () => void) {
     this.#deps = deps;
     this.#onEnd = onEnd;
+  }
+
+  get hasRunningOrders(): boolean {
+    return this.#running.values().some(({ source }) => isAcme(source));
   }
 
   /**

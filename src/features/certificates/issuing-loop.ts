@@ -15,6 +15,7 @@ import {
   getStoredHost,
 } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
+import { AccountKeyChange } from "./account-key-change.ts";
 import { commitHttpsCommand } from "./host-record-writer.ts";
 import { IssuanceJobs } from "./issuance-jobs.ts";
 import { signLocally } from "./obtain.ts";
@@ -32,6 +33,7 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
   const { state, isLeader, issuer, clock, logger } = deps;
   const running = new AsyncDisposableStack();
   const jobs = new IssuanceJobs(deps, () => controller.wake());
+  const keyChange = new AccountKeyChange(deps);
   running.defer(() => jobs.stop());
   running.defer(isLeader.subscribe(() => jobs.retain(new Map())));
 
@@ -44,9 +46,14 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
     jobs.retain(desiredHosts);
     await ensureSharedKeys(deps, [...desiredHosts.values()], options);
     if (!isLeader.get()) return;
+    // A new account key invalidates the challenge responses of running orders. So it waits for
+    // them, and new orders wait for it.
+    const holdsOrders = keyChange.waitMs === 0 && jobs.hasRunningOrders;
+    if (keyChange.waitMs === 0 && !holdsOrders) await keyChange.attempt(options);
+    if (!isLeader.get()) return;
     const nowMs = clock.now();
     const local: DesiredCertificate[] = [];
-    let nextMs = resyncMs;
+    let nextMs = holdsOrders ? resyncMs : Math.min(resyncMs, keyChange.waitMs);
     for (const desired of desiredHosts.values()) {
       const { record } = getStoredHost(state.get(), desired.host);
       const waitMs = Math.max(
@@ -55,7 +62,7 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
       );
       if (waitMs > 0) nextMs = Math.min(nextMs, waitMs);
       else if (desired.source === "local") local.push(desired);
-      else jobs.start(desired);
+      else if (!holdsOrders || !isAcme(desired.source)) jobs.start(desired);
     }
     if (local.length > 0) await signLocally(deps, local.slice(0, maxChanges), options);
     if (nextMs < resyncMs) controller.wakeAfter(nextMs);

@@ -29,13 +29,17 @@ const maxPolls = 40;
  */
 export async function orderCertificate(job: IssuanceJob): Promise<KeyPair> {
   const { host, source, writer, signal } = job;
-  const { account } = job.state.get().https ?? {};
+  const { account, nextAccount } = job.state.get().https ?? {};
   assert(account !== undefined, "the account key is committed before the first order");
   const existing = writer.record.order?.source === source ? writer.record.order : undefined;
   await using validation = new Validation(job);
   if (existing?.url === undefined) await validation.plan();
   const accountKeyPem = job.open(accountKey, account);
-  const issuer = await job.connect({ directory: source, accountKeyPem, host }, { signal });
+  const nextKeyPem = nextAccount && job.open(accountKey, nextAccount);
+  const issuer = await job.connect(
+    { directory: source, accountKeyPem, nextKeyPem, host },
+    { signal },
+  );
   const order = existing ?? { source, key: job.seal(certificateKey(host), job.crypto.newKey()) };
   let url = existing?.url;
   if (url === undefined) {

@@ -39,6 +39,13 @@ export const issuerTimeoutMs = 20_000;
 /** The code of a job's abort reason if no leader will resume its order. */
 export const orderAbandoned = "order_abandoned";
 
+export type AccountKeys = {
+  readonly directory: string;
+  readonly accountKeyPem: string;
+  /** The key that is replacing `accountKeyPem`. The issuer knows the account by one of the two. */
+  readonly nextKeyPem?: string | undefined;
+};
+
 /** An ACME account, bound to one host name. All methods throw `CertificateError`. */
 export interface Issuer {
   /** Creates an order and returns its URL. A renewal passes the chain that it replaces. */
@@ -92,9 +99,17 @@ export type IssuingDeps = Pick<
   readonly valueSets: Pick<ValueSets, "open">;
   readonly crypto: CertificateCrypto;
   readonly connect: (
-    account: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
+    account: AccountKeys & { readonly host: string },
     options: Abortable,
   ) => Promise<Issuer>;
+  /**
+   * Resolves once the old key opens no account. @throws CertificateError, with the code `refused`
+   * only if the account keeps the old key.
+   */
+  readonly changeAccountKey: (
+    keys: AccountKeys & { readonly nextKeyPem: string },
+    options: Abortable,
+  ) => Promise<void>;
   /** Resolves with undefined if the issuer offers none. @throws CertificateError */
   readonly fetchRenewalInfo: (
     certificate: Pick<HostCertificate, "source" | "chainPem">,

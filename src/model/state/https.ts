@@ -60,6 +60,8 @@ const shared = z.object({
   /** The cluster's local CA. Like the ACME account key, the first one committed wins. */
   authority: z.object({ rootPem: text, key: envelope }).optional(),
   account: envelope.optional(),
+  /** The key that is replacing `account`, until the issuer has answered. The first one wins. */
+  nextAccount: envelope.optional(),
   tickets: z.object({ sinceMs: z.number(), key: envelope }).optional(),
   /**
    * Hosts that were routed before the cluster supported HTTPS. They are not redirected by default.
@@ -67,9 +69,23 @@ const shared = z.object({
   plainHosts: z.array(text).optional(),
 });
 
+/** The result of asking the issuer to change the account's key. */
+const accountKeyResult = z.object({
+  /** Identifies `nextAccount`. Unlike its `key`, this survives a rotation of the cluster key. */
+  box: text,
+  /** After `delayed` the leader tries again. After `refused` the old key stays. */
+  outcome: z.enum(["replaced", "delayed", "refused"]),
+  problem: text.optional(),
+});
+
 /** The certificate commands as stored in the Raft log. */
 export const httpsCommandSchemas = [
-  z.object({ kind: z.literal("put_https"), shared, replacesAuthority: z.literal(true).optional() }),
+  z.object({
+    kind: z.literal("put_https"),
+    shared,
+    replacesAuthority: z.literal(true).optional(),
+    accountKeyResult: accountKeyResult.optional(),
+  }),
   z.object({
     kind: z.literal("put_hosts"),
     /**
@@ -81,6 +97,7 @@ export const httpsCommandSchemas = [
 ] as const;
 
 export type HttpsCommand = z.infer<(typeof httpsCommandSchemas)[number]>;
+export type AccountKeyResult = Readonly<z.infer<typeof accountKeyResult>>;
 export type HostCertificate = Readonly<z.infer<typeof certificate>>;
 export type HostProblem = Readonly<z.infer<typeof problem>>;
 export type HostRecord = Readonly<z.infer<typeof hostRecord>>;
@@ -90,6 +107,8 @@ export type StoredHost = { readonly version: number; readonly record: HostRecord
 
 export type HttpsState = Readonly<z.infer<typeof shared>> & {
   readonly hosts: ReadonlyMap<string, StoredHost>;
+  /** Why the last attempt to replace the account key failed. */
+  readonly accountProblem?: string;
 };
 
 export function getStoredHost(state: { readonly https?: HttpsState }, host: string): StoredHost {

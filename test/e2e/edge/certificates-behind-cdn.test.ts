@@ -121,4 +121,25 @@ t.test("certificates behind a proxy that redirects to HTTPS", options, async (t)
     await renew(host);
     t.not(await untilIssued(host, first), first);
   });
+
+  await t.test("a change of the account key survives a crash before its response", async (t) => {
+    const before = await untilIssued("shop.test");
+    await outside.call("fail", "/rollover-account-key");
+    const interrupted = node.skein("certificate", "rotate-account-key");
+    await until("the issuer has changed the key", async () => (await outside.call("seen")).held);
+    await node.stop("SIGKILL");
+    t.not((await interrupted).status, 0);
+    await outside.call("fail", "none");
+    await node.start(undefined);
+    await until("a renewal is accepted", () => renew("shop.test").catch(() => undefined));
+    await untilIssued("shop.test", before);
+    t.match(await node.skein("certificate", "rotate-account-key"), {
+      status: 0,
+      stdout: /^Replaced the ACME account key/,
+    });
+    const second = await untilIssued("shop.test");
+    await renew("shop.test");
+    await untilIssued("shop.test", second);
+    t.match(await outside.call("seen"), { accounts: 1 });
+  });
 });

@@ -315,6 +315,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   listCertificates: list,
   renewCertificate: { role: "deploy", scoped: ({ host }) => ({ body: { host } }) },
   rotateLocalAuthority: "admin",
+  rotateAccountKey: "admin",
   localAuthority: { role: "deploy", unscoped: { body: {} } },
   backupHttps: "admin",
   restoreHttps: "admin",

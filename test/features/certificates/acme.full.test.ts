@@ -2,20 +2,23 @@
 
 import { spawn } from "node:child_process";
 import { randomBytes, X509Certificate } from "node:crypto";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { existsSync, writeFileSync } from "node:fs";
+import type { ClientRequest } from "node:http";
 import { join } from "node:path";
 import { setDefaultCACertificates } from "node:tls";
 import { inspect } from "node:util";
 import acme, { type Order } from "acme-client";
 import t from "tap";
 import { createAcmeConnector } from "../../../src/features/certificates/io/acme.ts";
+import { changeAccountKey } from "../../../src/features/certificates/io/acme-account.ts";
 import {
   fetchDirectory,
   fetchRenewalInfo,
 } from "../../../src/features/certificates/io/acme-directory.ts";
 import { certificateCrypto as crypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
 import { formatCertificateId } from "../../../src/features/certificates/io/x509.ts";
-import type { Issuer } from "../../../src/features/certificates/types.ts";
+import type { AccountKeys, Issuer } from "../../../src/features/certificates/types.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { until } from "../../until.ts";
 
@@ -103,6 +106,39 @@ t.test(
         await t.resolves((await connect({})).order());
       },
     );
+
+    await t.test("a key change keeps the account, and can be repeated", async (t) => {
+      const keys = {
+        directory: source,
+        accountKeyPem: crypto.newKey(),
+        nextKeyPem: crypto.newKey(),
+      };
+      const open = (account: Omit<AccountKeys, "directory">, settings = {}) =>
+        createAcmeConnector(settings)(
+          { ...account, directory: source, host: "a.test" },
+          { signal },
+        );
+      const binding = { issuerEabKid: "shop", issuerEabKeyFile: join(folder, "key") };
+      const url = await (await open(keys, binding)).order();
+      await changeAccountKey(keys, { signal });
+      t.equal(await (await open(keys)).findOrder(), url, "before the result is committed");
+      await t.resolves(changeAccountKey(keys, { signal }), "by the next leader");
+      t.equal(await (await open({ accountKeyPem: keys.nextKeyPem })).findOrder(), url);
+      await t.rejects(open({ accountKeyPem: keys.accountKeyPem }), /external account binding/);
+    });
+
+    await t.test("requests use the nonces of earlier responses", async (t) => {
+      const issuer = await connect({});
+      const url = await issuer.order();
+      const methods: string[] = [];
+      const channel = "http.client.request.start";
+      const record = (message: unknown) =>
+        methods.push((message as { request: ClientRequest }).request.method);
+      subscribe(channel, record);
+      t.teardown(() => void unsubscribe(channel, record));
+      await issuer.status(url);
+      t.strictSame(new Set(methods), new Set(["POST"]));
+    });
 
     await t.test("an unknown profile is refused before an order", async (t) => {
       await t.rejects(connect({ issuerProfile: "long" }), {

@@ -31,6 +31,7 @@ type Order = { type?: ChallengeType; keyPem?: string };
 export class OneLeader {
   readonly #time = new VirtualTime();
   readonly state: Cell<ClusterState>;
+  readonly deps: IssuingDeps;
   readonly orders: Order[] = [];
   plan: ValidationPlan = { types: ["http-01", "tls-alpn-01"], deadAddresses: [] };
   /** The status of an order once its challenge has been started. */
@@ -38,7 +39,7 @@ export class OneLeader {
 
   constructor(overrides: Partial<IssuingDeps> = {}, rules = maxClusterVersion) {
     this.state = new Cell<ClusterState>({ ...routing([rule(host)]), rules });
-    startIssuing({
+    this.deps = {
       state: this.state,
       isLeader: new Cell(true),
       issuer: new Cell(issuer),
@@ -48,6 +49,7 @@ export class OneLeader {
       valueSets: { open: async () => new Map() },
       crypto: fakeCrypto(),
       connect: async () => this.#createIssuer(),
+      changeAccountKey: async () => undefined,
       fetchRenewalInfo: async () => undefined,
       random: seededRandom(1),
       planValidation: async () => this.plan,
@@ -55,7 +57,8 @@ export class OneLeader {
       clock: clockOf(this.#time),
       logger: silentLogger,
       ...overrides,
-    });
+    };
+    startIssuing(this.deps);
   }
 
   get stored() {

@@ -40,6 +40,12 @@ const bugs: Readonly<Record<string, SourceEdit & { readonly symptom?: RegExp }>>
     find: "isOrderOver ? withoutOrder",
     replace: "true ? withoutOrder",
   },
+  "a second request replaces the account key that the issuer is being given": {
+    file: "model/state/fsm/apply-https.ts",
+    find: "...(nextAccount && { nextAccount }),",
+    replace: "",
+    symptom: /account key is lost/,
+  },
   "a renewal window is applied to the next certificate": {
     file: "features/certificates/renewal-info-loop.ts",
     find: "certificate?.chainPem !== chainPem",

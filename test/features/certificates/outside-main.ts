@@ -38,7 +38,14 @@ const authority = await certificateCrypto.newAuthority("outside");
 const own = await certificateCrypto.sign(authority, address, Date.now());
 const ca = authority.rootPem;
 const names = new Map<string, readonly string[]>();
-const seen = { orders: 0, finalized: 0, turnedAway: 0, held: 0, tokens: [] as string[] };
+const seen = {
+  accounts: 0,
+  orders: 0,
+  finalized: 0,
+  turnedAway: 0,
+  held: 0,
+  tokens: [] as string[],
+};
 /** For a path, matching requests reach the issuer but their responses are lost. */
 let fault: "none" | "away" | "limit" | `/${string}` = "none";
 
@@ -98,6 +105,7 @@ async function front(request: http.IncomingMessage, response: http.ServerRespons
   const to = { host: address, port: 14001, ca, path, method, headers };
   const upstream = await send(https.request(to), body);
   if (upstream.status < 300) {
+    if (path === "/sign-me-up" && upstream.status === 201) seen.accounts += 1;
     if (isOrder) seen.orders += 1;
     if (path.startsWith("/finalize-order/")) seen.finalized += 1;
     if (path.startsWith("/chalZ/")) seen.tokens.push(JSON.parse(upstream.body).token);

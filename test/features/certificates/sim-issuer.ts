@@ -35,6 +35,8 @@ const failure = (code: CertificateError["code"], waitMs?: number) =>
 export class SimIssuer {
   readonly #orders: Order[] = [];
   readonly #environment: Environment;
+  /** Undefined until the key is first changed. */
+  accountKeyPem: string | undefined;
 
   constructor(environment: Environment) {
     this.#environment = environment;
@@ -66,6 +68,15 @@ export class SimIssuer {
         advance(url, "pending", { status: faultOccurs(0.2) ? "invalid" : "ready" }),
       finalize: (url, keyPem) => advance(url, "ready", { status: "valid", keyPem }),
     };
+  }
+
+  async changeAccountKey(oldKeyPem: string, nextKeyPem: string): Promise<void> {
+    const { faultOccurs, delay } = this.#environment;
+    await delay(issuerTimeoutMs);
+    if (faultOccurs(0.2)) throw failure("away");
+    if ((this.accountKeyPem ?? oldKeyPem) === oldKeyPem) this.accountKeyPem = nextKeyPem;
+    await delay(2_000);
+    if (faultOccurs(0.3)) throw failure("away");
   }
 
   revokeAll(): void {

@@ -23,8 +23,9 @@ const hosts = ["a.test", "b.test", "c.test", "d.test"];
 /**
  * Simulates three nodes with the real issuing loop. Leaders change, stale leaders keep acting, and
  * state arrives late; proposals and ACME calls are slow or lose their responses. Then all
- * certificates are revoked, and the faults repeat.
- * @throws if a host name is ordered twice, or has no valid certificate once the faults end.
+ * certificates are revoked, and the faults repeat. All along, an admin replaces the account key.
+ * @throws if a host name is ordered twice, or has no valid certificate once the faults end, or if
+ * the cluster lacks the key by which the issuer knows its account.
  */
 export async function runOrders(seed: number): Promise<void> {
   const time = new VirtualTime();
@@ -45,6 +46,19 @@ export async function runOrders(seed: number): Promise<void> {
     rules: maxClusterVersion,
   };
   const nodes = [0, 1, 2].map(() => ({ state: new Cell(committed), isLeader: new Cell(false) }));
+  function checkAccountKey(): void {
+    const { account, nextAccount } = committed.https ?? {};
+    if (acme.accountKeyPem === undefined) return;
+    if (![account?.box, nextAccount?.box].includes(acme.accountKeyPem))
+      time.reportViolation("the account key is lost");
+  }
+  function requestNewAccountKey(): void {
+    if (committed.https?.account === undefined) return;
+    const shared = { nextAccount: { key: "", box: `account ${committed.index}` } };
+    const next = { ...committed, index: committed.index + 1 };
+    committed = putHttps(next, { kind: "put_https", shared }).state;
+    checkAccountKey();
+  }
   const submitter =
     (state: Cell<ClusterState>): IssuingDeps["submit"] =>
     async (command) => {
@@ -53,6 +67,7 @@ export async function runOrders(seed: number): Promise<void> {
       const applied =
         command.kind === "put_hosts" ? putHosts(next, command) : putHttps(next, command);
       committed = applied.state;
+      checkAccountKey();
       for (const node of nodes) void delay(10_000).then(() => node.state.set(committed));
       await delay(120_000);
       if (faultOccurs(0.05)) throw new Error("the commit response was lost");
@@ -70,6 +85,7 @@ export async function runOrders(seed: number): Promise<void> {
       valueSets: { open: async () => new Map() },
       crypto,
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
+      changeAccountKey: (keys) => acme.changeAccountKey(keys.accountKeyPem, keys.nextKeyPem),
       fetchRenewalInfo: ({ chainPem }) => acme.renewalInfo(chainPem),
       random,
       planValidation: () => delay(3_000).then(() => ({ types: ["http-01"], deadAddresses: [] })),
@@ -79,6 +95,7 @@ export async function runOrders(seed: number): Promise<void> {
     });
   }
   const isDone = () =>
+    committed.https?.nextAccount === undefined &&
     hosts.every((host) => {
       const { certificate } = getStoredHost(committed, host).record;
       return certificate?.renewAtMs !== undefined && !acme.isRevoked(certificate.chainPem);
@@ -87,6 +104,7 @@ export async function runOrders(seed: number): Promise<void> {
     hasFaults = true;
     for (let term = 0; term < 12; term++) {
       const leader = nodes[randomBelow(random, nodes.length)];
+      if (term % 4 === 1) requestNewAccountKey();
       leader?.state.set(committed);
       leader?.isLeader.set(true);
       await time.advanceTo(

@@ -46,4 +46,15 @@ export const routes = {
     body: z.strictObject({}),
     response: authoritySchema,
   },
+  rotateAccountKey: {
+    method: "POST",
+    path: "/v1/certificates/account/rotate",
+    summary: "Replace the ACME account key, or wait for the replacement that is in progress",
+    body: z.strictObject({}),
+    response: z.object({
+      /** While `pending`, the leader keeps trying. After `refused`, the old key stays. */
+      state: z.enum(["replaced", "pending", "refused"]),
+      problem: text.optional(),
+    }),
+  },
 } as const satisfies RouteContracts;

@@ -1,6 +1,7 @@
 // Implements `skein certificate` and `skein ca`, for the TLS certificates of ingress hosts.
 
 import { formatTable, formatTimeLeft } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -35,6 +36,33 @@ export async function renewCertificate(session: Session, host: string): Promise<
   const { client, signal } = session;
   const result = await client.call("renewCertificate", { body: { host }, signal });
   show(session, result, () => `${host} is being renewed. See: skein certificate ls\n`);
+}
+
+/** `skein certificate rotate-account-key` */
+export async function rotateAccountKey(session: Session): Promise<void> {
+  const { client, signal } = session;
+  const result = await client
+    .call("rotateAccountKey", { body: {}, signal })
+    .catch(rethrowAsOldDaemon);
+  const { state, problem = "The leader waits for running orders, or for the issuer." } = result;
+  if (state === "refused") {
+    throw new CliError(
+      "failed",
+      `The ACME account keeps its old key. ${problem} If that key has leaked, ask the issuer to deactivate the account, and run this command again.`,
+    );
+  }
+  if (state === "pending") {
+    throw new CliError(
+      "timed_out",
+      `The ACME account key is not replaced yet. ${problem} The leader keeps trying. Run this command again to see the result.`,
+    );
+  }
+  show(
+    session,
+    result,
+    () =>
+      "Replaced the ACME account key. Earlier backups hold the old one, so take a new backup.\n",
+  );
 }
 
 /** `skein ca` */

@@ -1,29 +1,33 @@
-// Finds or registers the ACME account, with external account binding (RFC 8555, section 7.3.4).
+// Finds or registers the ACME account, and changes its key (RFC 8555, section 7.3).
 
 import acme from "acme-client";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { readFileBounded } from "../../../lib/io/bounded-file.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Settings } from "../../../node/settings.ts";
-import { bindingHint, ignoreRefused } from "./acme-requests.ts";
+import type { AccountKeys, IssuingDeps } from "../types.ts";
+import { fetchDirectory } from "./acme-directory.ts";
+import { bindingHint, callIssuer, ignoreRefused } from "./acme-requests.ts";
 
 export type AccountSettings = Pick<Settings, "issuerEmail" | "issuerEabKid" | "issuerEabKeyFile">;
 
 /** Must run within `callIssuer`. */
 export async function openAccount(
-  options: { readonly directoryUrl: string; readonly accountKey: string },
+  { directory, accountKeyPem, nextKeyPem }: AccountKeys,
   { issuerEmail, issuerEabKid: kid, issuerEabKeyFile: keyFile }: AccountSettings,
   { requiresBinding }: { readonly requiresBinding: boolean },
 ) {
   const contact = issuerEmail === undefined ? {} : { contact: [`mailto:${issuerEmail}`] };
-  const unbound = new acme.Client(options);
-  const known = await unbound
-    .createAccount({ ...contact, onlyReturnExisting: true })
-    .catch(ignoreRefused);
-  if (known !== undefined) return { client: unbound, account: known };
+  // The issuer may have changed the key already, although that is not committed yet.
+  for (const keyPem of nextKeyPem === undefined ? [accountKeyPem] : [nextKeyPem, accountKeyPem]) {
+    const known = await findAccount(directory, keyPem, contact);
+    if (known !== undefined) return known;
+  }
 
+  const options = { directoryUrl: directory, accountKey: accountKeyPem };
   const request = { ...contact, termsOfServiceAgreed: true };
   if (kid === undefined || keyFile === undefined) {
+    const unbound = new acme.Client(options);
     if (!requiresBinding) return { client: unbound, account: await unbound.createAccount(request) };
     throw new CertificateError("setup", {
       cause:
@@ -42,6 +46,34 @@ export async function openAccount(
     });
   });
   return { client, account };
+}
+
+/** Can be repeated after any failure, because it first asks the issuer which key it knows. */
+export const changeAccountKey: IssuingDeps["changeAccountKey"] = async (
+  { directory, accountKeyPem, nextKeyPem },
+  { signal },
+) => {
+  const find = (keyPem: string) => callIssuer(signal, () => findAccount(directory, keyPem));
+  const current = await find(accountKeyPem);
+  // Either the change is done, or there is no account, and the next order registers the new key.
+  if (current === undefined) return;
+  const { keyChange } = await fetchDirectory(directory, signal);
+  if (!keyChange)
+    throw new CertificateError("refused", { cause: "The issuer offers no key change", remedy: "" });
+  try {
+    await callIssuer(signal, () => current.client.updateAccountKey(nextKeyPem));
+  } catch (error) {
+    // The request of a former leader may have arrived in between.
+    if (codeOf(error) !== "refused" || (await find(nextKeyPem)) === undefined) throw error;
+  }
+};
+
+async function findAccount(directoryUrl: string, accountKey: string, fields: object = {}) {
+  const client = new acme.Client({ directoryUrl, accountKey });
+  const account = await client
+    .createAccount({ ...fields, onlyReturnExisting: true })
+    .catch(ignoreRefused);
+  return account && { client, account };
 }
 
 /** The key is a secret: it is read only to register, and no message quotes the file's content. */

@@ -9,6 +9,7 @@ import { formatCertificateId } from "./x509.ts";
 
 const directorySchema = z.object({
   renewalInfo: z.string().nullish(),
+  keyChange: z.string().nullish(),
   meta: z
     .object({
       externalAccountRequired: z.boolean().nullish(),

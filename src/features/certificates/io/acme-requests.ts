@@ -10,6 +10,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import { issuerTimeoutMs } from "../types.ts";
+import { NoncePool } from "./nonce-pool.ts";
 
 const problemSchema = z
   .object({ type: z.string().default(""), detail: z.string().optional() })
@@ -31,6 +32,7 @@ const remedies: ReadonlyMap<string | undefined, string> = new Map([
 ]);
 
 const signals = new AsyncLocalStorage<AbortSignal>();
+const nonces = new NoncePool();
 
 // The library retries failed requests, including orders, with waits that cannot be aborted, and
 // keeps only the text of an error. Its HTTP client is the supported way to override that.
@@ -45,11 +47,27 @@ interceptors.request.use((request) => {
     request.httpsAgent = createProxyAgent(new URL(request.url ?? ""));
     if (request.httpsAgent === undefined) request.proxy = false;
   }
+  // The library sends HEAD only to get a nonce.
+  const nonce = request.method === "head" ? nonces.take(request.url ?? "") : undefined;
+  if (nonce !== undefined) {
+    const headers = { "replay-nonce": nonce };
+    request.adapter = async (config) => ({
+      status: 200,
+      statusText: "",
+      headers,
+      data: "",
+      config,
+    });
+  }
   return Object.assign(request, { signal: signals.getStore() });
 });
 interceptors.response.use((response) => {
-  const { status, data, headers } = response;
-  if (status < 400 || problemSchema.parse(data).type.endsWith(":badNonce")) return response;
+  const { status, data, headers, config } = response;
+  // The library repeats this request with the response's nonce.
+  if (status >= 400 && problemSchema.parse(data).type.endsWith(":badNonce")) return response;
+  const nonce: unknown = headers["replay-nonce"];
+  if (config.method === "post" && typeof nonce === "string") nonces.add(config.url ?? "", nonce);
+  if (status < 400) return response;
   throw toCertificateError(status, data, parseRetryAfter(headers, Date.now()));
 });
 
@@ -71,11 +89,11 @@ export function ignoreRefused(error: unknown): undefined {
   if (codeOf(error) !== "refused") throw error;
 }
 
-/** Builds the error for an order that has failed permanently. */
-export function orderRejectedError(problem: unknown): CertificateError {
+/** Builds the error for an order, or another request, that has failed permanently. */
+export function orderRejectedError(problem: unknown, subject = "order"): CertificateError {
   const { type, detail = "the order is no longer valid" } = problemSchema.parse(problem);
   return new CertificateError("refused", {
-    cause: `The issuer rejected the order: ${detail}`,
+    cause: `The issuer rejected the ${subject}: ${detail}`,
     remedy:
       remedies.get(type.split(":").at(-1)) ??
       "If this persists, set `tls: local` or `certificate` in its ingress rule.",
@@ -96,7 +114,9 @@ function toCertificateError(
   }
   // An error without a type does not come from the issuer, so the order is still valid.
   const isTransient = status >= 500 || (type === "" && status !== 404);
-  return isTransient ? unreachableError(detail, waitMs) : orderRejectedError({ type, detail });
+  return isTransient
+    ? unreachableError(detail, waitMs)
+    : orderRejectedError({ type, detail }, "request");
 }
 
 function unreachableError(reason: string, waitMs?: number): CertificateError {

@@ -7,6 +7,7 @@ import { codeOf } from "../../../lib/index.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Settings } from "../../../node/settings.ts";
 import {
+  type AccountKeys,
   acmeChallengeTypes,
   type Issuer,
   type IssuingDeps,
@@ -18,8 +19,11 @@ import { fetchDirectory } from "./acme-directory.ts";
 import { callIssuer, ignoreRefused, orderRejectedError } from "./acme-requests.ts";
 import { createCsr, formatCertificateId } from "./x509.ts";
 
+type OpenedAccount = Awaited<ReturnType<typeof openAccount>>;
 type AcmeChallenge = Authorization["challenges"][number];
 
+/** Orders in quick succession share one lookup of the account, since issuers limit those too. */
+const accountReuseMs = 10_000;
 /** Only this many of the account's newest orders are searched. */
 const maxOrdersSearched = 50;
 const orderListSchema = z.object({ orders: z.array(z.string()).nullish() });
@@ -30,17 +34,27 @@ export function createAcmeConnector(
 ): IssuingDeps["connect"] {
   // Serialized, because two concurrent first calls could create two accounts.
   let queue: Promise<unknown> = Promise.resolve();
-  return async ({ directory, accountKeyPem, host }, { signal }) => {
+  let recent: { id: string; untilMs: number; opened: OpenedAccount } | undefined;
+
+  async function open(keys: AccountKeys, requiresBinding: boolean): Promise<OpenedAccount> {
+    // During a key change, the valid key may differ from one call to the next.
+    if (keys.nextKeyPem !== undefined)
+      return await openAccount(keys, settings, { requiresBinding });
+    const id = `${keys.directory} ${keys.accountKeyPem}`;
+    if (recent?.id === id && performance.now() < recent.untilMs) return recent.opened;
+    const opened = await openAccount(keys, settings, { requiresBinding });
+    recent = { id, untilMs: performance.now() + accountReuseMs, opened };
+    return opened;
+  }
+
+  return async ({ host, ...keys }, { signal }) => {
     const { issuerProfile: profile } = settings;
-    const { renewalInfo, meta } = await fetchDirectory(directory, signal);
+    const { renewalInfo, meta } = await fetchDirectory(keys.directory, signal);
     if (profile !== undefined) checkProfile(profile, Object.keys(meta?.profiles ?? {}));
-    const requiresBinding = meta?.externalAccountRequired === true;
     const before = queue;
     const opened = callIssuer(signal, async () => {
       await before;
-      return await openAccount({ directoryUrl: directory, accountKey: accountKeyPem }, settings, {
-        requiresBinding,
-      });
+      return await open(keys, meta?.externalAccountRequired === true);
     });
     queue = opened.catch(() => undefined);
     const { client, account } = await opened;

@@ -1,4 +1,4 @@
-// API handlers that list and renew certificates, and return or replace the local CA.
+// API handlers that list and renew certificates, and replace the local CA or the ACME account key.
 
 import { X509Certificate } from "node:crypto";
 import { ApiError } from "../../../api/contract/index.ts";
@@ -23,6 +23,7 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingDeps, replaceAuthority } from "../index.ts";
+import { rotateAccountKey } from "../rotate-account-key.ts";
 
 type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingDeps };
 
@@ -69,6 +70,14 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     handle: async (request, { issuing, submit }) => {
       const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
       return authorityView(await replaceAuthority(deps, request));
+    },
+  },
+  rotateAccountKey: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { issuing, submit }) => {
+      const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
+      return await rotateAccountKey(deps, request);
     },
   },
 };

@@ -63,6 +63,8 @@ export function startCertificates(
     valueSets,
     crypto: certificateCrypto,
     connect: lazyConnector(settings),
+    changeAccountKey: async (keys, options) =>
+      (await import("./acme-account.ts")).changeAccountKey(keys, options),
     fetchRenewalInfo: async (certificate, options) =>
       (await import("./acme-directory.ts")).fetchRenewalInfo(certificate, options),
     profile: settings.issuerProfile,

@@ -29,6 +29,7 @@ export function digestState(state: ClusterState): string {
     if (kind !== "Lease" && kind !== "Event") add(uid, beforeRenewals?.version ?? version);
   for (const [key, { current, versions }] of state.values ?? [])
     add(key, current, versions.at(-1)?.atMs);
+  if (state.https?.account) add(state.https.account.box);
   for (const [host, { record }] of state.https?.hosts ?? []) add(host, record.certificate?.sinceMs);
   for (const [name, { locations }] of state.storage ?? [])
     for (const { slot, nodeId, hasData, backup } of locations)

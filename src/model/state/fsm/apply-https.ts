@@ -2,22 +2,38 @@
 
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { getStoredHost, type HttpsState } from "../https.ts";
+import { type AccountKeyResult, getStoredHost, type HttpsState } from "../https.ts";
 
 export function putHttps(
   state: ClusterState,
-  { shared, replacesAuthority }: CommandOf<"put_https">,
+  { shared, replacesAuthority, accountKeyResult }: CommandOf<"put_https">,
 ): ApplyResult {
-  const before: HttpsState = state.https ?? { hosts: new Map() };
-  const { authority, account, plainHosts = [] } = before;
+  let before: HttpsState = state.https ?? { hosts: new Map() };
+  if (accountKeyResult !== undefined) before = withAccountKeyResult(before, accountKeyResult);
+  if (shared.nextAccount !== undefined && before.nextAccount === undefined) {
+    const { accountProblem: _ofEarlierChange, ...rest } = before;
+    before = rest;
+  }
+  const { authority, account, nextAccount, plainHosts = [] } = before;
   const https = {
     ...before,
     ...shared,
     ...(authority && !replacesAuthority && { authority }),
     ...(account && { account }),
+    ...(nextAccount && { nextAccount }),
     ...(shared.plainHosts && { plainHosts: [...new Set([...plainHosts, ...shared.plainHosts])] }),
   };
   return accepted({ ...state, https });
+}
+
+/** Ignores the late result of an earlier change, as from a former leader. */
+function withAccountKeyResult(https: HttpsState, result: AccountKeyResult): HttpsState {
+  const { nextAccount, accountProblem: _earlier, ...rest } = https;
+  const { box, outcome, problem: accountProblem = "" } = result;
+  if (nextAccount?.box !== box) return https;
+  if (outcome === "replaced") return { ...rest, account: nextAccount };
+  if (outcome === "refused") return { ...rest, accountProblem };
+  return { ...https, accountProblem };
 }
 
 /**

@@ -35,6 +35,7 @@ const featureNames: PartNames = {
   "Deleting one task or job run": ["kind=stop_task", "kind=delete_run"],
   "A Kubernetes object": ["kind=put_object", "kind=delete_object"],
   "Recorded protection": ["records.protection"],
+  "Replacing the ACME account key": ["shared.nextAccount"],
   "Replacing the local CA": ["replacesAuthority"],
   "Ending the protection of an unused volume": ["kind=unprotect_storage"],
   "Assigning a backup repository": ["kind=repository"],

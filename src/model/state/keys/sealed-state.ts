@@ -112,6 +112,7 @@ function inHttps(https: HttpsState, replace: Replace): HttpsState {
 
 function inSharedHttps(shared: Omit<HttpsState, "hosts">, replace: Replace) {
   let next = update(shared, "account", (account) => inEnvelope(accountKey, account, replace));
+  next = update(next, "nextAccount", (account) => inEnvelope(accountKey, account, replace));
   next = update(next, "authority", (authority) => inPrivateKey(authorityKey, authority, replace));
   return update(next, "tickets", (tickets) => inPrivateKey(ticketKey, tickets, replace));
 }

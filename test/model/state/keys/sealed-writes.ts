@@ -48,6 +48,7 @@ export function sealedWrites(
       kind: "put_https",
       shared: {
         account: seal(accountKey),
+        nextAccount: seal(accountKey),
         authority: { rootPem: "", key: seal(authorityKey) },
         tickets: { sinceMs: 1, key: seal(ticketKey) },
       },
