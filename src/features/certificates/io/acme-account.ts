@@ -20,7 +20,7 @@ export async function openAccount(
   const contact = issuerEmail === undefined ? {} : { contact: [`mailto:${issuerEmail}`] };
   // The issuer may have changed the key already, although that is not committed yet.
   for (const keyPem of nextKeyPem === undefined ? [accountKeyPem] : [nextKeyPem, accountKeyPem]) {
-    const known = await findAccount(directory, keyPem, contact);
+    const known = await findAccount(directory, keyPem, contact).catch(ignoreRefused);
     if (known !== undefined) return known;
   }
 
@@ -53,7 +53,8 @@ export const changeAccountKey: IssuingDeps["changeAccountKey"] = async (
   { directory, accountKeyPem, nextKeyPem },
   { signal },
 ) => {
-  const find = (keyPem: string) => callIssuer(signal, () => findAccount(directory, keyPem));
+  const find = (keyPem: string) =>
+    callIssuer(signal, () => findAccount(directory, keyPem)).catch(ignoreMissingAccount);
   const current = await find(accountKeyPem);
   // Either the change is done, or there is no account, and the next order registers the new key.
   if (current === undefined) return;
@@ -70,10 +71,18 @@ export const changeAccountKey: IssuingDeps["changeAccountKey"] = async (
 
 async function findAccount(directoryUrl: string, accountKey: string, fields: object = {}) {
   const client = new acme.Client({ directoryUrl, accountKey });
-  const account = await client
-    .createAccount({ ...fields, onlyReturnExisting: true })
-    .catch(ignoreRefused);
-  return account && { client, account };
+  const account = await client.createAccount({ ...fields, onlyReturnExisting: true });
+  return { client, account };
+}
+
+/**
+ * Only the issuer's word that a key has no account, or a deactivated one, counts. Any other refusal
+ * says nothing about which key is valid, so both must be kept.
+ */
+function ignoreMissingAccount(error: unknown): undefined {
+  if (!(error instanceof CertificateError) || error.code !== "refused") throw error;
+  if (error.reason === "accountDoesNotExist" || error.reason === "unauthorized") return undefined;
+  throw new CertificateError("away", { cause: error.message, remedy: error.remedy });
 }
 
 /** The key is a secret: it is read only to register, and no message quotes the file's content. */

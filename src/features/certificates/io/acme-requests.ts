@@ -92,10 +92,12 @@ export function ignoreRefused(error: unknown): undefined {
 /** Builds the error for an order, or another request, that has failed permanently. */
 export function orderRejectedError(problem: unknown, subject = "order"): CertificateError {
   const { type, detail = "the order is no longer valid" } = problemSchema.parse(problem);
+  const reason = type.split(":").at(-1);
   return new CertificateError("refused", {
+    reason,
     cause: `The issuer rejected the ${subject}: ${detail}`,
     remedy:
-      remedies.get(type.split(":").at(-1)) ??
+      remedies.get(reason) ??
       "If this persists, set `tls: local` or `certificate` in its ingress rule.",
   });
 }

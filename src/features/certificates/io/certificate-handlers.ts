@@ -23,7 +23,6 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingDeps, replaceAuthority } from "../index.ts";
-import { rotateAccountKey } from "../rotate-account-key.ts";
 
 type Deps = Pick<NodeContext, "state" | "clock" | "submit"> & { readonly issuing: IssuingDeps };
 
@@ -77,6 +76,7 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
     audit: "raft-log",
     handle: async (request, { issuing, submit }) => {
       const deps = { ...issuing, submit: createHttpsSubmitter(request, submit) };
+      const { rotateAccountKey } = await import("../rotate-account-key.ts");
       return await rotateAccountKey(deps, request);
     },
   },

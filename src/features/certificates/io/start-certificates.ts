@@ -22,9 +22,7 @@ import {
 import { certificateBackupHandlers } from "./backup-handlers.ts";
 import { certificateCrypto } from "./certificate-crypto.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
-import { probeChallenge, resolveHostAddresses } from "./challenge-probe.ts";
 import { ChallengePublisher } from "./challenge-publisher.ts";
-import { presentDnsChallenge } from "./dns-hook.ts";
 import { ProxyKeySync } from "./proxy-key-sync.ts";
 
 /**
@@ -124,6 +122,7 @@ function createChallengeSolver(
       : { address, httpPort: 80, httpsPort: 443 };
 
   async function probeHost(host: string, options: Abortable) {
+    const { probeChallenge, resolveHostAddresses } = await import("./challenge-probe.ts");
     const name = host.replace("*", "skein-check");
     const lookUp = (each: string) => resolveHostAddresses(each, issuerResolver, options);
     const addresses = await lookUp(name);
@@ -154,8 +153,10 @@ function createChallengeSolver(
     },
     present: async (challenge, { signal }) => {
       if (challenge.type !== "dns-01") return await publisher.present(challenge, { signal });
-      if (dnsHook !== undefined)
+      if (dnsHook !== undefined) {
+        const { presentDnsChallenge } = await import("./dns-hook.ts");
         return await presentDnsChallenge(dnsHook, challenge, { signal, logger });
+      }
       throw new CertificateError("setup", {
         cause: "The order was started with a DNS hook, but the current leader has none",
         remedy: "Start all daemons with --dns-hook PROGRAM.",

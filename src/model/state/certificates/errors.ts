@@ -20,11 +20,13 @@ export class CertificateError extends CodedError<HostProblem["kind"]> {
       readonly cause: string;
       readonly remedy: string;
       readonly waitMs?: number | undefined;
+      /** The last segment of the ACME error type, such as `unauthorized`. */
+      readonly reason?: string | undefined;
       readonly deadAddresses?: readonly string[];
     },
   ) {
     const line = details.cause.slice(0, maxCauseLength).replaceAll(/\s+/g, " ").trim();
-    super(code, line.replace(/\.?$/, "."));
+    super(code, line.replace(/\.?$/, "."), { reason: details.reason });
     this.remedy = details.remedy;
     this.waitMs = details.waitMs;
     this.deadAddresses = details.deadAddresses ?? [];
