@@ -124,8 +124,9 @@ t.test("certificates behind a proxy that redirects to HTTPS", options, async (t)
 
   await t.test("a change of the account key survives a crash before its response", async (t) => {
     const before = await untilIssued("shop.test");
+    const rotate = () => node.skein(..."certificate rotate-account-key".split(" "));
     await outside.call("fail", "/rollover-account-key");
-    const interrupted = node.skein("certificate", "rotate-account-key");
+    const interrupted = rotate();
     await until("the issuer has changed the key", async () => (await outside.call("seen")).held);
     await node.stop("SIGKILL");
     t.not((await interrupted).status, 0);
@@ -133,7 +134,7 @@ t.test("certificates behind a proxy that redirects to HTTPS", options, async (t)
     await node.start(undefined);
     await until("a renewal is accepted", () => renew("shop.test").catch(() => undefined));
     await untilIssued("shop.test", before);
-    t.match(await node.skein("certificate", "rotate-account-key"), {
+    t.match(await rotate(), {
       status: 0,
       stdout: /^Replaced the ACME account key/,
     });

@@ -345,6 +345,11 @@ t.test("the systemd commands in docs and messages work as printed", { ...options
   t.match(await a.eventually("skein node inspect a | grep zone=a"), "disk=ssd");
   await a.must('sudo skein install --label ""', "ann");
   await a.eventually("skein node inspect a >/tmp/node && ! grep zone=a /tmp/node");
+  await a.must("sudo skein install --trusted-proxy cloudflare --proxy-protocol 8443", "ann");
+  await a.must("sudo skein install --dns-hook /bin/true --dns-hook-zone shop.test", "ann");
+  const variables = await a.must("cat /etc/skein/daemon.env");
+  t.match(variables, /SKEIN_TRUSTED_PROXY=.?cloudflare/);
+  t.match(variables, /SKEIN_DNS_HOOK_ZONE=.?shop\.test/);
   await a.must(`printf '[Service]\\nNice=3\\n' >/tmp/edited
     SYSTEMD_EDITOR='cp /tmp/edited' script -qec 'systemctl edit skein' /dev/null`);
   await a.must("sudo systemctl restart skein", "ann");
