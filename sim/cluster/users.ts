@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   clusterVersionOf,
   composeBehaviorMinVersion,
+  platformImagesMinVersion,
 } from "../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -91,7 +92,18 @@ export class Users {
     if (this.#random.next() < 0.3) this.decide();
     const host = this.#pick(this.#cluster.awake);
     const command = this.#drawCommand(action);
-    this.#submit(action, host, command && this.#withComposeBehavior(command));
+    this.#submit(action, host, command && this.#withPlatforms(this.#withComposeBehavior(command)));
+  }
+
+  /** Limits each image to the platform of the hosts, as the daemon does for a build. */
+  #withPlatforms(command: Command): Command {
+    if (command.kind !== "put_services") return command;
+    if (clusterVersionOf(this.#cluster.committed) < platformImagesMinVersion) return command;
+    const specs = command.specs.map(({ template, ...spec }) => ({
+      ...spec,
+      template: { ...template, platformImages: { "linux/amd64": template.image } },
+    }));
+    return { ...command, specs };
   }
 
   /** Every third deploy adds `x-behavior: compose`, once the cluster can store it. */

@@ -51,7 +51,8 @@ export async function startApi(context: NodeContext, started: Started): Promise<
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
 function startApiFeatures(context: NodeContext, started: Started) {
-  const { events, pending, pinImage, checkStorageSupport, metrics: collectors } = started;
+  const { events, pending, checkStorageSupport, metrics: collectors } = started;
+  const { pinImage, findPlatformImages } = started;
   const eventQueries = startEventQueries(context, events);
   const audit = startAudit(context, started.audit);
   const queue = startOfflineQueue(context, events, audit.note);
@@ -84,7 +85,14 @@ function startApiFeatures(context: NodeContext, started: Started) {
     metrics,
     startPolicies(context, started),
     startNodes(context, { facts, listAlerts: live.listAlerts }),
-    startServices(context, { ...queue, facts, pending, pinImage, checkStorageSupport }),
+    startServices(context, {
+      ...queue,
+      facts,
+      pending,
+      pinImage,
+      findPlatformImages,
+      checkStorageSupport,
+    }),
     startDiagnostics(context, {
       ...started,
       facts,
@@ -109,6 +117,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     facts,
     recordAudit: audit.note,
     pinImage,
+    findPlatformImages,
     followEvents: eventQueries.history.followEvents,
     listMetrics: handlers.listFigures.handle,
     readLogs: logs.readLogs,

@@ -154,6 +154,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     openStoredLogins: registries.openStoredLogins,
     checkImages: imageChecks.checkImages,
     pinImage: images.pin,
+    findPlatformImages: images.findPlatformImages,
     readImageUser: images.readUser,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,

@@ -1,12 +1,13 @@
 // Delays a stop-first update until the node has pulled the new image.
 
+import { findUnmetPlatform, findUnmetRule } from "../model/state/constraints.ts";
 import {
   clusterVersionOf,
-  findUnmetConstraint,
   imagesToPrefetch,
   maxImagePrefetches,
   type Task,
 } from "../model/state/index.ts";
+import { findDataOnUnfitNode } from "../model/state/volumes/unfit-data.ts";
 import {
   explainAwaitedImage,
   explainMissingImage,
@@ -69,7 +70,11 @@ function missingImages(view: SchedulerView, task: Task) {
   const isPod = spec.template.sandbox !== undefined;
   if (clusterVersionOf(report) < prefetchMinVersions[isPod ? "pod" : "service"]) return [];
   // The update moves the pod, and its image may exist only on or for the nodes that it selects.
-  if (isPod && findUnmetConstraint(spec, node) !== undefined) return [];
+  if (isPod && findUnmetRule(spec, node) !== undefined) return [];
+  // So does an image for another platform, unless data holds the task here. Then the pull fails,
+  // and the task keeps running.
+  const isUnfit = findUnmetPlatform(spec, node) !== undefined;
+  if (isUnfit && !findDataOnUnfitNode(view.state, spec, (id) => view.report(id))) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
   // A full list may be incomplete.
   if (known.size >= maxImagePrefetches) return [];

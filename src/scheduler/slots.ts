@@ -1,6 +1,7 @@
 // Groups a service's tasks by slot, and classifies each as staying or due for replacement.
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { findUnmetRule } from "../model/state/constraints.ts";
 import { findUnmetConstraint, type Service, type Task } from "../model/state/index.ts";
 import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import { dependencyRestartIndex, findUnmetDependency } from "./dependencies.ts";
@@ -141,9 +142,10 @@ function evictionCause(
   if (mustLeaveNode(view, task)) return "drain";
   // A pod's rules apply only when it is placed.
   if (spec.template.sandbox !== undefined) return undefined;
-  return node !== undefined && findUnmetConstraint(spec, node) !== undefined
-    ? "constraint"
-    : undefined;
+  // A new image for another platform moves replicas at the pace of its rollout. A global task has
+  // nowhere to move.
+  const findUnmet = spec.mode.kind === "global" ? findUnmetConstraint : findUnmetRule;
+  return node !== undefined && findUnmet(spec, node) !== undefined ? "constraint" : undefined;
 }
 
 /**

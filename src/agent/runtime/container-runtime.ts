@@ -185,6 +185,8 @@ export type PinImageOptions = PullOptions & {
   readonly isFresh?: boolean;
   /** Called if it remains unknown whether the registry has the image, as after a timeout. */
   readonly onLookupFailure?: (reason: string) => void;
+  /** Called if the registry was asked and has the image. No platforms means that the engine names none. */
+  readonly onServed?: (pinned: string, platforms: readonly string[]) => void;
 };
 
 /** The result of a registry login. `unknown` means that the registry could not be queried. */

@@ -1,6 +1,7 @@
 // Computes the spec for `skein promote`, which deploys a service to another namespace.
 
 import type { ServiceKey } from "../../lib/index.ts";
+import { withImageOf } from "../../model/spec/images/platform-images.ts";
 import {
   awaitedJobsOf,
   findHookContainer,
@@ -77,7 +78,7 @@ export function buildPromotedHooks(
     if (spec === undefined) return [];
     const container = findHookContainer(spec, promoted);
     if (spec.hook?.hasOwnImage || container === undefined) return spec;
-    return { ...spec, template: { ...spec.template, image: container.template.image } };
+    return { ...spec, template: withImageOf(spec.template, container.template) };
   });
 }
 
@@ -99,15 +100,12 @@ function keepTargetPorts(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
 
 /** A container of a pod that the source does not have keeps its image. */
 function copyImages(source: TaskTemplate, target: TaskTemplate): TaskTemplate {
-  const images = new Map(source.pod?.others.map(({ name, image }) => [name, image]));
+  const images = new Map(source.pod?.others.map((other) => [other.name, other]));
   const pod = target.pod && {
     ...target.pod,
-    others: target.pod.others.map((each) => ({
-      ...each,
-      image: images.get(each.name) ?? each.image,
-    })),
+    others: target.pod.others.map((each) => withImageOf(each, images.get(each.name) ?? each)),
   };
-  return { ...target, image: source.image, ...(pod && { pod }) };
+  return { ...withImageOf(target, source), ...(pod && { pod }) };
 }
 
 /** Replaces the source namespace's prefix in volume names with the target's. */

@@ -55,7 +55,7 @@ export const buildKeys: SectionSchema = {
   platforms: supported(
     texts,
     "[linux/arm64]",
-    "Only one is built: the service's `platform`, else one that its nodes have. Default: the platform of the nodes.",
+    "Those that the service's nodes have are built; several need the containerd image store. Default: one platform of those nodes.",
   ),
   pull: supported(boolean, "true", "Pulls base images even if they are present."),
   no_cache: supported(boolean, "true", "Disables the build cache."),

@@ -1,6 +1,7 @@
 import { pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { reservationOf } from "../../model/spec/index.ts";
+import { findUnmetPlatform, findUnmetRule } from "../../model/state/constraints.ts";
 import {
   type ClusterNode,
   describeData,
@@ -252,7 +253,7 @@ function describeUnmetConstraints(
   const { constraints } = spec.placement;
   const meets = (node: ClusterNode, some: typeof constraints) => {
     const candidateSpec = { ...spec, placement: { ...spec.placement, constraints: some } };
-    return !findUnmetConstraint(candidateSpec, {
+    return !findUnmetRule(candidateSpec, {
       node,
       report: context.observations.reports.get(node.id),
     });
@@ -263,6 +264,16 @@ function describeUnmetConstraints(
       cause: `no eligible node has the host port's address ${address}`,
       remedy: "use an address that a node has, and redeploy",
       isTransient: true,
+    };
+  }
+  const [platforms] = nearest.flatMap(({ node }) => {
+    const known = { node, report: context.observations.reports.get(node.id) };
+    return meets(node, constraints) ? (findUnmetPlatform(spec, known)?.value ?? []) : [];
+  });
+  if (platforms !== undefined) {
+    return {
+      cause: `its image is for ${platforms}, and no eligible node has that platform`,
+      remedy: "add such a node, or deploy an image for the platform of the other nodes",
     };
   }
   if (spec.template.sandbox !== undefined) {

@@ -16,6 +16,8 @@ export const imageRecordSchema = z.object({
   /** `found`: the image already existed, and Skein owns only the name. */
   origin: z.enum(["pulled", "received", "built", "found"]).catch("found"),
   size: z.number(),
+  /** If it was pushed together with other platforms: the pinned image of each. */
+  variants: z.record(z.string(), z.string()).optional(),
   /** Wall clock, ms; absent while a service may need it. */
   unusedSinceMs: z.number().optional(),
 });

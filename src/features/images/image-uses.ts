@@ -1,7 +1,8 @@
 import type { ServiceKey } from "../../lib/index.ts";
+import { type ContainerImage, listVariants } from "../../model/spec/images/platform-images.ts";
 import { containersOf, neverPulls } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { imagesOf } from "../../model/state/index.ts";
+import { imagesOf, templatesByService } from "../../model/state/index.ts";
 
 type Use = { readonly services: ServiceKey[]; readonly rollbacks: ServiceKey[] };
 
@@ -16,6 +17,22 @@ export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> 
     }
   }
   return uses;
+}
+
+const containersByImage = new WeakMap<object, ReadonlyMap<string, readonly ContainerImage[]>>();
+
+/** Returns the containers of all revisions that run an image on some platform. */
+export function findContainersWith(state: ClusterState, image: string): readonly ContainerImage[] {
+  // Every start of a task asks, but templates change rarely.
+  const index = containersByImage.getOrInsertComputed(templatesByService(state), () => {
+    const containers = new Map<string, ContainerImage[]>();
+    const templates = state.services.values().flatMap((service) => service.templates.values());
+    for (const { template } of templates.flatMap(containersOf))
+      for (const variant of listVariants(template))
+        containers.getOrInsert(variant, []).push(template);
+    return containers;
+  });
+  return index.get(image) ?? [];
 }
 
 /** Whether the image is in use, and only by containers whose pull policy forbids pulling. */

@@ -3,22 +3,28 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { pinValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
+import { type FindPlatformImages, withPlatformImages } from "../images/resolve-platforms.ts";
 import { type IsPortTaken, withAssignedPorts } from "./assign-ports.ts";
 
 export type ResolveDeps = FactsSource & {
   readonly pinImage: PinImage;
+  readonly findPlatformImages?: FindPlatformImages;
   readonly isPortTaken: IsPortTaken;
 };
 
-/** Fills in what submitted specs leave open: hidden values, ports, image digests and secret versions. */
+/** Fills in what submitted specs leave open: hidden values, ports, image digests and platforms, and secret versions. */
 export async function resolveSpecs(
-  { facts, pinImage: pin, isPortTaken }: ResolveDeps,
+  { facts, pinImage: pin, findPlatformImages, isPortTaken }: ResolveDeps,
   submitted: readonly ServiceSpec[],
   pinOptions: SharedPinOptions,
   removed: readonly ServiceSpec[] = [],
 ) {
   const restored = withSecretsRestored(submitted, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
-  const withImages = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
+  const pinned = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
+  const withImages = await withPlatformImages({ submitted: specs, pinned }, facts().state, {
+    findPlatformImages,
+    ...pinOptions,
+  });
   return withImages.map((spec) => pinValueVersions(facts().state, spec));
 }

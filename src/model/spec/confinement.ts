@@ -138,6 +138,7 @@ const inputRules = {
 
 const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof PodContainer>> = {
   image: "owned",
+  platformImages: "owned",
   hostname: "owned",
   engine: engineRules,
   mounts: mountRules,

@@ -1,5 +1,6 @@
 // Queries over all containers of a task: start order, reservations, stop times, mounts and images.
 
+import { listVariants } from "./images/platform-images.ts";
 import type {
   MountSpec,
   ResourceAmounts,
@@ -117,12 +118,14 @@ export function volumeSourcesOf(
   return [template, ...(template.pod?.others ?? [])].flatMap((each) => each.volumeSources ?? []);
 }
 
-/** The image that a container runs, and the images that it mounts. */
-export function containerImages({
-  image,
-  mounts,
-}: Pick<TaskTemplate, "image" | "mounts">): readonly string[] {
-  return [image, ...mounts.flatMap(({ kind, source }) => (kind === "image" && source) || [])];
+/** The images that a container may run, and those that it mounts. */
+export function containerImages(
+  container: Pick<TaskTemplate, "image" | "platformImages" | "mounts">,
+): readonly string[] {
+  const mounted = container.mounts.flatMap(
+    ({ kind, source }) => (kind === "image" && source) || [],
+  );
+  return [...listVariants(container), ...mounted];
 }
 
 /** A container's `volumes_from`, inside its pod and outside, by the names in the file. */
@@ -149,7 +152,7 @@ export function mapMounts(
   return { ...spec, template: { ...template, pod: { ...pod, others } } };
 }
 
-type ImageSettings = Pick<TaskTemplate, "image" | "pullPolicy">;
+type ImageSettings = Pick<TaskTemplate, "image" | "pullPolicy" | "platformImages">;
 
 export function mapImages(
   spec: ServiceSpec,

@@ -263,6 +263,12 @@ const containerFields = {
   image: z.string().min(1),
   /** Compose's `pull_policy`, by default `missing`. It determines what `image` is pinned to. */
   pullPolicy: optionalText,
+  /**
+   * The pinned image to run on each platform, `image` among them. Nodes of other platforms get no
+   * task. The daemon sets it, unless the image runs everywhere or its platforms are unknown. A client
+   * sends it only for a build with several platforms. From cluster version 9.
+   */
+  platformImages: stringMap.optional(),
   entrypoint: argv.optional(),
   command: argv.optional(),
   environment: stringMap,

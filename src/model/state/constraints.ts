@@ -1,5 +1,6 @@
 // Evaluates placement constraints against a node's attributes.
 
+import { findUnfitContainer, formatPlatforms } from "../spec/images/platform-images.ts";
 import type { ServiceSpec } from "../spec/index.ts";
 import { matchesSelector } from "../spec/pods/label-selector.ts";
 import { isPlatformLabel, type KnownNode, selectableLabels } from "./scheduling/node-labels.ts";
@@ -7,11 +8,29 @@ import { isPlatformLabel, type KnownNode, selectableLabels } from "./scheduling/
 /** One of a service's constraints, or one requirement of a pod's node selector. */
 type Constraint = { readonly key: string; readonly operator: string; readonly value: string };
 
+/** The key of the constraint that follows from a service's images. No user can write it. */
+const imagePlatformKey = "image.platform";
+
 /**
- * Returns the first placement constraint that a node does not meet, if any. Platform constraints
- * pass until the node has reported.
+ * Returns the first placement constraint that a node does not meet, if any. That includes the
+ * platforms of the service's images. Platform constraints pass until the node has reported.
  */
 export function findUnmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
+  return findUnmetRule(spec, node) ?? findUnmetPlatform(spec, node);
+}
+
+export function findUnmetPlatform(
+  { template }: ServiceSpec,
+  { report }: KnownNode,
+): Constraint | undefined {
+  const hasNoLimit = template.platformImages === undefined && template.pod === undefined;
+  if (hasNoLimit || report === undefined) return undefined;
+  const unfit = findUnfitContainer(template, `${report.platform.os}/${report.platform.arch}`);
+  return unfit && { key: imagePlatformKey, operator: "in", value: formatPlatforms(unfit) };
+}
+
+/** Like {@link findUnmetConstraint}, for only the constraints and selectors that the user wrote. */
+export function findUnmetRule(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
   const unmet = spec.placement.constraints.find((constraint) => !meetsConstraint(constraint, node));
   return unmet ?? findUnmetPodRequirement(spec, node);
 }
@@ -49,6 +68,8 @@ export function describeUnmetConstraint(
   { key, operator, value }: Constraint,
   node: KnownNode,
 ): string {
+  if (key === imagePlatformKey)
+    return `the image is for ${value} (the node is ${node.report?.platform.arch})`;
   const actual =
     getNodeAttribute(node, key) ?? new Map(Object.entries(selectableLabels(node))).get(key);
   const detail = actual === undefined ? "it is not set" : `it is ${actual}`;

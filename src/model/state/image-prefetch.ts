@@ -1,4 +1,5 @@
 import type { NodeId } from "../../lib/index.ts";
+import { listVariants } from "../spec/images/platform-images.ts";
 import { containerImages, containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { isExemptFromUpdate, rolloutLimits } from "../spec/pods/pod-update.ts";
 import { claimSpecsOf } from "./claims/claim-mounts.ts";
@@ -86,7 +87,7 @@ export function imagesToPrefetchOnNode(
   return images;
 }
 
-/** The images that the containers of a template run. */
+/** The images that the containers of a template run, on any platform. */
 export function imagesOf(template: TaskTemplate): Set<string> {
-  return new Set(containersOf(template).map((each) => each.template.image));
+  return new Set(containersOf(template).flatMap((each) => listVariants(each.template)));
 }

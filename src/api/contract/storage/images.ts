@@ -112,7 +112,12 @@ export const routes = {
     method: "POST",
     path: "/v1/images/push",
     summary: "Copy an image to nodes; with an empty list, to all that can run it",
-    body: z.strictObject({ image, nodes: z.array(z.string().max(300)).max(10_000) }),
+    body: z.strictObject({
+      image,
+      nodes: z.array(z.string().max(300)).max(10_000),
+      /** If the image is one of several variants of a build: all of them, by platform. */
+      variants: z.record(z.string().max(100), contentAddressedImage).optional(),
+    }),
     response: pushedImageSchema,
   },
   pruneImages: {

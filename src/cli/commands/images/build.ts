@@ -1,7 +1,9 @@
 import type { NodeView } from "../../../api/contract/index.ts";
 import { ImageBuilder } from "../../../features/images/io/deploy/builder.ts";
+import { pinVariants } from "../../../features/images/io/deploy/upload-image.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { type BuildSpec, parseServiceContext, pinByContent } from "../../../model/spec/index.ts";
+import { combineVariants } from "../../../model/spec/images/platform-images.ts";
+import { type BuildSpec, parseServiceContext } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
 import {
   loadManifestFiles,
@@ -43,11 +45,11 @@ export async function build(
       ...(flags.pull && { pull: true }),
       ...(flags.cache === false && { no_cache: true }),
     };
-    const { fingerprint } = await builder.build(
+    const variants = await builder.build(
       { service, image, keys },
       { isQuiet: flags.quiet ?? false },
     );
-    built.push({ service, image: pinByContent(image, fingerprint) });
+    built.push({ service, image: combineVariants(pinVariants(image, variants))?.image ?? image });
   }
   show(session, built, (all) =>
     all.map(({ service, image }) => `${service}: ${shortImage(image)}\n`).join(""),

@@ -1,10 +1,15 @@
 // Implements `skein image ls`, `push` and `prune`.
 
-import { listNodePlatforms } from "../../../features/images/io/deploy/build-platforms.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import {
+  listNodePlatforms,
+  supportsVariants,
+} from "../../../features/images/io/deploy/build-platforms.ts";
 import { findLocalVariants } from "../../../features/images/io/deploy/docker-command.ts";
-import { uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
+import { pinVariants, uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
-import { isImageName, isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
+import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
+import { isImageName, isPinned, withoutPin } from "../../../model/spec/index.ts";
 import { formatTable, shortImage } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -48,20 +53,17 @@ export async function pushImage(
       "usage",
       `"${name}" is not the name of an image. Write for example example/web:1.2`,
     );
-  const nodes = await client.call("listNodes", { signal });
-  const targets = nodes.filter(
-    (node) => to.length === 0 || to.includes(node.name) || to.includes(node.id),
-  );
-  const [local] = isPinned(name)
-    ? []
-    : await findLocalVariants(session, name, listNodePlatforms(targets)).catch(() => []);
-  if (local === undefined)
-    session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
-  const notices = local ? await uploadImage(session, name, { ...local, isBuilt: false }) : [];
-  for (const notice of notices) session.note(`warning: ${notice}\n`);
-  const image = local ? pinByContent(name, local.fingerprint) : name;
-  using _progress = watchTransfers(session, { image });
-  const pushed = await client.call("pushImage", { body: { image, nodes: [...to] }, signal });
+  const requests = await uploadVariants(session, name, to);
+  using _progress = watchTransfers(session, {
+    image: requests.length > 1 ? name : (requests[0]?.image ?? name),
+  });
+  const results: RouteResponse<"pushImage">[] = [];
+  for (const body of requests) results.push(await client.call("pushImage", { body, signal }));
+  const pushed = {
+    image: results[0]?.image ?? name,
+    nodes: results.flatMap(({ nodes }) => nodes),
+    failures: results.flatMap(({ failures }) => failures),
+  };
   show(session, pushed, ({ nodes }) =>
     nodes
       .map(
@@ -73,6 +75,42 @@ export async function pushImage(
   throwOnFailures(pushed.failures);
   // The push has succeeded even if this check fails.
   await warnOfOtherBuilds(session, name).catch(() => undefined);
+}
+
+type PushRequest = { image: string; nodes: string[]; variants?: Record<string, string> };
+
+/** Uploads what the local image has for the nodes' platforms, and returns a request for each. */
+async function uploadVariants(
+  session: Session,
+  name: string,
+  to: readonly string[],
+): Promise<readonly PushRequest[]> {
+  const nodes = await session.client.call("listNodes", { signal: session.signal });
+  const findNode = (text: string) => nodes.find((node) => node.name === text || node.id === text);
+  const targets = to.length === 0 ? nodes : to.flatMap((text) => findNode(text) ?? []);
+  const found = isPinned(name)
+    ? []
+    : await findLocalVariants(session, name, listNodePlatforms(targets)).catch(() => []);
+  if (found.length === 0) {
+    session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
+    return [{ image: name, nodes: [...to] }];
+  }
+  const local = supportsVariants(nodes) ? found : found.slice(0, 1);
+  for (const variant of local) {
+    for (const notice of await uploadImage(session, name, { ...variant, isBuilt: false }))
+      session.note(`warning: ${notice}\n`);
+  }
+  const variants = pinVariants(name, local);
+  const platforms = Object.keys(variants);
+  // The first request also gets the nodes that nothing fits, so that the daemon reports them.
+  const platformFor = (text: string) =>
+    platforms.find((each) => isPlatformCompatible(each, findNode(text)?.platform ?? "")) ??
+    platforms[0];
+  return Object.entries(variants).map(([platform, image]) => ({
+    image,
+    nodes: to.filter((text) => platformFor(text) === platform),
+    ...(local.length > 1 && { variants }),
+  }));
 }
 
 /** Warns about services that are pinned to a different, missing build of the same image name. */

@@ -1,6 +1,6 @@
 // Matches URLs against the hosts from which an admin allows a source to download charts.
 
-export const dockerHubApi = "registry-1.docker.io";
+import { dockerHubApi } from "../../../model/spec/images/registry-login.ts";
 
 /** `[http://][*.]HOST[:PORT]`. Without a port, it means the default port of the scheme. */
 function parseChartHost(text: string) {

@@ -3,6 +3,7 @@
 import { type DeployContext, DeployError } from "../../../api/client/deploy-context.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import { serviceKey } from "../../../lib/index.ts";
+import { listVariants } from "../../../model/spec/images/platform-images.ts";
 import {
   awaitedJobsOf,
   containersOf,
@@ -200,7 +201,7 @@ function findReusableImages(progress: SyncProgress): Record<string, string> {
   const kept = new Set(
     progress.inventory.resources
       .flatMap((each) => [...(progress.findLive(each)?.service?.templates.values() ?? [])])
-      .flatMap((template) => containersOf(template).map((each) => each.template.image)),
+      .flatMap((template) => containersOf(template).flatMap((each) => listVariants(each.template))),
   );
   const images = Object.entries(progress.images).filter(([, image]) => kept.has(image));
   return Object.fromEntries(images.slice(-maxBuiltImages));

@@ -23,6 +23,11 @@ export type Registries = {
     options: Omit<PinImageOptions, "login"> &
       Pick<PinOptions, "logins"> & { readonly namespace?: string | undefined },
   ): Promise<string | undefined>;
+  /** Returns the platforms of an image with a digest, or none if the registry does not tell. */
+  listPlatforms?(
+    image: string,
+    options: Pick<PinOptions, "namespace" | "logins" | "signal">,
+  ): Promise<readonly string[]>;
 };
 
 export type ImageDeps = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {

@@ -7,6 +7,11 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import { listImageBlobs } from "../../../model/spec/image-manifest.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
+import {
+  type ContainerImage,
+  formatPlatforms,
+  imageForPlatform,
+} from "../../../model/spec/images/platform-images.ts";
 import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
 import { containersOf } from "../../../model/spec/pod.ts";
 import { isNeverPulled } from "../image-uses.ts";
@@ -42,6 +47,25 @@ export class ImageFetcher {
 
   transfers(): ImageTransfer[] {
     return [...this.#transfers.values()];
+  }
+
+  /**
+   * Returns what this node runs in place of `image`, which these containers use. A build for
+   * several platforms has another image for each. @throws CodedError if they have none for it.
+   */
+  async selectVariant(
+    image: string,
+    containers: readonly ContainerImage[],
+    options: Abortable,
+  ): Promise<string> {
+    const limited = containers.filter(({ platformImages }) => platformImages !== undefined);
+    const [first] = limited;
+    if (first === undefined) return image;
+    const platform = await this.#deps.platform(options);
+    const [variant] = limited.flatMap((each) => imageForPlatform(each, platform) ?? []);
+    if (variant !== undefined) return variant;
+    if (limited.length < containers.length) return image;
+    throw platformMismatchError(image, formatPlatforms(first), platform);
   }
 
   /** @throws CodedError `image_not_found`, or the engine's error. */

@@ -3,7 +3,7 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
-import type { Handlers } from "../../../api/server/handler.ts";
+import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
@@ -12,7 +12,8 @@ import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
 import { normalizeResource } from "../../../model/state/admission/resource-uses.ts";
-import { imagesOf } from "../../../model/state/index.ts";
+import { platformImagesMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { clusterVersionOf, imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-deps.ts";
 import type { ImagePeer } from "./image-peers.ts";
@@ -84,8 +85,13 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
   offerImage: {
     permission: { role: "deploy", authorize: checkOwnImage, filter: unfiltered },
     audit: "none",
-    handle: async ({ body: { image, platform, isBuilt }, signal }, { peers, localImages }) => {
-      const notices = checkPlatform(peers.nodes(), { image, platform });
+    handle: async (
+      { body: { image, platform, isBuilt }, signal },
+      { peers, localImages, state },
+    ) => {
+      const unfitNodes = checkPlatform(peers.nodes(), { image, platform });
+      // From that version on, the scheduler keeps the image off those nodes.
+      const notices = clusterVersionOf(state.get()) < platformImagesMinVersion ? unfitNodes : [];
       if (await localImages.keep(image, { isBuilt, signal })) return { isThere: true, notices };
       const [holder] = (await peers.holders(image, { signal })).holders;
       const isThere =
@@ -197,7 +203,7 @@ async function listTransfers(
 
 async function push(
   { localImages, peers, clock }: ImageDeps,
-  request: { readonly image: string; readonly nodes: readonly string[] },
+  request: RouteRequest<"pushImage">["body"],
   { signal }: Abortable,
 ) {
   const available = peers.nodes();
@@ -227,7 +233,11 @@ async function push(
       try {
         return {
           node: peer.name,
-          bytes: await peers.request(peer, { kind: "take", image }, options),
+          bytes: await peers.request(
+            peer,
+            { kind: "take", image, variants: request.variants },
+            options,
+          ),
         };
       } catch (error) {
         const pauseMs = retryDelaysMs[tries];

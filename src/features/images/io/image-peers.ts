@@ -32,6 +32,8 @@ const searchTimeoutMs = 3_000;
  */
 const longSearchTimeoutMs = 20_000;
 
+const variantsSchema = z.record(z.string(), z.string()).optional();
+
 const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
   platform: z.string(),
@@ -40,6 +42,8 @@ const copySchema = z.object({
   user: z.string().optional(),
   /** Empty if the image certainly did not come from a registry. */
   digests: z.array(z.string()).readonly(),
+  /** The images that were pushed with it as one build, by platform. Absent before 0.5. */
+  variants: variantsSchema,
 });
 
 /** The response schema of each kind of request. */
@@ -60,6 +64,8 @@ const responseSchemas = {
 const requestSchema = z.object({
   kind: z.object(responseSchemas).keyof(),
   image: z.string().max(1_024).optional(),
+  /** For `take`. */
+  variants: variantsSchema,
 });
 const replySchema = z.object({ isDone: z.boolean(), answer: z.unknown().optional() });
 
@@ -73,9 +79,10 @@ export const imagesProtocol = unaryProtocol({
 
 type Kind = keyof typeof responseSchemas;
 type ImageResponse<K extends Kind> = z.infer<(typeof responseSchemas)[K]>;
-type ImageRequest<K extends Kind> = { readonly kind: K; readonly image?: string };
+type Variants = { readonly variants?: z.infer<typeof variantsSchema> };
+type ImageRequest<K extends Kind> = Variants & { readonly kind: K; readonly image?: string };
 type RequestHandlers = {
-  readonly [K in Kind]: (image: string, options: Abortable) => Promise<ImageResponse<K>>;
+  readonly [K in Kind]: (image: string, options: Abortable & Variants) => Promise<ImageResponse<K>>;
 };
 
 export type ImagePeer = { readonly id: NodeId; readonly name: string; readonly platform: string };
@@ -96,10 +103,10 @@ export class ImagePeers {
   serve(handlers: RequestHandlers): void {
     const { network } = this.#options;
     this.#call = serveUnary(this.#options, imagesProtocol, async (request, context) => {
-      const { kind, image = "" } = request;
+      const { kind, image = "", variants } = request;
       const { from, signal } = context;
       try {
-        return { isDone: true, answer: await handlers[kind](image, { signal }) };
+        return { isDone: true, answer: await handlers[kind](image, { signal, variants }) };
       } catch (error) {
         if (from !== network.self && signal.aborted) return { isDone: false };
         throw error;

@@ -13,6 +13,7 @@ import {
   type ImageManifest,
   listImageBlobs,
 } from "../../../model/spec/image-manifest.ts";
+import type { PlatformImages } from "../../../model/spec/images/platform-images.ts";
 import {
   isPinned,
   parseImageFingerprint,
@@ -29,7 +30,11 @@ import { SingleFlight } from "./single-flight.ts";
 const maxCachedManifests = 100;
 
 /** A local image, and one of its names in the engine. */
-export type LocalImage = LocalImageInfo & { readonly name: string };
+export type LocalImage = LocalImageInfo & {
+  readonly name: string;
+  /** The images that were pushed with it as one build, itself included. */
+  readonly variants?: PlatformImages | undefined;
+};
 
 /** An image manifest adapted to this node's layers, and the blobs that are still missing. */
 type LoadPlan = {
@@ -75,7 +80,8 @@ export class LocalImages {
       const isByDigestTag = fingerprint === undefined && name !== image;
       if (info && isByDigestTag && name === toEngineTag(pinByContent(image, info.fingerprint)))
         continue;
-      if (info && (fingerprint ?? info.fingerprint) === info.fingerprint) return { ...info, name };
+      if (info && (fingerprint ?? info.fingerprint) === info.fingerprint)
+        return { ...info, name, variants: this.#options.ledger.get(name)?.variants };
     }
     return undefined;
   }
@@ -100,8 +106,10 @@ export class LocalImages {
   }
 
   /** Tags a local image with its unpinned name, as `docker load` would. */
-  async name(image: string, options: Abortable): Promise<void> {
+  async name(image: string, options: Abortable & Pick<LocalImage, "variants">): Promise<void> {
     const found = await this.#require(image, options);
+    const record = this.#options.ledger.get(found.name);
+    if (record !== undefined) this.#options.ledger.put({ ...record, variants: options.variants });
     const name = toEngineTag(withoutPin(image));
     if ((await this.store.find(name, options))?.fingerprint === found.fingerprint) return;
     await this.store.tag(found.id, name, options);

@@ -2,7 +2,7 @@ import { isRationed, RuntimeError } from "../../../agent/runtime/errors.ts";
 import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
-import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
+import { type RegistryLogin, registryOf } from "../../../model/spec/images/registry-login.ts";
 import { containerImages, containersOf, type ServiceSpec } from "../../../model/spec/index.ts";
 import {
   credentialNamesForImage,
@@ -17,11 +17,14 @@ import {
   type ValueSet,
 } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { PinOptions } from "../pin-images.ts";
 import { findPullLogins } from "../pull-secrets.ts";
 import type { Registries } from "./image-deps.ts";
 
+const maxKnownImages = 1_000;
+
 export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
-  readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
+  readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage" | "isInsecureRegistry">;
   readonly open: (value: StoredValueName, options: Abortable) => Promise<Uint8Array>;
   readonly openSet?: (
     set: ValueSet,
@@ -35,6 +38,8 @@ export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
  */
 export class RegistryAccess implements Registries {
   readonly #options: RegistryAccessOptions;
+  /** The platforms of pinned images, so that the lookup of a tag also answers for them. */
+  readonly #platforms = new Map<string, readonly string[]>();
 
   constructor(options: RegistryAccessOptions) {
     this.#options = options;
@@ -75,10 +80,43 @@ export class RegistryAccess implements Registries {
     ]) {
       const login = await this.#open(name, options).catch(() => undefined);
       if (name !== undefined && login === undefined) continue;
-      const pinned = await this.#options.runtime.pinImage?.(image, { ...options, login });
+      const pinned = await this.#options.runtime.pinImage?.(image, {
+        ...options,
+        login,
+        onServed: (served, platforms) => this.#rememberPlatforms(served, platforms),
+      });
       if (pinned !== undefined) return pinned;
     }
     return undefined;
+  }
+
+  async listPlatforms(
+    image: string,
+    { namespace, logins = [], signal }: Pick<PinOptions, "namespace" | "logins" | "signal">,
+  ): Promise<readonly string[]> {
+    if (!this.#platforms.has(image))
+      await this.pin(image, { namespace, logins, isFresh: true, signal });
+    const known = this.#platforms.get(image);
+    // A registry that does not serve the image to the engine is not asked directly.
+    if (known === undefined) return [];
+    if (known.length > 0) return known;
+    const { readPlatforms } = await import("./read-platforms.ts");
+    const { runtime } = this.#options;
+    const platforms = await readPlatforms(image, {
+      logins: [...logins, ...(await this.openStoredLogins(image, namespace, { signal }))],
+      isInsecure:
+        (await runtime.isInsecureRegistry?.(registryOf(image), { signal }).catch(() => false)) ??
+        false,
+      signal,
+    });
+    this.#rememberPlatforms(image, platforms);
+    return platforms;
+  }
+
+  #rememberPlatforms(image: string, platforms: readonly string[]): void {
+    if (platforms.length === 0 && this.#platforms.has(image)) return;
+    if (this.#platforms.size >= maxKnownImages) this.#platforms.clear();
+    this.#platforms.set(image, platforms);
   }
 
   /** The readable credentials with which a service would pull an image, in that order. */

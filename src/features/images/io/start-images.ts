@@ -5,10 +5,13 @@ import {
   type NodeId,
   startController,
 } from "../../../lib/index.ts";
+import { withImageOf } from "../../../model/spec/images/platform-images.ts";
 import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
+import { findContainersWith } from "../image-uses.ts";
 import type { PinImage } from "../pin-images.ts";
+import { createPlatformFinder } from "./find-platforms.ts";
 import type { ImageDeps, Registries } from "./image-deps.ts";
 import { ImageFetcher } from "./image-fetcher.ts";
 import { pruneLocalImages } from "./image-gc.ts";
@@ -42,13 +45,14 @@ export function startImages(context: NodeContext, registries: Registries) {
         ? { ...mount, source: await ensureLocalName(mount.source) }
         : mount,
     );
-    return {
-      ...request,
-      template: { ...template, image: await ensureLocalName(template.image), mounts },
-    };
+    const variant = await fetcher.selectVariant(template.image, [template], options);
+    const image = await ensureLocalName(variant);
+    return { ...request, template: { ...withImageOf(template, { image }), mounts } };
   };
   const ensure = async (image: string, options: Abortable) => {
-    await (hasImages ? fetcher.ensure(image, options) : registries.pull(image, options));
+    if (!hasImages) return await registries.pull(image, options);
+    const containers = findContainersWith(deps.state.get(), image);
+    await fetcher.ensure(await fetcher.selectVariant(image, containers, options), options);
   };
   const exportImage = async (image: string, options: Abortable) =>
     await (await import("./export-image.ts")).exportImage(deps, image, options);
@@ -57,6 +61,7 @@ export function startImages(context: NodeContext, registries: Registries) {
     evacuate: async (node: NodeId, options: Abortable) =>
       await (await import("./evacuate-images.ts")).evacuateImages(deps, node, options),
     pin,
+    findPlatformImages: createPlatformFinder(deps),
     readUser: createImageUserReader(deps),
     prestart,
     ensure,

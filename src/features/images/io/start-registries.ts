@@ -62,6 +62,7 @@ export function startRegistries(
   return {
     openLogins: (...args) => access.openLogins(...args),
     openStoredLogins: (...args) => access.openStoredLogins(...args),
+    listPlatforms: (image, options) => access.listPlatforms(image, options),
     pull: (image, options) => access.pull(image, options),
     pin: async (image, options) => {
       if (access.loginsFor(image, options.namespace).length === 0)

@@ -5,6 +5,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import type { EventsBackend } from "../../events/event-handlers.ts";
 import type { PinImage } from "../../images/pin-images.ts";
+import type { FindPlatformImages } from "../../images/resolve-platforms.ts";
 import type { ListMetrics } from "../cluster/metrics.ts";
 import type { ReadLogs } from "../streams/logs.ts";
 import type { ValueDeps } from "../values/config-map.ts";
@@ -22,6 +23,7 @@ export type KubernetesDeps = FactsSource &
     readonly policyGate?: NodeContext["policyGate"];
     readonly limiter?: RequestLimiter;
     readonly pinImage: PinImage;
+    readonly findPlatformImages?: FindPlatformImages;
     readonly followEvents: EventsBackend["followEvents"];
     readonly listMetrics: ListMetrics;
     readonly readLogs: ReadLogs;

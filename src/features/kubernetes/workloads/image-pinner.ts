@@ -8,6 +8,7 @@ import { policiesFor } from "../../../model/state/automation/policy-scope.ts";
 import { findValueSet, pullSecretsOf } from "../../../model/state/secrets/value-sets.ts";
 import { type PinImage, type PinOptions, withPinnedImages } from "../../images/pin-images.ts";
 import { findPullLogins } from "../../images/pull-secrets.ts";
+import { type FindPlatformImages, withPlatformImages } from "../../images/resolve-platforms.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import type { RequestContext } from "../resource.ts";
 
@@ -19,6 +20,7 @@ const maxFailures = 1_000;
 export type PinnerDeps = {
   readonly clock: Pick<Clock, "now" | "sleep">;
   readonly pinImage: PinImage;
+  readonly findPlatformImages?: FindPlatformImages;
   readonly valueSets: Pick<ValueSets, "read">;
 };
 
@@ -49,16 +51,25 @@ export class ImagePinner {
     const secrets = await Promise.all(
       sets.map((set) => this.#deps.valueSets.read(set, caller).catch(() => undefined)),
     );
+    const loginsFor = (image: string) =>
+      secrets.flatMap((each) => (each ? findPullLogins(each.values, image) : []));
     const pin: PinImage = async (image, options) => {
       // `Always` takes the newest copy, also if the running build came from another node.
       const running = options.policy === "always" ? undefined : options.running;
-      const logins = secrets.flatMap((each) => (each ? findPullLogins(each.values, image) : []));
+      const logins = loginsFor(image);
       return (
         (await this.#resolve(image, { ...options, running, logins }, context)) ?? options.running
       );
     };
-    const [pinned = spec] = await withPinnedImages([spec], view.state, { pin, isDryRun, signal });
-    return pinned;
+    const pinned = await withPinnedImages([spec], view.state, { pin, isDryRun, signal });
+    const [resolved = spec] = await withPlatformImages({ submitted: [spec], pinned }, view.state, {
+      findPlatformImages: async (image, options) =>
+        await this.#deps.findPlatformImages?.(image, { ...options, logins: loginsFor(image) }),
+      warn: (notice) => context.findings.warn("", notice),
+      isDryRun,
+      signal,
+    });
+    return resolved;
   }
 
   async #resolve(image: string, options: PinOptions, { findings }: RequestContext) {

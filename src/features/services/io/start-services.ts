@@ -23,7 +23,10 @@ const coalesceMs = 50;
 /** Serves the routes that read and change services. */
 export function startServices(
   context: NodeContext,
-  sources: Pick<ApplyDeps, "facts" | "change" | "hasQueuedChanges" | "pinImage"> &
+  sources: Pick<
+    ApplyDeps,
+    "facts" | "change" | "hasQueuedChanges" | "pinImage" | "findPlatformImages"
+  > &
     Pick<ProtectionDeps, "checkStorageSupport"> &
     Pick<Scheduling, "pending">,
 ) {

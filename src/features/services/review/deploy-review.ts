@@ -9,6 +9,7 @@ import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
+import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 
 type Reviewer = (
@@ -18,6 +19,7 @@ type Reviewer = (
 ) => readonly Finding[] | Promise<readonly Finding[]>;
 
 const reviewers: readonly Reviewer[] = [
+  reviewPlatforms,
   reviewStorage,
   reviewStores,
   reviewProtection,

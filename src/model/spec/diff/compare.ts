@@ -2,6 +2,7 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
+import { listVariants } from "../images/platform-images.ts";
 import { defaultAttachment, networkName } from "../network/network-names.ts";
 import { formatPortSpec } from "../network/port-claims.ts";
 import { mountSourcesOf, mountsOf } from "../pod.ts";
@@ -242,8 +243,12 @@ function addContainerFields(
     values = [],
     variables,
     projections,
+    platformImages = {},
     ...rest
   } = settings;
+  // The platforms of a single image follow from that image.
+  if (listVariants(container).length > 1)
+    each(fields, `${prefix}image for`, Object.entries(platformImages));
   each(fields, `${prefix}environment`, listVariables({ variables }));
   each(fields, `${prefix}mount`, listProjections({ projections }));
   each(fields, `${prefix}environment`, Object.entries(environment));

@@ -4,6 +4,8 @@ export type RegistryLogin =
   | { readonly identitytoken: string };
 
 const dockerHub = "docker.io";
+/** The host that serves the registry API of Docker Hub. */
+export const dockerHubApi = "registry-1.docker.io";
 
 /**
  * Returns an image's registry as `HOST[:PORT]`. It follows the engine's rule, so that a credential

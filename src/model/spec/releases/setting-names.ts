@@ -12,6 +12,7 @@ const settingNames: PartNames = {
   "`volumes_from` outside a pod": ["volumeSources"],
   "A volume with `x-copies`, `x-snapshots` or `x-backup`": ["replication", "backup"],
   "`x-behavior: compose`": ["onlyReportsHealth"],
+  "An image for certain platforms": ["platformImages"],
   "`access_log`": ["logsAccess"],
   "`x-balance.locality`": ["balance.locality"],
   "`x-copies.size`": ["replication.sizeBytes", "policy.sizeBytes"],

@@ -8,6 +8,7 @@ import {
   qualifyRepository,
 } from "../../spec/images/image-pattern.ts";
 import { isPinTag } from "../../spec/images/image-reference.ts";
+import { listVariants } from "../../spec/images/platform-images.ts";
 import {
   builtImageName,
   containerImages,
@@ -78,11 +79,13 @@ const rules = {
   },
   *"non-root"({ requiresNonRoot }, container, { spec, imageUsers }) {
     if (!requiresNonRoot) return;
-    const { image, postStart = [], preStop = [] } = container;
+    const { postStart = [], preStop = [] } = container;
     const remedy = nonRootRemedy(spec);
-    const user = usesImageUser(container) ? imageUsers?.get(image) : container.user || undefined;
-    if (user !== undefined && !isNonRootUser(user))
-      yield { problem: `runs as ${describeUser(user)}`, remedy };
+    const users = usesImageUser(container)
+      ? listVariants(container).map((image) => imageUsers?.get(image))
+      : [container.user || undefined];
+    const root = users.find((user) => user !== undefined && !isNonRootUser(user));
+    if (root !== undefined) yield { problem: `runs as ${describeUser(root)}`, remedy };
     for (const hook of [...postStart, ...preStop])
       if (hook.user && !isNonRootUser(hook.user))
         yield { problem: `runs a hook as ${describeUser(hook.user)}`, remedy };
@@ -115,7 +118,7 @@ export function findRuleViolations(policy: PolicySpec, subject: Subject): RuleVi
 export function imagesDecidingUser({ template }: ServiceSpec): ReadonlySet<string> {
   return new Set(
     containersOf(template).flatMap((each) =>
-      usesImageUser(each.template) ? each.template.image : [],
+      usesImageUser(each.template) ? listVariants(each.template) : [],
     ),
   );
 }

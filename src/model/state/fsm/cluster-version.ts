@@ -97,6 +97,8 @@ export const migrationsMinVersion = 9;
 export const deadAddressesMinVersion = 9;
 /** A command can precede a backup, and a backup records a database that it has read live. */
 export const dumpsMinVersion = 9;
+/** A container records the platforms of its image, and runs only on those. */
+export const platformImagesMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

@@ -88,6 +88,7 @@ const containerProbes: Probes<TaskTemplate> = {
     [image, `${image}:latest`, `docker.io/library/${image}`, built(image)].map((each) => ({
       image: each,
     })),
+  platformImages: ({ image }) => [{ platformImages: { "linux/arm64": built(image) } }],
   "mounts.source": (names) =>
     [
       volume(names.volume),

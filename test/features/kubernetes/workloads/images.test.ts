@@ -33,6 +33,17 @@ t.test("a dry run and a write that admission refuses look up no image", async (t
   t.equal((await api.tryApply(pod({ image: "abc123" }), { token })).status, 403);
 });
 
+t.test("an image that fits no node is reported by the write", async (t) => {
+  await using api = await KubeHarness.start({
+    deps: {
+      pinImage: async (image) => `${image}@sha256:1`,
+      findPlatformImages: async (image) => ({ "linux/arm64": image }),
+    },
+  });
+  const { warnings } = await api.tryApply(workload("Deployment"));
+  t.match(warnings, "is for linux/arm64, but the nodes that may run it are linux/amd64");
+});
+
 t.test("a registry that fails is asked once, and the nodes' copies are used", async (t) => {
   let lookups = 0;
   const pinImage: PinImage = async (image, { policy }) => {

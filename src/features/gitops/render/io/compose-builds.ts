@@ -5,18 +5,22 @@ import dockerignore from "@balena/dockerignore";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import {
+  type ContainerImage,
+  combineVariants,
+  listVariants,
+} from "../../../../model/spec/images/platform-images.ts";
+import {
   type BuildSpec,
   builtImageName,
   isLocalContext,
   type Manifest,
   parseServiceContext,
-  pinByContent,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "../../../images/io/deploy/builder.ts";
 import { listImages, selectBuilds, withPins } from "../../../images/io/deploy/built-images.ts";
-import { uploadImage } from "../../../images/io/deploy/upload-image.ts";
+import { pinVariants, uploadImage } from "../../../images/io/deploy/upload-image.ts";
 import { type PrepareRequest, RenderError, type RenderSettings } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
@@ -142,8 +146,11 @@ export async function buildChangedImages(
   { files, only, digests, images: earlier = {}, isDryRun }: BuildRequest,
 ) {
   const { builds = [] } = manifest;
-  const pins = new Map<string, string>();
-  for (const [image, digest] of digests) if (earlier[digest]) pins.set(image, earlier[digest]);
+  const pins = new Map<string, ContainerImage>();
+  for (const [image, digest] of digests) {
+    const pinned = findEarlierBuild(earlier, digest);
+    if (pinned !== undefined) pins.set(image, pinned);
+  }
   const missing = new Set<string>();
   for (const image of isDryRun ? [] : new Set(listImages(only))) {
     if (digests.has(image) && !(await isInCluster(context, pins.get(image)))) missing.add(image);
@@ -152,28 +159,54 @@ export async function buildChangedImages(
     selectBuilds(builds, [...missing]),
     (each) => each.image,
   )) {
-    const info = build && (await buildQuietly(context, { manifest, files }, build));
-    if (info === undefined || !missing.has(image)) continue;
-    for (const notice of await uploadImage(context, image, { ...info, isBuilt: true }))
-      context.note(`warning: ${notice}\n`);
-    pins.set(image, pinByContent(image, info.fingerprint));
+    const variants = build ? await buildQuietly(context, { manifest, files }, build) : [];
+    const pinned = combineVariants(pinVariants(image, variants));
+    if (pinned === undefined || !missing.has(image)) continue;
+    for (const variant of variants) {
+      for (const notice of await uploadImage(context, image, { ...variant, isBuilt: true }))
+        context.note(`warning: ${notice}\n`);
+    }
+    pins.set(image, pinned);
   }
-  const images: Record<string, string> = Object.fromEntries(
-    [...pins].map(([image, pin]) => [digests.get(image), pin]),
-  );
+  const images: Record<string, string> = {};
+  for (const [name, { image, platformImages = {} }] of pins) {
+    const digest = digests.get(name) ?? "";
+    images[digest] = image;
+    for (const [platform, variant] of Object.entries(platformImages))
+      images[`${digest} ${platform}`] = variant;
+  }
   // The tag still names the previous build, which a dry run must neither compare nor scan.
-  if (isDryRun) for (const image of digests.keys()) pins.getOrInsert(image, `${image}-unbuilt`);
+  if (isDryRun)
+    for (const image of digests.keys()) pins.getOrInsert(image, { image: `${image}-unbuilt` });
   return { services: manifest.services.map((spec) => withPins(spec, pins)), images };
+}
+
+/** The variants of a build for several platforms are stored under `DIGEST PLATFORM`. */
+function findEarlierBuild(
+  earlier: Readonly<Record<string, string>>,
+  digest: string,
+): ContainerImage | undefined {
+  const image = earlier[digest];
+  if (!image) return undefined;
+  const prefix = `${digest} `;
+  const variants = Object.entries(earlier)
+    .filter(([key]) => key.startsWith(prefix))
+    .map(([key, variant]) => [key.slice(prefix.length), variant]);
+  const combined = combineVariants(Object.fromEntries(variants));
+  return combined?.image === image ? combined : { image };
 }
 
 async function isInCluster(
   { client, signal }: DeployContext,
-  image: string | undefined,
+  pinned: ContainerImage | undefined,
 ): Promise<boolean> {
-  if (image === undefined) return false;
-  // The platform affects only the notices.
-  const body = { image, platform: "linux/amd64", isBuilt: true };
-  return (await client.call("offerImage", { body, signal })).isThere;
+  if (pinned === undefined) return false;
+  for (const image of listVariants(pinned)) {
+    // Without an architecture, the image is not compared with the platforms of the nodes.
+    const body = { image, platform: "linux/", isBuilt: true };
+    if (!(await client.call("offerImage", { body, signal })).isThere) return false;
+  }
+  return true;
 }
 
 /** Nobody watches the output, so its end goes into the error. */

@@ -26,7 +26,8 @@ export function listBuildPlatforms(
   nodes: readonly NodeView[],
 ): readonly string[] {
   const ofNodes = listNodePlatforms(nodes, findUsers(build, manifest));
-  const listed = build.keys.platforms;
+  // A bare `linux` leaves the architecture open.
+  const listed = build.keys.platforms.filter((each) => !normalizePlatform(each).endsWith("/"));
   if (listed.length === 0) return ofNodes;
   const fitting = ofNodes.flatMap(
     (node) => listed.find((each) => isPlatformCompatible(normalizePlatform(each), node)) ?? [],
@@ -59,6 +60,12 @@ export function listNodePlatforms(
   return (common.length > 0 ? common : byPlatform)
     .sort(([a, ofA], [b, ofB]) => countAvailable(ofB) - countAvailable(ofA) || (a < b ? -1 : 1))
     .map(([platform]) => platform);
+}
+
+/** Whether every node can choose among the variants of an image, which none did before 0.5. */
+export function supportsVariants(nodes: readonly NodeView[]): boolean {
+  const isOlder = (version: string) => /^0\.[1-4]\./.test(version);
+  return !nodes.some(({ version }) => isOlder(version));
 }
 
 /** Returns the services that run the image of a build, or an image that is based on it. */

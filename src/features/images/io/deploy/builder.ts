@@ -11,7 +11,7 @@ import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts
 import { normalizePlatform } from "../../../../model/spec/images/platform.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
 import { toDockerBuildCommand } from "./build-command.ts";
-import { listBuildPlatforms } from "./build-platforms.ts";
+import { findUsers, listBuildPlatforms, supportsVariants } from "./build-platforms.ts";
 import {
   dockerErrorHint,
   findLocalVariants,
@@ -51,7 +51,26 @@ export class ImageBuilder {
     return listBuildPlatforms(build, this.#manifest, this.#nodes);
   }
 
-  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<LocalVariant> {
+  /**
+   * Whether the build is for all of its suitable platforms. That takes emulation, so the file must
+   * list them. It also takes the containerd store, since others keep one platform under a name.
+   */
+  async buildsEveryPlatform(build: BuildSpec): Promise<boolean> {
+    if (build.keys.platforms.length <= 1 || !(await this.usesVariants(build))) return false;
+    const args = ["info", "--format={{json .}}"];
+    const info = await readDocker(this.#context, args, text);
+    return info.includes("io.containerd.snapshotter") && (await this.#findBuildx());
+  }
+
+  /** Whether the nodes of a build have several platforms, and can each run their own variant. */
+  async usesVariants(build: BuildSpec): Promise<boolean> {
+    const platforms = await this.listPlatforms(build);
+    const nodes = this.#nodes ?? [];
+    return platforms.length > 1 && nodes.length > 0 && supportsVariants(nodes);
+  }
+
+  /** Returns a variant for each platform that was built. */
+  async build(build: BuildSpec, { isQuiet = false } = {}): Promise<readonly LocalVariant[]> {
     const context = this.#context;
     const { service, image, keys } = build;
     if (isLocalContext(keys.context) && !existsSync(this.#resolvePath(keys.context))) {
@@ -60,13 +79,10 @@ export class ImageBuilder {
         `Cannot build ${service}: the build context ${this.#resolvePath(keys.context)} does not exist. Fix \`build.context\`.`,
       );
     }
-    this.#hasBuildx ??=
-      context.environment["DOCKER_BUILDKIT"] !== "0" &&
-      (await runDocker(context, { args: ["buildx", "version"] }, () => undefined));
     const platforms = await this.#selectPlatforms(build);
     const command = toDockerBuildCommand(build, {
-      hasBuildx: this.#hasBuildx,
-      platform: platforms[0],
+      hasBuildx: await this.#findBuildx(),
+      platform: platforms.length > 0 ? platforms.join(",") : undefined,
       resolvePath: (path) => this.#resolvePath(path),
       imageOf: (name) =>
         this.#manifest.builds?.find((each) => each.service === name)?.image ?? name,
@@ -81,8 +97,8 @@ export class ImageBuilder {
     const target = platforms.length > 0 ? ` for ${platforms.join(" and ")}` : "";
     report(`${service}: building ${image}${target}\n`);
     const isSuccess = await runDocker(context, command, report);
-    const [built] = isSuccess ? await findLocalVariants(context, image, platforms) : [];
-    if (built) return built;
+    const built = isSuccess ? await findLocalVariants(context, image, platforms) : [];
+    if (built.length > 0) return built;
     if (isQuiet) context.note(tail);
     throw new DeployError(
       "failed",
@@ -90,17 +106,56 @@ export class ImageBuilder {
     );
   }
 
-  /** Of several suitable platforms, prefers the engine's own, which needs no emulation. */
+  async #findBuildx(): Promise<boolean> {
+    const context = this.#context;
+    this.#hasBuildx ??=
+      context.environment["DOCKER_BUILDKIT"] !== "0" &&
+      (await runDocker(context, { args: ["buildx", "version"] }, () => undefined));
+    return this.#hasBuildx;
+  }
+
+  /**
+   * If only one of several platforms is built, that on which the service runs now comes first, since
+   * its data may be there. Next is the engine's own, which needs no emulation.
+   */
   async #selectPlatforms(build: BuildSpec): Promise<readonly string[]> {
     const suitable = await this.listPlatforms(build);
-    if (suitable.length <= 1) return suitable;
+    if (suitable.length <= 1 || (await this.buildsEveryPlatform(build))) return suitable;
     const format = "--format={{.Server.Os}}/{{.Server.Arch}}";
     const own = (await readDocker(this.#context, ["version", format], text)).trim();
-    const chosen = suitable.find((each) => normalizePlatform(each) === own) ?? suitable[0] ?? own;
+    const inUse = await this.#listPlatformsInUse(build);
+    const deployed = suitable.filter((each) => inUse.has(normalizePlatform(each)));
+    const candidates = deployed.length > 0 ? deployed : suitable;
+    const chosen =
+      candidates.find((each) => normalizePlatform(each) === own) ?? candidates[0] ?? own;
+    const remedy =
+      build.keys.platforms.length > 1 && this.#nodes?.length
+        ? "A build for all of `build.platforms` needs Docker with buildx and the containerd image store, and nodes with Skein 0.5."
+        : "To choose another, set `platform`; to use several, list them in `build.platforms`.";
     this.#context.note(
-      `notice: ${build.service} is built for ${chosen} only; set \`platform\` to choose another\n`,
+      `notice: ${build.service} is built for ${chosen} only, and runs only on such nodes. ${remedy}\n`,
     );
     return [chosen];
+  }
+
+  /** The platforms of the nodes that have tasks of the build's services. */
+  async #listPlatformsInUse(build: BuildSpec): Promise<ReadonlySet<string>> {
+    const { client, signal } = this.#context;
+    const nodes = this.#nodes ?? [];
+    if (nodes.length === 0) return new Set();
+    const users = new Set(findUsers(build, this.#manifest).map(({ name }) => name));
+    const query = { namespace: this.#manifest.namespace };
+    const tasks = await client.call("listTasks", { query, signal });
+    const hosts = new Set(
+      tasks
+        .filter((task) => users.has(task.service) && task.status === "running")
+        .map(({ node }) => node),
+    );
+    return new Set(
+      nodes
+        .filter(({ name }) => hosts.has(name))
+        .map(({ platform }) => normalizePlatform(platform)),
+    );
   }
 
   #resolveSecret(key: string): { readonly path: string } | { readonly value: string } {

@@ -3,20 +3,23 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import {
+  type ContainerImage,
+  combineVariants,
+} from "../../../../model/spec/images/platform-images.ts";
+import {
   type BuildSpec,
   builtImageName,
   containersOf,
   type Manifest,
   neverPulls,
   parseServiceContext,
-  pinByContent,
   refreshAfterMs,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "./builder.ts";
 import { findLocalVariants, fitsAny, type LocalVariant } from "./docker-command.ts";
-import { uploadImage } from "./upload-image.ts";
+import { pinVariants, uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
   readonly files: ParseManifestOptions;
@@ -38,50 +41,47 @@ export async function withBuiltImages(
   const builder = new ImageBuilder(context, manifest, options.files);
   const { builds = [] } = manifest;
   const needed = options.only ? selectBuilds(builds, listImages(options.only)) : builds;
-  const pins = new Map<string, string>();
+  const pins = new Map<string, ContainerImage>();
   // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
-    const platforms = await builder.listPlatforms(build);
-    const { local, needsBuild } = await decideBuild(
-      context,
-      { manifest, build, platforms },
-      options,
-    );
+    const { local, needsBuild } = await decideBuild(context, { manifest, build, builder }, options);
     if (needsBuild && options.isDryRun)
       context.note(
         `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
       );
-    const info = needsBuild && !options.isDryRun ? await builder.build(build) : local;
-    if (info === undefined) continue;
-    pins.set(image, pinByContent(image, info.fingerprint));
+    const variants = needsBuild && !options.isDryRun ? await builder.build(build) : local;
+    const pinned = combineVariants(pinVariants(image, variants));
+    if (pinned === undefined) continue;
+    pins.set(image, pinned);
     if (options.isDryRun) continue;
-    const notices = await uploadImage(context, image, {
-      ...info,
-      isBuilt: needsBuild || hasGeneratedName(manifest, build),
-    });
-    if (build.keys.platforms.length === 1) continue;
-    for (const notice of notices) context.note(`warning: ${notice}\n`);
+    const isBuilt = needsBuild || hasGeneratedName(manifest, build);
+    for (const variant of variants) {
+      const notices = await uploadImage(context, image, { ...variant, isBuilt });
+      if (build.keys.platforms.length === 1) continue;
+      for (const notice of notices) context.note(`warning: ${notice}\n`);
+    }
   }
   return { ...manifest, services: manifest.services.map((spec) => withPins(spec, pins)) };
 }
 
 /**
- * Decides whether to build. `local` is this host's image, unless the registry's takes precedence.
+ * Decides whether to build. `local` holds the variants of this host's image that the nodes can run,
+ * unless the registry's takes precedence.
  */
 async function decideBuild(
   context: DeployContext,
   {
     manifest,
     build,
-    platforms,
+    builder,
   }: {
     readonly manifest: Manifest;
     readonly build: BuildSpec;
-    readonly platforms: readonly string[];
+    readonly builder: ImageBuilder;
   },
   options: BuildOptions,
-): Promise<{ readonly local: LocalVariant | undefined; readonly needsBuild: boolean }> {
+): Promise<{ readonly local: readonly LocalVariant[]; readonly needsBuild: boolean }> {
   const { client, signal } = context;
   const { image } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
@@ -89,25 +89,30 @@ async function decideBuild(
   );
   const declared = containers[0]?.template.pullPolicy;
   const policy = neverPulls(declared) ? declared : (options.pull ?? declared);
-  const [found] = await findLocalVariants(context, image, platforms).catch((error: unknown) => {
+  const platforms = await builder.listPlatforms(build);
+  const found = await findLocalVariants(context, image, platforms).catch((error: unknown) => {
     // No engine is required if nothing is built.
     if (options.build !== false && !options.isDryRun) throw error;
     return [];
   });
-  const local = found && fitsAny(found, platforms) ? found : undefined;
+  const fitting = found.filter((variant) => fitsAny(variant, platforms));
+  const local = (await builder.usesVariants(build)) ? fitting : fitting.slice(0, 1);
   if (options.build ?? policy === "build") return { local, needsBuild: true };
   const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
-  if (mayPull && (local === undefined || refreshAfterMs(policy) !== undefined)) {
+  if (mayPull && (local.length === 0 || refreshAfterMs(policy) !== undefined)) {
     const query = { image, namespace: manifest.namespace };
     const { isServed } = await client.call("isImageServed", { query, signal });
-    if (isServed) return { local: undefined, needsBuild: false };
+    if (isServed) return { local: [], needsBuild: false };
   }
-  if (found !== undefined && local === undefined && options.build === false) {
+  if (found[0] !== undefined && local.length === 0 && options.build === false) {
     context.note(
-      `warning: the local image ${image} is not used, because it is for ${found.platform} and ${build.service} needs ${platforms.join(" or ")}. To build it for that, leave out --no-build.\n`,
+      `warning: the local image ${image} is not used, because it is for ${found[0].platform} and ${build.service} needs ${platforms.join(" or ")}. To build it for that, leave out --no-build.\n`,
     );
   }
-  return { local, needsBuild: local === undefined && options.build !== false };
+  if (options.build === false) return { local, needsBuild: false };
+  if (local.length === 0) return { local, needsBuild: true };
+  const lacksPlatform = local.length < platforms.length;
+  return { local, needsBuild: lacksPlatform && (await builder.buildsEveryPlatform(build)) };
 }
 
 /**
@@ -118,8 +123,11 @@ function hasGeneratedName({ namespace }: Manifest, { service, image }: BuildSpec
   return image === builtImageName(namespace, service);
 }
 
-export function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): ServiceSpec {
-  return mapImages(spec, (image) => ({ image: pins.get(image) ?? image }));
+export function withPins(
+  spec: ServiceSpec,
+  pins: ReadonlyMap<string, ContainerImage>,
+): ServiceSpec {
+  return mapImages(spec, (image) => pins.get(image) ?? { image });
 }
 
 export function listImages(services: readonly ServiceSpec[]): readonly string[] {

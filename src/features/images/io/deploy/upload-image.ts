@@ -5,12 +5,20 @@ import { type DeployContext, DeployError } from "../../../../api/client/deploy-c
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import type { ImageManifest } from "../../../../model/spec/image-manifest.ts";
+import type { PlatformImages } from "../../../../model/spec/images/platform-images.ts";
 import { pinByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileBlobStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readImageArchive } from "../archive.ts";
 import { type LocalVariant, readDocker } from "./docker-command.ts";
 
 const progressIntervalMs = 2_000;
+
+/** Pins each variant of a local image by its content. */
+export function pinVariants(name: string, variants: readonly LocalVariant[]): PlatformImages {
+  return Object.fromEntries(
+    variants.map(({ platform, fingerprint }) => [platform, pinByContent(name, fingerprint)]),
+  );
+}
 
 /** Uploads a local image unless a node already has it. Returns warnings about its platform. */
 export async function uploadImage(

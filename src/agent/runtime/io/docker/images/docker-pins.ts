@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { type Abortable, codeOf } from "../../../../../lib/index.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
+import { listPlatforms, ociPlatformSchema } from "../../../../../model/spec/images/oci-platform.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import {
   isImageName,
@@ -32,6 +33,7 @@ const singlePlatformMediaTypes: readonly unknown[] = [
 const indexSchema = z.object({ manifests: z.array(z.unknown()).min(1) });
 const remoteSchema = z.object({
   Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
+  Platforms: z.array(ociPlatformSchema).catch([]),
 });
 
 /** Pins an image to a digest that a registry has served. A local copy takes precedence. */
@@ -91,7 +93,9 @@ async function queryRegistry(
     }
   };
   const served = (await Promise.all(references.map(query))).filter((each) => each !== undefined);
-  return (served.find(({ isIndex }) => isIndex) ?? served[0])?.pinned;
+  const chosen = served.find(({ isIndex }) => isIndex) ?? served[0];
+  if (chosen !== undefined) options.onServed?.(chosen.pinned, chosen.platforms ?? []);
+  return chosen?.pinned;
 }
 
 /** Registries deny access to a repository that does not exist. */
@@ -101,7 +105,11 @@ function isNotServed(error: unknown): boolean {
   return isAuthError(reason) || /(?:manifest|name) unknown|not found/i.test(reason);
 }
 
-type ServedImage = { readonly pinned: string; readonly isIndex?: boolean };
+type ServedImage = {
+  readonly pinned: string;
+  readonly isIndex?: boolean;
+  readonly platforms?: readonly string[];
+};
 
 async function lookUpWithDocker(
   engine: DockerEngine,
@@ -109,7 +117,11 @@ async function lookUpWithDocker(
   { login }: PinImageOptions,
 ): Promise<ServedImage> {
   const response = await engine.docker.getImage(image).distribution(buildAuthConfig(image, login));
-  return { pinned: `${withoutPin(image)}@${remoteSchema.parse(response).Descriptor.digest}` };
+  const { Descriptor, Platforms } = remoteSchema.parse(response);
+  return {
+    pinned: `${withoutPin(image)}@${Descriptor.digest}`,
+    platforms: listPlatforms(Platforms),
+  };
 }
 
 /** Podman fetches a manifest but does not return its digest, so it can only confirm one. */
