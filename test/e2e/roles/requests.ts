@@ -170,6 +170,10 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     role: "deploy",
     scoped: ({ namespace }) => ({ query: { namespace, image: "127.0.0.1:1/web" } }),
   },
+  compareBuild: {
+    role: "deploy",
+    scoped: ({ namespace }) => ({ body: { namespace, image: built, ageMs: 0, dryRun: true } }),
+  },
   offerImage: {
     role: "deploy",
     unscoped: { body: { image: built, platform: "none/none", isBuilt: true } },

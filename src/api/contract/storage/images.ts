@@ -90,6 +90,27 @@ export const routes = {
     query: z.object({ image, namespace: namespaceName }),
     response: z.object({ isServed: z.boolean() }),
   },
+  compareBuild: {
+    method: "POST",
+    path: "/v1/images/compare",
+    summary: "Record the age of a build, and find a newer deployed image of the same name",
+    body: z.strictObject({
+      namespace: namespaceName,
+      image: contentAddressedImage,
+      /** How long ago the build last ran. */
+      ageMs: z.int().nonnegative(),
+      dryRun: z.boolean(),
+    }),
+    response: z.object({
+      newer: z
+        .object({
+          image: z.string(),
+          platformImages: z.record(z.string(), z.string()).optional(),
+          ageMs: z.number(),
+        })
+        .nullable(),
+    }),
+  },
   offerImage: {
     method: "POST",
     path: "/v1/images/offer",

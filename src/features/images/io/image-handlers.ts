@@ -17,6 +17,7 @@ import { clusterVersionOf, imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-deps.ts";
 import type { ImagePeer } from "./image-peers.ts";
+import { compareBuild } from "./newer-build.ts";
 
 const listTimeoutMs = 15_000;
 const nodeDownMessage = "The node is down, so its images are not listed.";
@@ -81,6 +82,18 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
     handle: async ({ query: { image, namespace }, signal }, { registries }) => ({
       isServed: (await registries.pin(image, { namespace, isFresh: true, signal })) !== undefined,
     }),
+  },
+  compareBuild: {
+    permission: {
+      role: "deploy",
+      authorize: (request, scope) => {
+        scope.requireNamespace(request.body.namespace);
+        checkOwnImage(request, scope);
+      },
+      filter: unfiltered,
+    },
+    audit: "none",
+    handle: async ({ body, signal }, deps) => await compareBuild(deps, body, { signal }),
   },
   offerImage: {
     permission: { role: "deploy", authorize: checkOwnImage, filter: unfiltered },

@@ -5,10 +5,13 @@ import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { type ImageRecord, imageRecordSchema } from "../index.ts";
 
 const maxRefreshes = 1_000;
+const maxBuilds = 1_000;
 
 const fileSchema = z.object({
   images: z.array(imageRecordSchema),
   refreshes: z.array(z.tuple([z.string(), z.number()])),
+  /** Absent before 0.5. */
+  builds: z.array(z.tuple([z.string(), z.number()])).default([]),
 });
 
 /**
@@ -19,14 +22,18 @@ export class ImageLedger {
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
   #refreshes: readonly (readonly [image: string, atMs: number])[] = [];
+  #builds: readonly (readonly [image: string, atMs: number])[] = [];
 
   constructor(file: string, logger: Logger) {
     this.#file = file;
     this.#logger = logger;
     try {
-      const { images, refreshes } = fileSchema.parse(JSON.parse(readFileSync(file, "utf8")));
+      const { images, refreshes, builds } = fileSchema.parse(
+        JSON.parse(readFileSync(file, "utf8")),
+      );
       for (const record of images) this.#records.set(record.name, record);
       this.#refreshes = refreshes;
+      this.#builds = builds;
     } catch (error) {
       if (codeOf(error) !== "ENOENT") this.#warn(error);
     }
@@ -60,12 +67,30 @@ export class ImageLedger {
     this.#save();
   }
 
+  /** Returns when a client last built this pinned image; wall clock, ms. */
+  builtAtMs(image: string): number | undefined {
+    return this.#builds.find(([each]) => each === image)?.[1];
+  }
+
+  /** Keeps the latest time, since another client may have an earlier build with the same content. */
+  recordBuild(image: string, atMs: number): void {
+    const latestMs = Math.max(atMs, this.builtAtMs(image) ?? atMs);
+    const others = this.#builds.filter(([each]) => each !== image);
+    this.#builds = [...others.slice(1 - maxBuilds), [image, latestMs]];
+    this.#save();
+  }
+
   /** Only logs failures: a full disk must not prevent the removal of images. */
   #save(): void {
     try {
       writeFileAtomicSync(
         this.#file,
-        JSON.stringify({ version: 1, images: this.all(), refreshes: this.#refreshes }),
+        JSON.stringify({
+          version: 1,
+          images: this.all(),
+          refreshes: this.#refreshes,
+          builds: this.#builds,
+        }),
       );
     } catch (error) {
       this.#warn(error);

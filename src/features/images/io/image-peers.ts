@@ -55,6 +55,8 @@ const responseSchemas = {
   take: z.number(),
   /** Ends the backoff of an image whose pulls fail. Nodes before 0.5 refuse it. */
   retry: z.null(),
+  /** How many milliseconds ago an image was built, if the node knows. Nodes before 0.5 refuse it. */
+  age: z.number().nullable(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),
   unused: z.array(imageCopySchema),

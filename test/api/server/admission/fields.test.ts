@@ -217,7 +217,7 @@ const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/^renewCertificate body\.host$/, ({ host }) => host],
   [/^(?:logs|accessLogs) query\.object$/, ({ service }) => service],
   [/^figureHistory query\.object$/, ({ service }) => `service/${service}`],
-  [/^(?:offer|load)Image body\.image$/, ({ image }) => built(image)],
+  [/^(?:offerImage|loadImage|compareBuild) body\.image$/, ({ image }) => built(image)],
 ];
 
 const otherFields = {

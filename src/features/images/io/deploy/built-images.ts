@@ -19,6 +19,7 @@ import {
 import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "./builder.ts";
 import { findLocalVariants, fitsAny, type LocalVariant } from "./docker-command.ts";
+import { findNewerDeployedBuild } from "./keep-newer-build.ts";
 import { pinVariants, uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
@@ -53,8 +54,15 @@ export async function withBuiltImages(
     const variants = needsBuild && !options.isDryRun ? await builder.build(build) : local;
     const pinned = combineVariants(pinVariants(image, variants));
     if (pinned === undefined) continue;
-    pins.set(image, pinned);
-    if (options.isDryRun) continue;
+    const newer = await findNewerDeployedBuild(context, {
+      namespace: manifest.namespace,
+      service: build.service,
+      image: pinned.image,
+      reused: needsBuild ? undefined : local[0],
+      isDryRun: options.isDryRun,
+    });
+    pins.set(image, newer ?? pinned);
+    if (newer !== undefined || options.isDryRun) continue;
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {
       const notices = await uploadImage(context, image, { ...variant, isBuilt });

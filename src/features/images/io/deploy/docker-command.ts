@@ -83,6 +83,8 @@ export async function runDocker(
 export type LocalVariant = LocalImageInfo & {
   /** The `--platform` that selects it, if the engine would otherwise choose another. */
   readonly selector?: string;
+  /** When a build last produced it, even from the cache, by the engine's clock. */
+  readonly builtAtMs?: number | undefined;
 };
 
 /**
@@ -100,7 +102,7 @@ export async function findLocalVariants(
   const variants: LocalVariant[] = [];
   for (const platform of platforms) {
     if (info.platform === normalizePlatform(platform)) variants.push(info);
-    else if (isIndex) variants.push(...(await inspectVariant(context, info.id, platform)));
+    else if (isIndex) variants.push(...(await inspectVariant(context, info, platform)));
   }
   return variants.length > 0 ? variants : [info];
 }
@@ -117,24 +119,38 @@ export function fitsAny({ platform }: LocalVariant, platforms: readonly string[]
 /** Returns nothing if the image lacks the platform, or if Docker is older than 28.1. */
 async function inspectVariant(
   context: DeployContext,
-  id: string,
+  { id, builtAtMs }: LocalVariant,
   selector: string,
 ): Promise<LocalVariant[]> {
   try {
     const args = ["image", "inspect", `--platform=${selector}`, id];
     const [inspection] = JSON.parse(await readDocker(context, args, text));
     // The engine reports an id for the variant, but `docker save` accepts only that of the image.
-    return [{ ...parseImageInspection(inspection), id, selector }];
+    return [{ ...parseImageInspection(inspection), id, builtAtMs, selector }];
   } catch (error) {
     if (error instanceof DeployError) return [];
     throw error;
   }
 }
 
+/** Reproducible builds are dated 1970 or 1980, and an image that was never tagged has the year 1. */
+const earliestRealTimeMs = Date.UTC(2000, 0);
+
+/** A cached build keeps `Created`, but sets the tag again. */
+function readBuildTime(inspection: {
+  Created?: string;
+  Metadata?: { LastTagTime?: string };
+}): number | undefined {
+  const times = [inspection.Created, inspection.Metadata?.LastTagTime]
+    .map((time) => Date.parse(time ?? ""))
+    .filter((ms) => ms > earliestRealTimeMs);
+  return times.length === 0 ? undefined : Math.max(...times);
+}
+
 async function inspectLocalImage(context: DeployContext, image: string) {
   try {
     const [inspection] = JSON.parse(await readDocker(context, ["image", "inspect", image], text));
-    const info = parseImageInspection(inspection);
+    const info = { ...parseImageInspection(inspection), builtAtMs: readBuildTime(inspection) };
     // Only the containerd store has descriptors, and only it keeps several platforms.
     const isIndex = /index|list/.test(inspection.Descriptor?.mediaType ?? "");
     // Podman's default storage driver. Docker's are `overlay2` and `overlayfs`.
