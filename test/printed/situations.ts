@@ -318,6 +318,7 @@ const changeSituations: readonly Situation[] = (
     { pattern: /^skein once -d /, manifest: smallShop, readsFile: true, disturbs: true },
     { pattern: /^skein down\b/, readsFile: true, disturbs: true },
     // There is no registry for the base image of the page's build.
+    { pattern: /^skein up$/, printedIn: /how-to\/images/, manifest: smallShop, readsFile: true },
     { pattern: /^skein up --pull /, manifest: smallShop, readsFile: true },
     { pattern: /^skein up\b/, readsFile: true, isFirst: true },
   ] satisfies Situation[]
