@@ -95,14 +95,16 @@ export class Users {
     this.#submit(action, host, command && this.#withPlatforms(this.#withComposeBehavior(command)));
   }
 
-  /** Limits each image to the platform of the hosts, as the daemon does for a build. */
+  /** Limits a new image to the hosts' platform. Like the daemon, it leaves a deployed one alone. */
   #withPlatforms(command: Command): Command {
+    const { committed } = this.#cluster;
     if (command.kind !== "put_services") return command;
-    if (clusterVersionOf(this.#cluster.committed) < platformImagesMinVersion) return command;
-    const specs = command.specs.map(({ template, ...spec }) => ({
-      ...spec,
-      template: { ...template, platformImages: { "linux/amd64": template.image } },
-    }));
+    if (clusterVersionOf(committed) < platformImagesMinVersion) return command;
+    const specs = command.specs.map((spec) => {
+      const { image } = spec.template;
+      if (committed.services.get(serviceKeyOf(spec))?.spec.template.image === image) return spec;
+      return { ...spec, template: { ...spec.template, platformImages: { "linux/amd64": image } } };
+    });
     return { ...command, specs };
   }
 

@@ -26,7 +26,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   "file-sync": 23,
   firewall: 17,
   gitops: 5,
-  images: 24,
+  images: 26,
   "key-rotation": 6,
   kubernetes: 1,
   logs: 18,

@@ -38,20 +38,19 @@ type Options = SharedPinOptions & { readonly findPlatformImages?: FindPlatformIm
 type Container = ContainerImage & Pick<TaskTemplate, "pullPolicy">;
 
 /**
- * Sets `platformImages` in `pinned`, which is `submitted` after pinning. A container whose image
- * stays keeps what it has, even if that is nothing: a lookup must not replace running tasks.
+ * Sets `platformImages` in specs whose images are pinned. A container whose image stays
+ * keeps what it has, even if that is nothing: a lookup must not replace running tasks.
  */
 export async function withPlatformImages(
-  { submitted, pinned }: Record<"submitted" | "pinned", readonly ServiceSpec[]>,
+  specs: readonly ServiceSpec[],
   state: ClusterState,
   options: Options,
 ): Promise<readonly ServiceSpec[]> {
   const resolver = new PlatformResolver(state, options);
   return await Promise.all(
-    pinned.map(async (spec, index) => {
+    specs.map(async (spec) => {
       const resolve = async <Each extends Container>(container: Each, name: string | undefined) => {
-        const isByTag = !isPinned(findContainer(submitted[index], name)?.image ?? "");
-        const found = await resolver.resolve({ spec, name, container, isByTag });
+        const found = await resolver.resolve({ spec, name, container });
         return withImageOf(container, allowEmulation(spec, found, options));
       };
       const { pod } = spec.template;
@@ -74,8 +73,6 @@ type Request = {
   readonly spec: ServiceSpec;
   readonly name: string | undefined;
   readonly container: Container;
-  /** The client named a tag, which stands for all variants. A pin stands only for itself. */
-  readonly isByTag: boolean;
 };
 
 class PlatformResolver {
@@ -88,20 +85,22 @@ class PlatformResolver {
     this.#options = options;
   }
 
-  async resolve({ spec, name, container, isByTag }: Request): Promise<ContainerImage> {
+  async resolve({ spec, name, container }: Request): Promise<ContainerImage> {
     const { image } = container;
     const canStore = clusterVersionOf(this.#state) >= platformImagesMinVersion;
     if (!canStore || !isPinned(image)) return { image };
-    if (hasOwnVariants(container)) return container;
     const deployed = findContainer(this.#state.services.get(serviceKeyOf(spec))?.spec, name);
     const deployedImages = deployed ? listVariants(deployed) : [];
-    if (deployed && deployedImages.includes(image) && (isByTag || deployedImages.length === 1))
-      return deployed;
+    if (hasOwnVariants(container)) {
+      const hasSeveral = listVariants(container).length > 1 || deployedImages.length > 1;
+      return deployed?.image === image && !hasSeveral ? deployed : container;
+    }
+    // One variant stands for its whole build, as in an export or in the tag on one node.
+    if (deployed && deployedImages.includes(image)) return deployed;
     const found = Object.entries((await this.#lookUp(spec.namespace, container)) ?? {});
     const own = found.filter(([, variant]) => variant === image);
     if (own.length === 0) return { image };
-    if (isByTag && own.length < found.length)
-      return combineVariants(Object.fromEntries(found)) ?? { image };
+    if (own.length < found.length) return combineVariants(Object.fromEntries(found)) ?? { image };
     const limited = { image, platformImages: Object.fromEntries(own) };
     const runsEverywhere = supportedPlatforms.every((each) => imageForPlatform(limited, each));
     return runsEverywhere ? { image } : limited;
@@ -138,7 +137,7 @@ function hasOwnVariants({ image, platformImages = {} }: ContainerImage): boolean
   const variants = new Set(Object.values(platformImages));
   const isOfSameBuild = (variant: string) =>
     parseImageFingerprint(variant) !== undefined && withoutPin(variant) === withoutPin(image);
-  return variants.size > 1 && variants.has(image) && variants.values().every(isOfSameBuild);
+  return variants.has(image) && variants.values().every(isOfSameBuild);
 }
 
 /**

@@ -22,7 +22,7 @@ export async function resolveSpecs(
   const restored = withSecretsRestored(submitted, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
   const pinned = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
-  const withImages = await withPlatformImages({ submitted: specs, pinned }, facts().state, {
+  const withImages = await withPlatformImages(pinned, facts().state, {
     findPlatformImages,
     ...pinOptions,
   });

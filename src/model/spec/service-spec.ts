@@ -266,7 +266,7 @@ const containerFields = {
   /**
    * The pinned image to run on each platform, `image` among them. Nodes of other platforms get no
    * task. The daemon sets it, unless the image runs everywhere or its platforms are unknown. A client
-   * sends it only for a build with several platforms. From cluster version 9.
+   * sends it only for a build. From cluster version 9.
    */
   platformImages: stringMap.optional(),
   entrypoint: argv.optional(),

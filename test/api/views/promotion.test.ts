@@ -1,7 +1,7 @@
 import t from "tap";
 import { buildPromotedHooks, buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { applyAll, clusterOf, template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
@@ -18,6 +18,25 @@ t.test("promotion keeps the target's networks and external names", async (t) => 
   t.strictSame(into(webAfter(put({ network: live }))), live);
   t.equal(into(webAfter(put())), undefined);
   t.strictSame(into(), staging, "a new target copies them from the source");
+});
+
+t.test("promotion copies the platforms with the image", async (t) => {
+  const limited = template({ image: "web:1", platformImages: { "linux/arm64": "web:1" } });
+  const plain = template({ image: "web:2" });
+  for (const [source, target] of [
+    [limited, plain],
+    [plain, limited],
+  ] as const) {
+    const promoted = buildPromotedSpec(
+      webAfter(put({ template: source })),
+      webAfter(put({ template: target })),
+      {
+        namespace: "live",
+        isWhole: false,
+      },
+    );
+    t.strictSame(promoted.template, source);
+  }
 });
 
 const deployWeb = (services: object) =>

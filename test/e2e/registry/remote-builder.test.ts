@@ -68,7 +68,7 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
   writeFileSync(file, JSON.stringify({ name: "kinds", services: { web } }));
   const run = (...args: string[]) => capture(skein, [...args, "-f", file], { env });
   const deployed = async () =>
-    ((await one.node.get("/v1/services/kinds/web")) as ServiceView).spec.template;
+    (await one.node.json<{ service: ServiceView }>("inspect", "kinds/web")).service.spec.template;
 
   await t.test("the image is built for the node's platform, which is recorded", async (t) => {
     writeFileSync(join(context, "page"), `first ${image}`);

@@ -169,6 +169,22 @@ t.test(
   },
 );
 
+t.test(
+  "a node selects the variant of its own platform, and refuses if there is none",
+  async (t) => {
+    const { deps, signal } = await createNode(t);
+    const fetcher = new ImageFetcher({ ...deps, platform: async () => "linux/arm64" });
+    const image = built("1");
+    const select = (platformImages: Record<string, string>) =>
+      fetcher.selectVariant(image, [{ image, platformImages }], { signal });
+    t.equal(await select({ "linux/amd64": image, "linux/arm64": built("2") }), built("2"));
+    await t.rejects(
+      select({ "linux/amd64": image }),
+      /is for linux\/amd64, but this node is linux\/arm64/,
+    );
+  },
+);
+
 t.test("garbage collection keeps running images, rollback images and the user's own", async (t) => {
   const { names, world, ensure, run, clean } = await createNode(t);
   names.set(served("5"), "5").set("web:1", "6");

@@ -26,13 +26,11 @@ const deploy = (spec: ServiceSpec) =>
 type Situation = {
   readonly found?: Record<string, string>;
   readonly state?: ClusterState;
-  readonly isByTag?: boolean;
   readonly warn?: (notice: string) => void;
 };
 
-async function resolve(spec: ServiceSpec, { found, state = empty, isByTag, warn }: Situation = {}) {
-  const submitted = [isByTag ? web({ image: "web:1" }) : spec];
-  const [resolved] = await withPlatformImages({ submitted, pinned: [spec] }, state, {
+async function resolve(spec: ServiceSpec, { found, state = empty, warn }: Situation = {}) {
+  const [resolved] = await withPlatformImages([spec], state, {
     findPlatformImages: async () => found,
     isDryRun: false,
     signal: new AbortController().signal,
@@ -55,6 +53,9 @@ t.test("an unchanged image keeps its template, whatever a lookup would say", asy
   const spec = web({ image: served });
   const found = { [amd]: served };
   t.strictSame(await resolve(spec, { found, state: deploy(spec) }), spec.template);
+  const old = web({ image: built("a") });
+  const rebuilt = web({ image: built("a"), platformImages: { [amd]: built("a") } });
+  t.strictSame(await resolve(rebuilt, { state: deploy(old) }), old.template, "also of a build");
   const limited = web({ image: served, platformImages: found });
   t.strictSame(await resolve(spec, { state: deploy(limited) }), limited.template);
   t.strictSame(
@@ -69,10 +70,14 @@ t.test("the variants of a build stay together", async (t) => {
   t.strictSame(await resolve(both), both.template);
   t.strictSame([...imagesOf(both.template)], [built("a"), built("b")], "and all count as used");
   const onArmNode = web({ image: built("b") });
-  t.strictSame(await resolve(onArmNode, { found: variants, isByTag: true }), both.template);
-  t.strictSame(await resolve(onArmNode, { state: deploy(both), isByTag: true }), both.template);
+  t.strictSame(await resolve(onArmNode, { found: variants }), both.template);
+  t.strictSame(await resolve(onArmNode, { state: deploy(both) }), both.template);
   t.strictSame(
-    (await resolve(onArmNode, { state: deploy(both) }))?.platformImages,
+    (
+      await resolve(web({ image: built("b"), platformImages: { [arm]: built("b") } }), {
+        state: deploy(both),
+      })
+    )?.platformImages,
     { [arm]: built("b") },
     "unless a later build has only one",
   );

@@ -1,4 +1,6 @@
 import t from "tap";
+import { proposeChange } from "../../../src/features/services/review/proposed-change.ts";
+import { reviewPlatforms } from "../../../src/features/services/review/review-platforms.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { FakeCluster, web } from "../fake-cluster.ts";
@@ -67,3 +69,31 @@ t.test("an update to another platform ends the global tasks that it does not fit
     ["n3"],
   );
 });
+
+t.test(
+  "an image that does not fit the node of the data is refused, and stops nothing",
+  async (t) => {
+    const cluster = mixedCluster();
+    const mounts = [
+      { kind: "volume" as const, source: "shop_data", target: "/data", readOnly: false },
+    ];
+    const withData = (arch: string) =>
+      serviceSpec({
+        mode: { kind: "replicated", replicas: 1 },
+        update: { ...serviceSpec().update, order: "stop-first" },
+        template: { ...imageFor(arch), mounts },
+      });
+    cluster.put(withData("arm64"));
+    cluster.run(10_000);
+    const command = { kind: "put_services", specs: [withData("amd64")], nowMs: 0 } as const;
+    const change = proposeChange(cluster, [command], { author: "", isDryRun: false });
+    t.match(reviewPlatforms(change)[0], { kind: "error", message: /its data shop_data is on n3/ });
+    // kubectl's writes only get a warning.
+    cluster.submit(command);
+    cluster.run(60_000);
+    t.strictSame(
+      cluster.serving().map(({ revision }) => revision),
+      [1],
+    );
+  },
+);

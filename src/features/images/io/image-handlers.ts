@@ -17,7 +17,6 @@ import { clusterVersionOf, imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-deps.ts";
 import type { ImagePeer } from "./image-peers.ts";
-import { compareBuild } from "./newer-build.ts";
 
 const listTimeoutMs = 15_000;
 const nodeDownMessage = "The node is down, so its images are not listed.";
@@ -93,7 +92,8 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
       filter: unfiltered,
     },
     audit: "none",
-    handle: async ({ body, signal }, deps) => await compareBuild(deps, body, { signal }),
+    handle: async ({ body, signal }, deps) =>
+      await (await import("./newer-build.ts")).compareBuild(deps, body, { signal }),
   },
   offerImage: {
     permission: { role: "deploy", authorize: checkOwnImage, filter: unfiltered },

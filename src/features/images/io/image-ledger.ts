@@ -67,14 +67,19 @@ export class ImageLedger {
     this.#save();
   }
 
-  /** Returns when a client last built this pinned image; wall clock, ms. */
-  builtAtMs(image: string): number | undefined {
+  /** Returns how long ago a client last built this pinned image, if one has told this node. */
+  buildAgeMs(image: string, nowMs: number): number | undefined {
+    const atMs = this.#builtAtMs(image);
+    return atMs === undefined ? undefined : Math.max(0, nowMs - atMs);
+  }
+
+  #builtAtMs(image: string): number | undefined {
     return this.#builds.find(([each]) => each === image)?.[1];
   }
 
   /** Keeps the latest time, since another client may have an earlier build with the same content. */
   recordBuild(image: string, atMs: number): void {
-    const latestMs = Math.max(atMs, this.builtAtMs(image) ?? atMs);
+    const latestMs = Math.max(atMs, this.#builtAtMs(image) ?? atMs);
     const others = this.#builds.filter(([each]) => each !== image);
     this.#builds = [...others.slice(1 - maxBuilds), [image, latestMs]];
     this.#save();

@@ -60,21 +60,17 @@ export async function compareBuild(
   return { newer };
 }
 
-/** How long ago an image was last built, if a client has told this node. */
-export function readBuildAge({ ledger, clock }: Deps, image: string): number | null {
-  const builtAtMs = ledger.builtAtMs(image);
-  return builtAtMs === undefined ? null : Math.max(0, clock.now() - builtAtMs);
-}
-
 /** Asks every node, since each client may have connected to another. */
 async function findBuildAge(deps: Deps, image: string, { signal }: Abortable) {
-  const { peers } = deps;
+  const { peers, ledger, clock } = deps;
   const { results } = await peers.fanOut(
     peers.nodes(),
     (peer, options) => peers.request(peer, { kind: "age", image }, options),
     { signal, timeoutMs: peerTimeoutMs },
   );
-  const ages = [readBuildAge(deps, image), ...results].filter((age) => age !== null);
+  const ages = [ledger.buildAgeMs(image, clock.now()) ?? null, ...results].filter(
+    (age) => age !== null,
+  );
   return ages.length === 0 ? undefined : Math.min(...ages);
 }
 

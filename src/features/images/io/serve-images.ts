@@ -3,7 +3,6 @@ import { parseImageFingerprint } from "../../../model/spec/index.ts";
 import type { ImageDeps } from "./image-deps.ts";
 import type { ImageFetcher } from "./image-fetcher.ts";
 import { listLocalImageCopies, pruneLocalImages } from "./image-gc.ts";
-import { readBuildAge } from "./newer-build.ts";
 import { SingleFlight } from "./single-flight.ts";
 
 /** Serves other nodes' requests for this node's images. */
@@ -24,7 +23,7 @@ export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {
       fetcher.endBackoff(image);
       return null;
     },
-    age: async (image) => readBuildAge(deps, image),
+    age: async (image) => deps.ledger.buildAgeMs(image, deps.clock.now()) ?? null,
     list: (_, options) => listLocalImageCopies(deps, options),
     transfers: async () => fetcher.transfers(),
     unused: (_, options) => pruneLocalImages(deps, { ...options, which: "unused", isDryRun: true }),

@@ -11,7 +11,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { findContainersWith } from "../image-uses.ts";
 import type { PinImage } from "../pin-images.ts";
-import { createPlatformFinder } from "./find-platforms.ts";
+import type { FindPlatformImages } from "../resolve-platforms.ts";
 import type { ImageDeps, Registries } from "./image-deps.ts";
 import { ImageFetcher } from "./image-fetcher.ts";
 import { pruneLocalImages } from "./image-gc.ts";
@@ -36,6 +36,12 @@ export function startImages(context: NodeContext, registries: Registries) {
   if (hasImages) startCleanup(deps);
   const warnings = hasImages ? startImageReplication(deps, fetcher) : () => [];
   const pin: PinImage = (image, options) => pinImage(deps, image, options);
+  let finder: FindPlatformImages | undefined;
+  const findPlatformImages: FindPlatformImages = async (image, options) => {
+    const { createPlatformFinder } = await import("./find-platforms.ts");
+    finder ??= createPlatformFinder(deps);
+    return await finder(image, options);
+  };
   const prestart: PrestartHook = async (request, options) => {
     const { template } = request;
     const ensureLocalName = async (image: string) =>
@@ -61,7 +67,7 @@ export function startImages(context: NodeContext, registries: Registries) {
     evacuate: async (node: NodeId, options: Abortable) =>
       await (await import("./evacuate-images.ts")).evacuateImages(deps, node, options),
     pin,
-    findPlatformImages: createPlatformFinder(deps),
+    findPlatformImages,
     readUser: createImageUserReader(deps),
     prestart,
     ensure,

@@ -62,7 +62,7 @@ export class ImagePinner {
       );
     };
     const pinned = await withPinnedImages([spec], view.state, { pin, isDryRun, signal });
-    const [resolved = spec] = await withPlatformImages({ submitted: [spec], pinned }, view.state, {
+    const [resolved = spec] = await withPlatformImages(pinned, view.state, {
       findPlatformImages: async (image, options) =>
         await this.#deps.findPlatformImages?.(image, { ...options, logins: loginsFor(image) }),
       warn: (notice) => context.findings.warn("", notice),

@@ -2,7 +2,6 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
-import { listVariants } from "../images/platform-images.ts";
 import { defaultAttachment, networkName } from "../network/network-names.ts";
 import { formatPortSpec } from "../network/port-claims.ts";
 import { mountSourcesOf, mountsOf } from "../pod.ts";
@@ -246,9 +245,9 @@ function addContainerFields(
     platformImages = {},
     ...rest
   } = settings;
-  // The platforms of a single image follow from that image.
-  if (listVariants(container).length > 1)
-    each(fields, `${prefix}image for`, Object.entries(platformImages));
+  // The platforms of `image` itself follow from it.
+  const variants = Object.entries(platformImages).filter(([, image]) => image !== container.image);
+  each(fields, `${prefix}image for`, variants);
   each(fields, `${prefix}environment`, listVariables({ variables }));
   each(fields, `${prefix}mount`, listProjections({ projections }));
   each(fields, `${prefix}environment`, Object.entries(environment));

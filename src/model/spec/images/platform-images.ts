@@ -41,14 +41,13 @@ export function formatPlatforms({ platformImages = {} }: ContainerImage): string
 
 /**
  * Returns the fields for the variants of a build. `image` is that of the first platform by name, so
- * that the result depends on neither the order nor the host. One variant needs no table: the
- * daemon looks up its platform.
+ * that the result depends on neither the order nor the host.
  */
 export function combineVariants(variants: PlatformImages): ContainerImage | undefined {
   const entries = Object.entries(variants).sort(([a], [b]) => (a < b ? -1 : 1));
   const image = entries[0]?.[1];
   if (image === undefined) return undefined;
-  return entries.length === 1 ? { image } : { image, platformImages: Object.fromEntries(entries) };
+  return { image, platformImages: Object.fromEntries(entries) };
 }
 
 /** Gives a container the image of another, with its platforms. */

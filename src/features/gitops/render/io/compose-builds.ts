@@ -172,8 +172,9 @@ export async function buildChangedImages(
   for (const [name, { image, platformImages = {} }] of pins) {
     const digest = digests.get(name) ?? "";
     images[digest] = image;
-    for (const [platform, variant] of Object.entries(platformImages))
-      images[`${digest} ${platform}`] = variant;
+    const variants = Object.entries(platformImages);
+    if (variants.length === 1) continue;
+    for (const [platform, variant] of variants) images[`${digest} ${platform}`] = variant;
   }
   // The tag still names the previous build, which a dry run must neither compare nor scan.
   if (isDryRun)

@@ -65,8 +65,13 @@ export class ImageBuilder {
   /** Whether the nodes of a build have several platforms, and can each run their own variant. */
   async usesVariants(build: BuildSpec): Promise<boolean> {
     const platforms = await this.listPlatforms(build);
+    return platforms.length > 1 && this.canStoreVariants;
+  }
+
+  /** Whether the cluster accepts a table of platforms. Known once its nodes have been listed. */
+  get canStoreVariants(): boolean {
     const nodes = this.#nodes ?? [];
-    return platforms.length > 1 && nodes.length > 0 && supportsVariants(nodes);
+    return nodes.length > 0 && supportsVariants(nodes);
   }
 
   /** Returns a variant for each platform that was built. */

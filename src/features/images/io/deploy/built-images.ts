@@ -61,7 +61,7 @@ export async function withBuiltImages(
       reused: needsBuild ? undefined : local[0],
       isDryRun: options.isDryRun,
     });
-    pins.set(image, newer ?? pinned);
+    pins.set(image, newer ?? (builder.canStoreVariants ? pinned : { image: pinned.image }));
     if (newer !== undefined || options.isDryRun) continue;
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {
