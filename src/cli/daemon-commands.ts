@@ -7,7 +7,7 @@ import { stringList, yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
 import { requireLinux } from "./session/require-linux.ts";
 
-/** Adds `skein daemon`, `install`, `uninstall` and `node add`. Each is loaded only when it runs. */
+/** Adds `skein daemon`, `install`, `uninstall`, `node add` and `node rejoin`, each loaded on use. */
 export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
   const daemon = program
     .command("daemon")
@@ -106,13 +106,14 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
   addShutdownCommand(program);
   const skeinPackage = { root: dirname(dirname(skein.mainPath)), options: daemon.options };
   addInstallCommands(program, skeinPackage);
-  addBootstrapCommand(program, skeinPackage);
+  const node =
+    program.commands.find((command) => command.name() === "node") ?? program.command("node");
+  addBootstrapCommand(node, skeinPackage);
+  addRejoinCommand(node, skeinPackage);
 }
 
 /** Declares `skein node add`, which passes the daemon's flags on to `install`. */
-function addBootstrapCommand(program: Command, { root, options: all }: RunningPackage): void {
-  const node =
-    program.commands.find((command) => command.name() === "node") ?? program.command("node");
+function addBootstrapCommand(node: Command, { root, options: all }: RunningPackage): void {
   const perHost = ["name", "advertise", "join", "token", "token-file"];
   const options = all.filter((option) => !perHost.includes(option.name()));
   const add = node
@@ -140,6 +141,20 @@ function addBootstrapCommand(program: Command, { root, options: all }: RunningPa
       root,
       options,
     }),
+  );
+}
+
+function addRejoinCommand(node: Command, skeinPackage: RunningPackage): void {
+  const rejoin = node
+    .command("rejoin")
+    .summary("join this host again as a new node, and keep its volumes")
+    .description(
+      "join this host again after it was removed, cloned or restored, and keep its volumes and pools; takes --join, a join token and the daemon's other flags",
+    )
+    .option(...yesFlag);
+  addOptions(rejoin, skeinPackage.options);
+  localAction(rejoin, async (session, _, flags) =>
+    (await import("./install/rejoin.ts")).rejoin(session, flags, skeinPackage),
   );
 }
 

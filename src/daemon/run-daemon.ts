@@ -90,6 +90,8 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     return 0;
   } catch (error) {
     if (stopping.signal.aborted) return 0;
+    if (codeOf(error) === "stale_disk")
+      await (await import("./stand-back.ts")).standBack(settings, logger);
     // A startup error is printed for the user. A later one also belongs in the log.
     if (hasStarted) {
       logger.error(

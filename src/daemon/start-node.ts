@@ -14,6 +14,8 @@ import { startVoterLoop } from "../node/consensus/voter-loop.ts";
 import type { LocalContext, NodeContext } from "../node/context.ts";
 import { persistAddress } from "../node/identity/duplicate-guard.ts";
 import { exitWhenRemoved } from "../node/identity/removal-watch.ts";
+import { openDiskCheck } from "../node/identity/stale-disk/open-disk-check.ts";
+import { gateBarrier } from "../node/identity/stale-disk/raft-gates.ts";
 import { startTrust } from "../node/pki/start-trust.ts";
 import { TokenClock } from "../node/pki/token-clock.ts";
 import { startObserving } from "../node/report/start-observing.ts";
@@ -28,18 +30,20 @@ import type { LogStorage } from "../raft/index.ts";
 export async function startNode(local: LocalContext, storage: LogStorage): Promise<NodeContext> {
   const { settings, paths, clock, resources } = local;
   const libp2p = resources.use(await startNetwork(local));
+  const diskCheck = resources.use(openDiskCheck(local, libp2p));
   const proxy = await startNodeProxy({ ...local, libp2p });
   // Starts before Raft, because it must see the timestamps of replayed entries.
   const tokenClock = resources.use(new TokenClock(local));
-  const connected = { ...local, network: libp2p, libp2p, proxy, tokenClock };
+  const connected = { ...local, network: libp2p, libp2p, proxy, tokenClock, diskCheck };
 
   const knownHead = new Cell(0);
   const raft = await startNodeRaft(connected, storage, knownHead);
   resources.defer(persistAddress(paths.data, local));
   const { gossip, observations: gossiped } = await startObserving({ ...connected, raft });
   resources.defer(trackLogHead(knownHead, gossiped));
-  const stopped = abortOnDispose(resources);
-  const isLeader = watchLeadership(raft, { ...local, signal: stopped });
+  const stopped = AbortSignal.any([abortOnDispose(resources), diskCheck.staleSignal]);
+  const barrier = gateBarrier(raft, diskCheck);
+  const isLeader = watchLeadership({ status: raft.status, barrier }, { ...local, signal: stopped });
   // Starts before the runtime, which may take long: this node's log followers need its relay.
   const { observations, observeWithLoad, deliverAcks, confirmedRoutesIndex } = resources.use(
     startAcks({ ...connected, isLeader, log: raft.status, gossiped }),
@@ -73,7 +77,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const settlingSinceMs = clock.monotonic();
   const isSettled = watchSettled({
     ...local,
-    barrier: (options) => raft.barrier(options),
+    barrier,
     signal: AbortSignal.any([local.signal, stopped]),
   });
   const tableIndex = proxy.previous?.head.stateIndex ?? 0;

@@ -9,3 +9,4 @@ export type { KnownMember } from "./member-view.ts";
 export { maxRecordBytes } from "./message.ts";
 export { type GossipTiming, gossipTimings } from "./presets.ts";
 export type { StateRecord } from "./record-table.ts";
+export { selectWatchTargets } from "./watch-ring.ts";

@@ -30,6 +30,7 @@ import type { DeliverAcks } from "./acks/ack.ts";
 import type { DeployGate } from "./consensus/deploy-gate.ts";
 import type { PolicyGate } from "./consensus/policy-gate.ts";
 import type { ClusterMembership } from "./identity/enter-cluster.ts";
+import type { DiskCheck } from "./identity/stale-disk/disk-check.ts";
 import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
 import type { TokenClock } from "./pki/token-clock.ts";
@@ -101,6 +102,7 @@ export type NodeContext = LocalContext & {
   readonly libp2p: Libp2pNetwork;
   readonly proxy: ProxyClient;
   readonly tokenClock: TokenClock;
+  readonly diskCheck: DiskCheck;
   readonly raft: RaftRunner;
   readonly gossip: Gossip;
   /** Observed state, as gossiped by the nodes. On the leader it includes their acks. */

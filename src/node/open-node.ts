@@ -7,8 +7,10 @@ import type { DaemonOptions, LocalContext } from "./context.ts";
 import { openExpiryClock } from "./expiry-clock.ts";
 import { assertNoDuplicate } from "./identity/duplicate-guard.ts";
 import { enterCluster } from "./identity/enter-cluster.ts";
+import { finishRejoin } from "./identity/rejoin.ts";
 import { assertNotRemoved } from "./identity/removal.ts";
 import { ensureSecureDirectory } from "./identity/secure-directory.ts";
+import { assertNotStale } from "./identity/stale-disk/stale-marker.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
 import { HostShutdown } from "./shutdown/host-shutdown.ts";
@@ -20,6 +22,7 @@ export async function openNode(
 ): Promise<LocalContext> {
   const { settings, logger, signal } = options;
   const paths = resolveNodePaths(settings.dataDirectory);
+  await finishRejoin(paths.data);
   assertNotRemoved(paths.data);
   for (const directory of new Set([paths.data, paths.run])) {
     const problem = ensureSecureDirectory(directory);
@@ -30,6 +33,7 @@ export async function openNode(
   }
   const identity = await loadOrCreateIdentity(paths.data);
   await assertNoDuplicate(paths.data, { identity, signal });
+  assertNotStale(paths.data);
   const membership = await enterCluster({ settings, identity, clock, random, logger, signal });
   const { credentials } = membership;
   logger.info(

@@ -92,6 +92,12 @@ export function sharedPodFilesPath(nodeId: string): string {
   return `${sharedMemoryPath(nodeId)}-pods`;
 }
 
+/** Every place where a node may keep the secret and projected files of its tasks. */
+export function listMemoryPaths(nodeId: string): readonly string[] {
+  const pathsOf = [podFilesPath, sharedPodFilesPath, secretFilesPath, sharedMemoryPath];
+  return pathsOf.map((pathOf) => pathOf(nodeId));
+}
+
 /** The scratch space of pods. All in it gets deleted, and a custom data directory may be shared. */
 export function podScratchPath(dataDirectory: string): string {
   return join(dataDirectory, "skein-pod-scratch");

@@ -12,6 +12,7 @@ import { CodedError } from "../lib/index.ts";
  * - `too_large`: a proposal, message or snapshot exceeds its limit.
  * - `overloaded`: too many proposals are pending.
  * - `malformed_message`: a peer's message cannot be decoded.
+ * - `entries_lost`: the log lacks entries that this node has acknowledged.
  * - `storage_failed`: a disk error stopped the log.
  * - `stopped`: the log was closed.
  */
@@ -25,6 +26,7 @@ export type RaftErrorCode =
   | "too_large"
   | "overloaded"
   | "malformed_message"
+  | "entries_lost"
   | "storage_failed"
   | "stopped";
 

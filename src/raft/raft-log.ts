@@ -3,6 +3,7 @@
 
 import { assert } from "../lib/index.ts";
 import type { Entry, EntryId, LogReader, SnapshotMeta } from "./log-storage.ts";
+import { RaftError } from "./raft-error.ts";
 
 /** Approximate size of an entry without its data, on the wire and on disk. */
 const entryOverheadBytes = 32;
@@ -156,13 +157,15 @@ export class RaftLog {
     this.#tail.push(...entries);
   }
 
+  /** @throws RaftError `entries_lost` if the log ends before `index`. */
   commitTo(index: number): boolean {
     if (index <= this.#commitIndex) return false;
-    assert(
-      index <= this.lastIndex,
-      `entry ${index} was committed with this node's acknowledgement, but its log ends at ${this.lastIndex}: ` +
-        "the data directory lost entries, so remove this node, wipe the directory and join again",
-    );
+    if (index > this.lastIndex) {
+      throw new RaftError(
+        "entries_lost",
+        `Entry ${index} was committed with this node's acknowledgement, but its log ends at ${this.lastIndex}. The data directory lost entries, so the node must join again.`,
+      );
+    }
     this.#commitIndex = index;
     return true;
   }

@@ -28,7 +28,7 @@ export function handleAppend(state: RaftState, from: NodeId, request: AppendRequ
     assert(
       conflict === undefined,
       `entry ${conflict?.index} from ${from} conflicts with the entry committed here: this node's history has diverged ` +
-        "from the cluster's, so move its data directory away, except for skein-pools, and join again",
+        "from the cluster's, so it must join again with `skein node rejoin`",
     );
     const { commitIndex: comparedIndex, lastIndex } = log;
     const matchIndex = rules.acknowledgedIndex({ comparedIndex, lastIndex, isLate: true });

@@ -15,6 +15,7 @@ const minSharedUses = 4;
 const baseCommands: Readonly<Record<string, string>> = {
   install: "daemon",
   "node add": "daemon",
+  "node rejoin": "daemon",
   "source set": "source add",
 };
 
@@ -54,7 +55,9 @@ function findSharedFlags(flags: readonly Option[]): readonly Option[] {
 }
 
 const commands = listCommands(program);
-const sharedFlags = findSharedFlags(commands.flatMap(flagsOf));
+// As a fourth user of the daemon's flags, it would move them all to the shared table.
+const flagOwners = commands.filter((command) => pathOf(command) !== "node rejoin");
+const sharedFlags = findSharedFlags(flagOwners.flatMap(flagsOf));
 
 function describeBase(command: Command, base: Command): string {
   const names = flagsOf(command).map(nameOf);

@@ -49,6 +49,14 @@ t.test("a copied node detects the running one and reports its own location to it
   const other = await newIdentity(t);
   t.equal(await isDuplicateRunning(other, { address, where, signal }), false);
   t.strictSame(reported, [where], "a different node is not a duplicate");
+  const hasReachedSelf = (sender: NodeId) =>
+    network.host.getConnections().some(({ remotePeer }) => remotePeer.toString() === sender);
+  const probe = { address, where: undefined, signal };
+  t.notOk(
+    await isDuplicateRunning(identity, { ...probe, hasReachedSelf }),
+    "nor is its own daemon",
+  );
+  t.ok(await isDuplicateRunning(identity, { ...probe, hasReachedSelf: () => false }));
   await t.rejects(assertNoDuplicateAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
   });

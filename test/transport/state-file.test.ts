@@ -24,8 +24,8 @@ const files: readonly {
   readonly load: (directory: string) => unknown;
   readonly remedy: RegExp;
 }[] = [
-  { name: "credentials.json", load: loadCredentials, remedy: /join again under a new name/ },
-  { name: "identity.key", load: loadOrCreateIdentity, remedy: /join again under a new name/ },
+  { name: "credentials.json", load: loadCredentials, remedy: /skein node rejoin/ },
+  { name: "identity.key", load: loadOrCreateIdentity, remedy: /skein node rejoin/ },
   { name: "cluster-key.json", load: loadClusterKey, remedy: /fetches the key from them/ },
 ];
 

@@ -1,6 +1,7 @@
 // Decides from their facts whether hosts can become nodes.
 
 import type { NodeView } from "../../api/contract/index.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import { dockerSnapProblem } from "../install/docker-snap.ts";
 import type { Findings } from "./findings.ts";
 import { type Host, isMember, needsInstall } from "./inspect-host.ts";
@@ -49,7 +50,7 @@ export function checkHost(host: Host, request: AddRequest, findings: Findings): 
   if (host.isRemoved)
     findings.refuse(
       url,
-      `It was removed from its cluster. To add it as a new node, move ${host.dataDirectory} away, except for skein-pools.`,
+      `It was removed from its cluster. To add it as a new node, run there: ${rejoinCommand}`,
     );
   if (host.hasDockerSnap) {
     if (isMember(host)) findings.warn(url, dockerSnapProblem);

@@ -27,6 +27,7 @@ import { chooseAddressRange } from "../../node/choose-address-range.ts";
 import { readHostNetworks } from "../../node/host-networks.ts";
 import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
 import { assertNotRemoved } from "../../node/identity/removal.ts";
+import { assertNotStale } from "../../node/identity/stale-disk/stale-marker.ts";
 import { type Paths, resolveNodePaths } from "../../node/paths.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
 import { ControlConnection } from "../../proxy/io/control/control-connection.ts";
@@ -198,6 +199,7 @@ async function checkPrerequisites(
 ): Promise<void> {
   const { runtime, operator, dataDirectory } = settings;
   assertNotRemoved(dataDirectory);
+  assertNotStale(dataDirectory);
   if (operator !== undefined && !(await succeeds("getent", "passwd", operator))) {
     throw new CliError(
       "usage",

@@ -70,10 +70,14 @@ export async function fetchLocalStatus(
     .catch(() => void outerSignal.throwIfAborted());
 }
 
+/** The same check as sd_booted(3). */
+export function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
+
 export function requireRootAndSystemd(): void {
   requireLinux();
-  // The same check as sd_booted(3).
-  if (!existsSync("/run/systemd/system")) {
+  if (!hasSystemd()) {
     throw new CliError(
       "usage",
       "This host does not run systemd, so Skein cannot be installed as a service. Have your process supervisor run: skein daemon",

@@ -11,17 +11,12 @@ import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
 import { needrestartExceptionPath } from "../../lib/io/needrestart.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
+import { isMarkedStale } from "../../node/identity/stale-disk/stale-marker.ts";
 import type { Paths } from "../../node/paths.ts";
-import {
-  podFilesPath,
-  podScratchPath,
-  resolveNodePaths,
-  secretFilesPath,
-  sharedMemoryPath,
-  sharedPodFilesPath,
-} from "../../node/paths.ts";
+import { listMemoryPaths, podScratchPath, resolveNodePaths } from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
 import { formatTableRemoval } from "../../proxy/discovery/index.ts";
 import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
@@ -135,9 +130,7 @@ export async function uninstall(
   session.print(pools.paths.map((path) => `Kept: pool ${path}\n`).join(""));
   if (resources !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
-    session.print(
-      `Before this host joins a cluster again, move ${paths.data} away, except for skein-pools.\n`,
-    );
+    session.print(`To join a cluster again with this data: ${rejoinCommand}\n`);
   if (member && paths.data !== systemDataDirectory)
     session.print(`A later --purge finds its volumes and images by --data-dir ${paths.data}\n`);
 }
@@ -189,6 +182,12 @@ async function planLeave(
 ): Promise<readonly InstallStep[]> {
   const { data, apiSocket } = resolveNodePaths(settings.dataDirectory);
   if (isRemoved(data)) return [];
+  if (isMarkedStale(data)) {
+    session.note(
+      `This node stands back, so it cannot leave its cluster. Unless this host is a clone, the node must be removed there.\n${formatRemovalHint(settings.name)}`,
+    );
+    return [];
+  }
   const status = await fetchLocalStatus(apiSocket, session.signal);
   if (status === undefined) {
     const message = "The daemon is not responding, so this node cannot leave its cluster.";
@@ -232,8 +231,7 @@ function planCleanup(
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
-    for (const pathOf of [podFilesPath, sharedPodFilesPath, secretFilesPath, sharedMemoryPath])
-      await removeExecDirectory(pathOf(nodeId));
+    for (const path of listMemoryPaths(nodeId)) await removeExecDirectory(path);
     await clearNetwork(paths);
   };
   return [

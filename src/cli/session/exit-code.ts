@@ -37,6 +37,7 @@ const byCode: Readonly<Record<string, number>> = {
   not_trusted: exitCode.notAllowed,
   bad_token: exitCode.notAllowed,
   not_admitted: exitCode.notAllowed,
+  stale_disk: exitCode.notAllowed,
   unreachable: exitCode.unreachable,
   interrupted: exitCode.interrupted,
 };

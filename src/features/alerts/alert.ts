@@ -7,6 +7,8 @@ import type { SuggestedAction } from "./actions.ts";
 export const alertReasons = {
   no_quorum: "Too few voters respond, or there is no leader: changes cannot be committed.",
   node_lost: "A node does not respond, or its daemon was stopped.",
+  node_stale:
+    "A node stands back, because its disk is a clone, a VM snapshot or a restored backup.",
   engine_silent: "A node's container engine does not respond.",
   disk_full: "A file system that a node needs has used at least 90% of its bytes or inodes.",
   disk_unwritable:

@@ -1,5 +1,6 @@
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { pluralize } from "../../lib/index.ts";
+import { type NodeId, pluralize } from "../../lib/index.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import { warningCodes } from "../../model/reasons/codes.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
@@ -10,6 +11,7 @@ import {
   type ClusterNode,
   fullDiskPercent,
   maxReasonLength,
+  memberStatus,
   type NodeReport,
   neededVolumesOn,
   onsetKeys,
@@ -39,6 +41,7 @@ export function detectNodeAlerts(
   context: AlertContext,
   node: ClusterNode,
 ): readonly AlertCandidate[] {
+  if (standsBack(context, node)) return [nodeStaleAlert(context, node)];
   // Its absence is expected, until the leader declares it overdue.
   if (isShuttingDown(node)) return [];
   const sinceMs = unreachableSinceMs(context, node);
@@ -57,6 +60,30 @@ export function detectNodeAlerts(
       nodeWarningAlert(context, node, truncateTexts(warning, maxReasonLength)),
     ),
   ];
+}
+
+/** While the node is alive, it was a clone that stood back, which the node reports by itself. */
+function standsBack({ self, observations }: AlertContext, { id }: ClusterNode): boolean {
+  const isAlive = (node: NodeId) => node === self || memberStatus(observations, node) === "alive";
+  if (isAlive(id)) return false;
+  return observations.reports
+    .values()
+    .some((report) => report.stalePeers?.includes(id) === true && isAlive(report.nodeId));
+}
+
+function nodeStaleAlert({ observations }: AlertContext, { id, name }: ClusterNode): AlertCandidate {
+  return {
+    ...nodeSubject(name, "node_stale"),
+    severity: "broken",
+    tasks: 0,
+    sinceMs: observations.members.get(id)?.sinceMs,
+    cause: `${name} stands back, because its disk is older than the cluster's knowledge of it: it is a clone, a VM snapshot or a restored backup.`,
+    remedy: `If the current disk of ${name} still exists, start that one. Otherwise rejoin ${name} with a new token, which keeps its volumes.`,
+    actions: [
+      commandAction("Create a token", "skein token create"),
+      nodeCommandAction(name, "Rejoin", rejoinCommand),
+    ],
+  };
 }
 
 function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number): AlertCandidate {

@@ -36,8 +36,13 @@ export function describeUnconfirmed(
   const failing = new Set(
     detected.filter(({ reason }) => taskFailureReasons.has(reason)).map(({ object }) => object),
   );
+  const stale = new Set(
+    detected.filter(({ reason }) => reason === "node_stale").map(({ object }) => object),
+  );
   const alerts: ActiveAlert[] = [];
   for (const record of unconfirmed.toSorted((a, b) => b.recordedAtMs - a.recordedAtMs)) {
+    // The node is still down, but starting its daemon would not help.
+    if (record.reason === "node_lost" && stale.has(record.object)) continue;
     if (taskFailureReasons.has(record.reason)) {
       if (failing.has(record.object)) continue;
       failing.add(record.object);

@@ -27,6 +27,7 @@ const nodeHasRechecked = ofNode(hasRechecked);
 const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   no_quorum: ({ log }) => log.hasQuorum,
   node_lost: nodeReports,
+  node_stale: nodeReports,
   engine_silent: nodeReports,
   disk_full: ofNode(
     (context, id) =>

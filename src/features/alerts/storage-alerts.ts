@@ -41,6 +41,10 @@ export function detectStorageAlerts(context: AlertContext): readonly AlertCandid
       if (location.lost === undefined || awaitsFailover(context, name)) return [];
       const node = locationNodeName(state, location);
       const isMember = state.nodes.values().some((each) => each.name === node);
+      const rejoinNote =
+        isMember && location.lost === "node_removed"
+          ? ` ${node} has joined again, but without that data or with an older copy of it.`
+          : "";
       const users = allStorageMounts(state)
         .filter((mount) => mount.name === name && mount.slot === location.slot)
         .filter(({ service }) => kind !== "path" || location.users.includes(service));
@@ -49,7 +53,7 @@ export function detectStorageAlerts(context: AlertContext): readonly AlertCandid
         severity: "broken" as const,
         tasks: 1,
         sinceMs: undefined,
-        cause: toSentence(describeLoss(state, name, location)),
+        cause: toSentence(describeLoss(state, name, location)) + rejoinNote,
         remedy: toSentence(lostDataRemedy),
         actions: [
           ...(location.backup?.success

@@ -17,6 +17,7 @@ import {
  */
 const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "node_lost",
+  "node_stale",
   "node_warning",
   "engine_silent",
   "disk_full",

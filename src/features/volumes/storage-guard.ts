@@ -47,6 +47,8 @@ export type StorageGuardOptions = {
   readonly submit: (command: Command, options: Abortable) => Promise<Outcome>;
   /** Absent in a runtime that mounts nothing. */
   readonly store: Pick<VolumeStore, "probe" | "users" | "find"> | undefined;
+  /** Whether this host's disk went back in time while it belonged to that node. */
+  readonly wasFormerDiskStale?: (node: NodeId, options: Abortable) => Promise<boolean>;
 };
 
 /** Compares this node's disk with the storage records: before each start, and in the background. */
@@ -156,6 +158,8 @@ export class StorageGuard {
       if (!former.identity && locations.some((each) => each.nodeId === self && !isFormer(each)))
         return;
       if (former.lost === "restored" && this.#mayHaveMoved(name)) return;
+      // Older files look like the recorded ones, so only the operator may choose them.
+      if (await this.#options.wasFormerDiskStale?.(former.nodeId, options)) return;
       await submit({ kind: "adopt_storage", name, nodeId: self, from: former.nodeId }, options);
       return;
     }

@@ -26,6 +26,7 @@ export type WatchSubscriber = {
 const publicAlertReasons: ReadonlySet<string> = new Set<AlertReason>([
   "no_quorum",
   "node_lost",
+  "node_stale",
   "engine_silent",
   "disk_full",
   "disk_unwritable",

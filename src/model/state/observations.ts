@@ -80,6 +80,8 @@ export type NodeReport = {
   readonly replication?: ReplicationReport;
   /** Set while the node runs keepalived for the floating address. */
   readonly vrrp?: VrrpReport;
+  /** The nodes that have told this one that they stand back, because their disks are stale. */
+  readonly stalePeers?: readonly NodeId[];
   /** Absent until the node learns of the first key rotation. */
   readonly keys?: KeyReport;
   readonly tasks: readonly TaskStatus[];

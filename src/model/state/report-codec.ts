@@ -216,6 +216,7 @@ const reportSchema = z.object({
   replication: replicationReportSchema.exactOptional(),
   keys: keyReportSchema.exactOptional(),
   vrrp: vrrpReportSchema.exactOptional(),
+  stalePeers: z.array(z.string().max(128).transform(nodeId)).exactOptional(),
   tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),
   sshPorts: z.array(port).max(maxSshPorts).optional(),

@@ -4,10 +4,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError, type ReadableCell } from "../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import type { LogStorage, RaftStatus } from "../../raft/index.ts";
 
 /** A marker file that shows that this node has had committed entries. */
-const markerName = "log-held";
+export const logMarkerName = "log-held";
 
 /**
  * A node that has forgotten its votes and entries could help to undo acknowledged writes.
@@ -21,10 +22,10 @@ export function assertLogNotLost(
     storage.lastIndex() === 0 &&
     storage.hardState().term === 0 &&
     storage.snapshotMeta() === undefined;
-  if (!isEmpty || !existsSync(join(dataDirectory, markerName))) return;
+  if (!isEmpty || !existsSync(join(dataDirectory, logMarkerName))) return;
   throw new CodedError(
     "corrupt_log",
-    `The Raft log in ${dataDirectory} is missing. Restore the directory, or move it away, except for skein-pools, and join again with a new name (--name) and a new token.`,
+    `The Raft log in ${dataDirectory} is missing. If its disk is not mounted, mount it. Otherwise rejoin as a new member, which keeps the volumes: ${rejoinCommand}`,
   );
 }
 
@@ -33,7 +34,7 @@ export function markLogOnFirstCommit(
   dataDirectory: string,
   status: ReadableCell<Pick<RaftStatus, "commitIndex">>,
 ): () => void {
-  const marker = join(dataDirectory, markerName);
+  const marker = join(dataDirectory, logMarkerName);
   let isMarked = existsSync(marker);
   const check = () => {
     if (isMarked || status.get().commitIndex === 0) return;

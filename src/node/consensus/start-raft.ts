@@ -14,6 +14,7 @@ import {
 } from "../../raft/index.ts";
 import { openFileLogStorage } from "../../raft/io/file-log-storage.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
+import { gateTransport } from "../identity/stale-disk/raft-gates.ts";
 import { assertLogNotLost, markLogOnFirstCommit } from "./lost-log-guard.ts";
 
 /** Opens the Raft log on disk. Throws if this node had a log and has lost it. */
@@ -28,12 +29,12 @@ export async function openRaftLog({
 }
 
 export async function startNodeRaft(
-  context: LocalContext & Pick<NodeContext, "network">,
+  context: LocalContext & Pick<NodeContext, "network" | "diskCheck">,
   storage: LogStorage,
   knownHead: ReadableCell<number>,
 ): Promise<RaftRunner> {
   const { self, settings, paths, store, state, membership, credentials, network } = context;
-  const { clock, random, logger, onFatal, resources } = context;
+  const { diskCheck, clock, random, logger, onFatal, resources } = context;
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const transport = resources.use(
     createPeerTransport({ network, clock, logger: logger.child({ part: "raft" }) }),
@@ -42,7 +43,7 @@ export async function startNodeRaft(
     self,
     storage,
     stateMachine: store,
-    transport,
+    transport: gateTransport(transport, diskCheck),
     clock,
     random,
     logger: logger.child({ part: "raft" }),
@@ -54,9 +55,12 @@ export async function startNodeRaft(
     },
     usesProposeMessages: () => clusterVersionOf(state.get()) >= proposeMessagesMinVersion,
     knownHead,
-    onFatal,
+    onFatal: (error) => {
+      if (!diskCheck.explainsRaftFailure(error)) onFatal(error);
+    },
   });
   resources.use(raft);
+  diskCheck.start(() => raft.status.get().voters);
   resources.defer(markLogOnFirstCommit(paths.data, raft.status));
   return raft;
 }

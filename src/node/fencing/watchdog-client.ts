@@ -2,9 +2,10 @@
 
 import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
-import { withTimeout } from "../../lib/index.ts";
+import { type Abortable, withTimeout } from "../../lib/index.ts";
 import { requestOverSocket } from "../../lib/io/socket-request.ts";
 import { spawnDetached } from "../../lib/io/spawn-detached.ts";
+import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeContext } from "../context.ts";
 import type { Deadlines, WatchdogClient } from "./watchdog.ts";
 import {
@@ -44,6 +45,15 @@ export async function connectWatchdog(context: Context): Promise<WatchdogClient>
       if (deadlines.size === 0) rmSync(paths.watchdogSocket, { force: true });
     },
   };
+}
+
+/** Ends a running watchdog, once the containers that it guards are gone. */
+export async function stopWatchdog(paths: Context["paths"], { signal }: Abortable): Promise<void> {
+  const body = encodeDeadlines(new Map(), systemClock);
+  const bounded = timeoutSignal(requestTimeoutMs, signal);
+  const request = { method: "PUT", path, body, signal: bounded } as const;
+  await requestOverSocket(paths.watchdogSocket, request).catch(() => undefined);
+  rmSync(paths.watchdogSocket, { force: true });
 }
 
 async function spawnWatchdog(

@@ -78,7 +78,7 @@ function logWarning(directory: string) {
       `the Raft log in ${directory} is gone, so ${node} cannot rejoin the cluster after a restart`,
     {
       remedy:
-        "Take a backup of the cluster now. Then remove the node and join it again with an empty data directory.",
+        "Take a backup of the cluster now. Then stop its daemon, and run `skein node rejoin` on its host.",
     },
   );
 }

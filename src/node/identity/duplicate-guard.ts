@@ -1,18 +1,20 @@
 // Prevents two daemons from running with the same node identity.
 
 import { existsSync, readFileSync } from "node:fs";
-import { hostname } from "node:os";
+import { hostname, networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { CodedError } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
 import { isDuplicateRunning } from "../../transport/io/join/duplicate-node.ts";
+import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
 
 /** Stores this node's last committed address, so that it is known before the log is read. */
-const fileName = "address";
+export const addressFileName = "address";
 
 /** Keeps the committed address on disk. Returns a function that unsubscribes. */
 export function persistAddress(
@@ -24,7 +26,7 @@ export function persistAddress(
     const address = state.get().nodes.get(self)?.address;
     if (address === undefined || address === saved) return;
     saved = address;
-    writeFileAtomicSync(join(dataDirectory, fileName), address);
+    writeFileAtomicSync(join(dataDirectory, addressFileName), address);
   };
   save();
   return state.subscribe(save);
@@ -40,7 +42,7 @@ export async function assertNoDuplicate(
   dataDirectory: string,
   options: { readonly identity: Identity; readonly signal: AbortSignal },
 ): Promise<void> {
-  const file = join(dataDirectory, fileName);
+  const file = join(dataDirectory, addressFileName);
   if (!existsSync(file)) return;
   const address = readFileSync(file, "utf8");
   if (!isDirectoryInUse(resolveNodePaths(dataDirectory).log))
@@ -75,6 +77,28 @@ export async function assertNoDuplicateAt(
   if (!(await isDuplicateRunning(identity, { address, where, signal }))) return;
   throw new CodedError(
     "forbidden",
-    `This node's daemon is already running at ${address}: ${dataDirectory} is in use there, or is a copy. To add this host to the cluster, start it with another --data-dir, --join and a new token. To move the node here, stop the other daemon first.`,
+    `This node's daemon is already running at ${address}: ${dataDirectory} is in use there, or is a copy. To move the node here, stop the other daemon first. To add this host as another node, run: ${rejoinCommand} --name NAME`,
   );
+}
+
+/**
+ * Finds the daemon of which a data directory is a copy, and tells it of the copy. No daemon may run
+ * with that directory.
+ */
+export async function findOriginal(
+  dataDirectory: string,
+  { identity, signal }: { readonly identity: Identity; readonly signal: AbortSignal },
+): Promise<"this_host" | "another_host" | undefined> {
+  const file = join(dataDirectory, addressFileName);
+  if (!existsSync(file)) return undefined;
+  const address = readFileSync(file, "utf8");
+  const where = { directory: dataDirectory, host: hostname() };
+  if (!(await isDuplicateRunning(identity, { address, where, signal }))) return undefined;
+  return isAddressOfThisHost(address) ? "this_host" : "another_host";
+}
+
+export function isAddressOfThisHost(address: string): boolean {
+  const { host } = splitPeerAddress(address);
+  const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  return host.startsWith("127.") || own.some((entry) => entry.address === host);
 }

@@ -60,7 +60,7 @@ export class DuplicateNodeTracker {
         "node_copied",
         (node = "this node") =>
           `a copy of ${node}'s data directory was started in the last ten minutes: ${location.directory} on ${location.host}. It refused to run`,
-        { remedy: "Delete the copy, then join that host with an empty data directory" },
+        { remedy: "Delete the copy, or make its host another node with `skein node rejoin`" },
       ),
     ];
   }

@@ -15,6 +15,7 @@ import {
 } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts";
 import { readAllRoutes } from "../../proxy/discovery/io/local-range.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
@@ -60,9 +61,10 @@ export type ClusterMembership = {
 type EnterOptions = {
   readonly settings: Settings;
   readonly identity: Identity;
+  /** In a rejoin, the identity whose place the new one takes. */
+  readonly formerIdentity?: Identity | undefined;
   readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly signal: AbortSignal;
 };
 
@@ -71,7 +73,9 @@ type EnterOptions = {
  * cluster.
  * @throws NetworkError, SettingsError
  */
-export async function enterCluster(options: EnterOptions): Promise<ClusterMembership> {
+export async function enterCluster(
+  options: EnterOptions & { readonly logger: Logger },
+): Promise<ClusterMembership> {
   const { settings, logger } = options;
   const saved = loadCredentials(settings.dataDirectory);
   if (saved !== undefined) {
@@ -87,15 +91,21 @@ export async function enterCluster(options: EnterOptions): Promise<ClusterMember
     const isFounder = saved.seeds.length === 0;
     return { kind: "resumed", isFounder, credentials: saved, clusterKey, address: undefined };
   }
-  // Stop a proxy left running by a former node, whose data directory was moved away.
+  // Stop a proxy left running by a former node, whose data directory is gone.
   await stopProxyAt(resolveNodePaths(settings.dataDirectory).proxySocket);
   // Check first, so that an unreachable node neither becomes a member nor uses up a token.
   await assertPortFree(settings);
-  const membership = settings.join.length > 0 ? await join(options) : await create(options);
-  if (membership.clusterKey !== undefined) {
-    saveClusterKey(settings.dataDirectory, membership.clusterKey);
-  }
-  saveCredentials(settings.dataDirectory, membership.credentials);
+  return await enterAsNewMember(settings.dataDirectory, options);
+}
+
+/** Joins a cluster or creates one, and saves the keys in `directory`, the credentials last. */
+export async function enterAsNewMember(
+  directory: string,
+  options: EnterOptions,
+): Promise<ClusterMembership> {
+  const membership = options.settings.join.length > 0 ? await join(options) : await create(options);
+  if (membership.clusterKey !== undefined) saveClusterKey(directory, membership.clusterKey);
+  saveCredentials(directory, membership.credentials);
   return membership;
 }
 
@@ -125,7 +135,7 @@ export function assertSameCluster(settings: Settings, saved: Credentials): void 
   if (clusterId === undefined || clusterId === saved.clusterId) return;
   throw new SettingsError(
     "usage",
-    `${dataDirectory} belongs to a member of cluster ${saved.clusterId}, but the token is for cluster ${clusterId}. To join that cluster, first move the directory away, except for skein-pools.`,
+    `${dataDirectory} belongs to a member of cluster ${saved.clusterId}, but the token is for cluster ${clusterId}. To leave the first and join the second, stop the daemon and run: ${rejoinCommand}`,
   );
 }
 
@@ -183,9 +193,11 @@ export function requireJoinToken(settings: Settings, preface = ""): string {
   return token;
 }
 
-async function join({ settings, identity, signal }: EnterOptions): Promise<ClusterMembership> {
+async function join(options: EnterOptions): Promise<ClusterMembership> {
+  const { settings, identity, formerIdentity, signal } = options;
   const { credentials, address } = await joinCluster({
     identity,
+    formerIdentity,
     seeds: settings.join,
     token: requireJoinToken(settings),
     name: settings.name,

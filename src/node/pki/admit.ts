@@ -1,5 +1,5 @@
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
-import { clusterVersionOf } from "../../model/state/index.ts";
+import { clusterVersionOf, effectiveLabels } from "../../model/state/index.ts";
 import type { NodeAdmission } from "../../transport/io/join/join-messages.ts";
 import { findJoinConflict } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
@@ -7,6 +7,10 @@ import { hashSecret, verifyJoinToken } from "./tokens.ts";
 
 const tooOldMessage =
   "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.";
+
+function describeRunningOriginal(name: string): string {
+  return `Node ${name} is still running. If this host is a clone of it, choose another --name. If its daemon has only just stopped, try again in a minute.`;
+}
 
 type Member = { readonly nodeId: NodeId; readonly address: string };
 
@@ -17,11 +21,13 @@ type Member = { readonly nodeId: NodeId; readonly address: string };
  */
 export function createNodeAdmitter(
   options: Pick<NodeContext, "state" | "submit"> & {
+    /** Whether the failure detector marks a node as failed or left within a few seconds. */
+    readonly isDown: (node: NodeId, options: Abortable) => Promise<boolean>;
     /** The wall-clock time against which a token's expiry is checked. */
     readonly now: (tokenId: string) => number;
   },
 ): (admission: NodeAdmission, options: Abortable) => Promise<readonly Member[]> {
-  const { state, submit, now } = options;
+  const { state, submit, isDown, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...rest }, { signal }) => {
     if (clusterVersionOf(rest) < clusterVersionOf(state.get()))
       throw new CodedError("invalid", tooOldMessage);
@@ -34,11 +40,22 @@ export function createNodeAdmitter(
     const isNew = !state.get().nodes.has(nodeId);
     const conflict = isNew && range !== undefined && findJoinConflict(rest.routes ?? [], range);
     if (conflict) throw new CodedError("invalid", conflict);
+    const former = rest.formerId && state.get().nodes.get(rest.formerId);
+    // Under another name, the host is a clone that becomes a node of its own.
+    const replaced = former && former.id !== nodeId && former.name === name ? former : undefined;
+    if (replaced !== undefined) {
+      if (!(await isDown(replaced.id, { signal })))
+        throw new CodedError("name_taken", describeRunningOriginal(name));
+      // This is rejected only if someone has removed that node meanwhile.
+      await submit({ kind: "remove_node", nodeId: replaced.id }, { signal });
+    }
+    const assignedLabels = replaced?.assignedLabels;
     const node = {
       id: nodeId,
       name,
       address,
-      labels,
+      labels: assignedLabels ? effectiveLabels(labels, assignedLabels) : labels,
+      ...(assignedLabels && { assignedLabels }),
       eligibility: "active",
       admittedAtMs: nowMs,
     } as const;

@@ -1,4 +1,5 @@
-import { Cell } from "../../lib/index.ts";
+import { type Abortable, Cell, deadline, type NodeId, whenCell } from "../../lib/index.ts";
+import { isDownStatus, memberStatus, type Observations } from "../../model/state/observations.ts";
 import { JoinService } from "../../transport/io/join/join-service.ts";
 import { type HeldKey, listHeldKeys, saveHeldKeys } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
@@ -13,7 +14,7 @@ import { createKeyCipher } from "./key-cipher.ts";
 import { KeyExchange } from "./key-exchange.ts";
 
 type Context = LocalContext &
-  Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenClock">;
+  Pick<NodeContext, "libp2p" | "raft" | "proxy" | "submit" | "tokenClock" | "observations">;
 
 /** Starts the node's PKI: the join service, certificate renewal and cluster key distribution. */
 export function startTrust(context: Context): Trust {
@@ -35,7 +36,12 @@ export function startTrust(context: Context): Trust {
     findKey: (publicKey) => clusterKeys.get().find((key) => key.clusterPublicKey === publicKey),
     voters: () => raft.status.get().voters,
     isMember: (node) => state.get().nodes.has(node),
-    admit: createNodeAdmitter({ state, submit, now: (tokenId) => tokenClock.now(tokenId) }),
+    admit: createNodeAdmitter({
+      state,
+      submit,
+      isDown: (node, options) => waitUntilDown(context, node, options),
+      now: (tokenId) => tokenClock.now(tokenId),
+    }),
     now: () => clock.now(),
     lifetimeMs: settings.certificateLifetimeMs,
   });
@@ -68,6 +74,20 @@ export function startTrust(context: Context): Trust {
     addKey: (key) => keyLoop.addKey(key),
     mayVote: (nodes, options) => keyLoop.mayVote(nodes, options),
   };
+}
+
+/** A daemon that has just exited is still suspect. Shorter than the timeout of a join request. */
+const downTimeoutMs = 6_000;
+
+async function waitUntilDown(
+  { observations, clock }: Context,
+  node: NodeId,
+  { signal }: Abortable,
+): Promise<boolean> {
+  const isDown = (observed: Observations) => isDownStatus(memberStatus(observed, node));
+  using limit = deadline(clock, { timeoutMs: downTimeoutMs, signal });
+  await whenCell(observations, isDown, limit).catch(() => undefined);
+  return isDown(observations.get());
 }
 
 function startKeyCustody(

@@ -85,6 +85,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly replication?: ReadableCell<NodeReport["replication"]>;
   readonly keys?: ReadableCell<NodeReport["keys"]>;
   readonly vrrp?: ReadableCell<NodeReport["vrrp"]>;
+  readonly stalePeers?: ReadableCell<readonly NodeId[]>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
   /** Polled: whether a fault requires that other nodes see this node's log index and digest. */
@@ -177,6 +178,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(replication && { replication }),
       ...(keys && { keys }),
       ...(vrrp && { vrrp }),
+      ...omitIfEmpty("stalePeers", options.stalePeers?.get() ?? []),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
       pending: truncatePending(pending.get()),
@@ -216,6 +218,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       options.replication,
       options.keys,
       options.vrrp,
+      options.stalePeers,
       options.upgrade,
       options.discovery,
     ].filter((cell) => cell !== undefined),

@@ -128,6 +128,7 @@ export async function startReporting(
       replication: sources.replication,
       keys: reportKeys(context.trust),
       vrrp: sources.vrrp,
+      stalePeers: context.diskCheck.stalePeers,
       upgrade: sources.upgrade,
       images,
       pending: sources.pending,

@@ -42,6 +42,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !sameValue(report.volumes, last.volumes) ||
     !sameValue(selectPoolFacts(report), selectPoolFacts(last)) ||
     !sameValue(report.keys, last.keys) ||
+    !sameValue(report.stalePeers, last.stalePeers) ||
     !sameValue(report.vrrp, last.vrrp) ||
     report.isDialOutOnly !== last.isDialOutOnly ||
     report.lacksPodFilter !== last.lacksPodFilter ||

@@ -1,4 +1,5 @@
 import { CodedError } from "../../lib/index.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 
 /**
  * Error codes of the Raft log's storage.
@@ -23,9 +24,7 @@ export function corruptLogError(
   problem: string,
   options?: ErrorOptions,
 ): StorageError {
-  const remedy =
-    "This node cannot recover from it. Move its data directory away, except for skein-pools, and join the cluster " +
-    "again under a new name (skein daemon --name NEW --join ADDRESS --token TOKEN).";
+  const remedy = `This node cannot recover from it. Rejoin as a new member, which keeps the volumes: ${rejoinCommand}`;
   const message = `The Raft log is corrupt: ${path} at offset ${offset}: ${problem}. ${remedy}`;
   return new StorageError("corrupt_log", message, options);
 }

@@ -3,9 +3,9 @@
 
 import { readFileSync } from "node:fs";
 import { CodedError } from "../../lib/index.ts";
+import { rejoinCommand } from "../../lib/rejoin-command.ts";
 
-const rejoinRemedy =
-  "Restore the file, or move the data directory away, except for skein-pools, and join again under a new name (--name), with a new token.";
+const rejoinRemedy = `Restore the file, or rejoin as a new member, which keeps the volumes: ${rejoinCommand}`;
 
 /** Reads and parses a file. @throws CodedError `damaged_file`, with the path and a remedy. */
 export function readStateFile<Value>(

@@ -209,7 +209,7 @@ t.test(
       stderr: /has not left.*shop_data/s,
     });
     t.match(JSON.parse(await a.must("skein node inspect a --json")), { eligibility: "active" });
-    t.match(await a.must("skein rm shop/db; skein uninstall --yes"), /move \/var\/lib\/skein away/);
+    t.match(await a.must("skein rm shop/db; skein uninstall --yes"), /skein node rejoin/);
     t.match(JSON.parse(await b.must("skein node ls --json", "ann")), {
       0: { name: "b" },
       length: 1,
@@ -257,6 +257,19 @@ t.test(
     t.notMatch(await a.must("skein status"), /^range/m, "a script gets the default");
   },
 );
+
+t.test("an installed node that was removed rejoins with one command", { ...options }, async (t) => {
+  const add = useHosts(t);
+  const [a, b] = await Promise.all([add("a"), add("b")]);
+  await a.must(`${npx} install`, "ann");
+  const joining = `--join ${await a.must("hostname -i")} --token ${await a.must("skein token create")}`;
+  await b.must(`${npx} install ${joining} --label disk=ssd`, "ann");
+  t.match(await b.shell(`skein node rejoin ${joining}`), { status: 7, stderr: /is running/ });
+  await a.must("skein node rm --force b");
+  await b.eventually("systemctl is-failed skein");
+  t.match(await b.must(`sudo skein node rejoin ${joining}`, "ann"), /b has rejoined.*2 nodes/s);
+  t.match(JSON.parse(await a.must("skein node inspect b --json")), { labels: { disk: "ssd" } });
+});
 
 t.test("install takes over a hand-configured host while it runs", { ...options }, async (t) => {
   const a = await useHosts(t)("a");

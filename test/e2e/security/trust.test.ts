@@ -148,7 +148,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   await t.test("a removed node cannot rejoin with its old data directory", async (t) => {
     const again = await tryJoin(n3, {});
     t.equal(again.status, 8, again.stderr);
-    t.match(again.stderr, /removed from its cluster.*new token/s);
+    t.match(again.stderr, /removed from its cluster.*skein node rejoin/s);
     rmSync(join(n3.dataDirectory, "removed"));
     const withoutMarker = await tryJoin(n3, {});
     t.equal(withoutMarker.status, 8, "even without its removal marker");

@@ -1,6 +1,6 @@
 import t from "tap";
 import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
-import { Cell, silentLogger } from "../../../src/lib/index.ts";
+import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { ClusterStore, encodeCommand } from "../../../src/model/state/index.ts";
@@ -178,13 +178,28 @@ t.test("node_copied clears ten minutes after the copy last started", async (t) =
   t.strictSame(harness.texts(), [
     [
       "A copy of n2's data directory was started in the last ten minutes: /var/lib/skein on spare; it refused to run.",
-      "Delete the copy, then join that host with an empty data directory.",
+      "Delete the copy, or make its host another node with `skein node rejoin`.",
       "skein doctor",
     ],
   ]);
   await clock.advance(600_001);
   harness.reportOverrides.set("n2", { warnings: duplicates.warnings() });
   t.strictSame(harness.texts(), []);
+});
+
+t.test("a node that stands back is node_stale, and not merely lost", async (t) => {
+  const { world, looking: harness } = cluster();
+  harness.reportOverrides.set("n1", { stalePeers: [nodeId("n2")] });
+  t.strictSame(harness.texts(), [], "while the node is alive, it was a clone");
+  harness.reportOverrides.delete("n1");
+  world.setMember("n2", "failed");
+  harness.record(5);
+  const reasons = () => harness.alerts().map(({ reason }) => reason);
+  t.strictSame(reasons(), ["node_lost"]);
+  harness.reportOverrides.set("n1", { stalePeers: [nodeId("n2")] });
+  harness.run(1_000);
+  t.strictSame(reasons(), ["node_stale"]);
+  t.match(harness.texts()[0]?.join(" "), /^n2 stands back.*VM snapshot.*skein node rejoin/);
 });
 
 t.test("an entry that a node cannot decode is logged, and is an alert for an hour", async (t) => {

@@ -15,12 +15,13 @@ function setUp() {
   const world = new FakeCluster(["a"]);
   const mounts = [{ kind: "volume", source: "data", target: "/a", readOnly: false } as const];
   world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ mounts }) });
-  const reconcile = (found: StorageState) =>
+  const reconcile = (found: StorageState, { wasDiskStale = false } = {}) =>
     new StorageGuard({
       self,
       state: { get: () => world.state, subscribe: () => () => undefined },
       observations: new Cell(noObservations),
       store: { ...memoryVolumes().store, probe: async () => found },
+      wasFormerDiskStale: async () => wasDiskStale,
       submit: async (command) => {
         world.submit(command);
         return { kind: "accepted", index: world.state.index };
@@ -62,6 +63,17 @@ t.test("a node does not take another replica's new volume for its former data", 
   world.submit({ kind: "adopt_storage", name: "data", nodeId: self });
   await reconcile({ identity: "2" });
   t.strictSame(losses("data"), ["restored", undefined]);
+});
+
+t.test("a host adopts its former node's data only if its disk was current", async (t) => {
+  const { world, reconcile, losses } = setUp();
+  const location = { slot: 1, nodeId: nodeId("former"), nodeName: "a", users: [], hasData: true };
+  const locations = [{ ...location, identity: "1" }];
+  world.submit({ kind: "restore_storage", records: [{ name: "data", kind: "volume", locations }] });
+  await reconcile({ identity: "1" }, { wasDiskStale: true });
+  t.strictSame(losses("data"), ["restored"], "a snapshot has the same directory, with older files");
+  await reconcile({ identity: "1" });
+  t.strictSame(losses("data"), [undefined]);
 });
 
 t.test("after a reset, anonymous volumes get new names", async (t) => {

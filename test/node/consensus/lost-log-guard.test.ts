@@ -20,7 +20,7 @@ t.test("a node that has lost its log refuses to start", async (t) => {
   status.set({ commitIndex: 3 });
   t.throws(() => assertLogNotLost(directory, lost), {
     code: "corrupt_log",
-    message: /is missing.*--name/,
+    message: /is missing.*skein node rejoin/,
   });
 
   const held = new MemoryLogStorage();

@@ -15,6 +15,7 @@ t.test("a node joins only if its version and its routes suit the cluster", async
   };
   const state = new Cell(applyAll([{ kind: "put_token", token }], clusterOf("n1")));
   const admit = createNodeAdmitter({
+    isDown: async () => false,
     state,
     submit: async (command) => {
       const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
@@ -49,3 +50,44 @@ t.test("a node joins only if its version and its routes suit the cluster", async
   });
   t.equal((await join("n5", 6, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length, 4);
 });
+
+t.test(
+  "a rejoining host replaces its former node only if that is down and has its name",
+  async (t) => {
+    const token = { id: "t1", role: "node", secretHash: hashSecret("s") } as const;
+    const formerId = nodeId("n2");
+    const state = new Cell(
+      applyAll(
+        [
+          { kind: "put_token", token: { ...token, expiresAtMs: 1_000, createdAtMs: 0 } },
+          { kind: "label_node", nodeId: formerId, labels: { disk: "ssd" } },
+        ],
+        clusterOf("n1", "n2"),
+      ),
+    );
+    let isFormerDown = false;
+    const admit = createNodeAdmitter({
+      state,
+      submit: async (command) => {
+        const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
+        state.set(next);
+        return outcome;
+      },
+      isDown: async () => isFormerDown,
+      now: () => 0,
+    });
+    const rejoin = (id: string, name: string, secret = "s") => {
+      const node = { nodeId: nodeId(id), name, address: `${id}:1`, labels: {}, formerId };
+      const { rules } = state.get();
+      return admit({ ...node, tokenId: "t1", secret, rules }, new AbortController());
+    };
+    await t.rejects(rejoin("new", "n2"), { code: "name_taken" }, "the original is running");
+    isFormerDown = true;
+    await t.rejects(rejoin("new", "n2", "wrong"), { code: "token_invalid" });
+    await rejoin("clone", "n3");
+    t.ok(state.get().nodes.has(formerId), "none of these has removed the original");
+    await rejoin("new", "n2");
+    t.ok(state.get().removedNodes.has(formerId));
+    t.strictSame(state.get().nodes.get(nodeId("new"))?.labels, { disk: "ssd" });
+  },
+);

@@ -89,6 +89,7 @@ t.test("an entry from a clock that was ahead does not affect later tokens", asyn
 t.test("a node whose clock is behind rejects an expired join token", async (t) => {
   const { trueClock, store, time, put } = startNode(t, { behindMs: dayMs });
   const admit = createNodeAdmitter({
+    isDown: async () => false,
     state: store.state,
     submit: () => Promise.reject(new Error("it was not refused")),
     now: (tokenId) => time.now(tokenId),

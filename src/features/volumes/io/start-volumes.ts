@@ -67,6 +67,7 @@ export function startVolumes(
       recordEvent,
       ...others,
       catchUp: (options) => raft.barrier(options),
+      wasFormerDiskStale: (node, options) => context.diskCheck.wasFormerDiskStale(node, options),
       dataDirectory: paths.data,
       logger: logger.child({ part: "volumes" }),
     }),

@@ -3,6 +3,7 @@ import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
 import type { LocalPools } from "../../replication/local-pools.ts";
+import type { StorageGuardOptions } from "../storage-guard.ts";
 
 /** The dependencies of the volumes feature. */
 export type VolumeDeps = Pick<
@@ -30,6 +31,7 @@ export type VolumeDeps = Pick<
   readonly beforeFilling: (volume: string, options: Abortable) => Promise<void>;
   /** Absent if the node runs no replicator. The first call loads it. */
   readonly pools?: LocalPools;
+  readonly wasFormerDiskStale?: NonNullable<StorageGuardOptions["wasFormerDiskStale"]>;
   readonly dataDirectory: string;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;

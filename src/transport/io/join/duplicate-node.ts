@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { generateKeyPair } from "@libp2p/crypto/keys";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
-import { type NodeId, nodeId } from "../../../lib/index.ts";
+import { codeOf, type NodeId, nodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
@@ -66,10 +66,13 @@ export async function isDuplicateRunning(
   {
     address,
     where,
+    hasReachedSelf,
     signal,
   }: {
     readonly address: string;
     readonly where: CopyLocation | undefined;
+    /** For a running daemon: whether it has a connection from that temporary identity itself. */
+    readonly hasReachedSelf?: (sender: NodeId) => boolean;
     readonly signal: AbortSignal;
   },
 ): Promise<boolean> {
@@ -86,6 +89,14 @@ export async function isDuplicateRunning(
   try {
     const connection = await host.dial(toMultiaddr(address), { signal: bounded });
     if (connection.remotePeer.toString() !== identity.nodeId) return false;
+    if (hasReachedSelf !== undefined) {
+      // Only a response shows that the other end has registered the connection.
+      const request = packr.pack({ kind: "who_are_you" });
+      await sendUnaryRequest(connection, joinProtocol, request, bounded).catch((error: unknown) => {
+        if (codeOf(error) !== "refused") throw error;
+      });
+      if (hasReachedSelf(sender)) return false;
+    }
     if (where === undefined) return true;
     const encoded = encodeLocation(where);
     const signature = createNodeSigner(identity).sign(duplicateSigningBytes(sender, encoded));

@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { NodeId } from "../../../lib/index.ts";
 import { hostsSchema } from "../pki/certificate-hosts.ts";
 import { issuedSchema, rootSchema } from "../pki/credentials.ts";
+import { formerIdentityProofSchema } from "./former-identity.ts";
 
 /** Selects a root by its cluster key. Nodes from before 0.4 send none, and get the oldest. */
 export const rootSelector = { clusterPublicKey: z.string().max(64).optional() };
@@ -59,6 +60,8 @@ export const sealedJoinSchema = z.object({
   rules: z.int().positive().optional(),
   /** The routes that the cluster's address range must not hide. Absent before 0.5. */
   routes: z.array(routeSchema).max(joinRoutesMax).optional(),
+  /** Sent by a host that rejoins. Absent before 0.5. */
+  former: formerIdentityProofSchema.optional(),
 });
 
 export type SealedJoin = z.infer<typeof sealedJoinSchema>;
@@ -83,6 +86,8 @@ export type NodeAdmission = {
   readonly secret: string;
   readonly rules?: number | undefined;
   readonly routes?: readonly JoinRoute[] | undefined;
+  /** A node whose key the joining host has proven to hold. */
+  readonly formerId?: NodeId | undefined;
 };
 
 export function joinPurpose(clusterId: string): string {

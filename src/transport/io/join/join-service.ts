@@ -33,6 +33,7 @@ import { listRoots } from "../pki/trust-roots.ts";
 import { serveUnaryRequest } from "../unary-request.ts";
 import { joinProtocol, unauthenticatedLimits } from "../unauthenticated-peers.ts";
 import { type CopyLocation, decodeLocation, verifyDuplicateClaim } from "./duplicate-node.ts";
+import { verifyFormerIdentity } from "./former-identity.ts";
 import { JoinLimiter } from "./join-limiter.ts";
 import {
   joinPurpose,
@@ -208,7 +209,9 @@ export class JoinService {
       .filter(({ generation }) => generation !== root.generation)
       .map(withoutCertificates);
     const opened = unseal(clusterKeySeed(key), join.sealed, joinPurpose(clusterId));
-    const { publicKeyPem, hosts, ...admission } = sealedJoinSchema.parse(packr.unpack(opened));
+    const { publicKeyPem, hosts, former, ...admission } = sealedJoinSchema.parse(
+      packr.unpack(opened),
+    );
     // Prevents a forwarding member from substituting another node for the request's author.
     if (admission.nodeId !== joiner) {
       throw new CodedError(
@@ -219,7 +222,11 @@ export class JoinService {
     // Sign before committing, since signing may fail or be slow. The commit spends a use of the
     // token.
     const issued = await this.#issue(joiner, { publicKeyPem, hosts, clusterPublicKey });
-    const members = await admit({ ...admission, nodeId: joiner }, { signal });
+    const formerId = former && verifyFormerIdentity(this.#signer, former, joiner);
+    const members = await admit(
+      { ...admission, nodeId: joiner, ...(formerId && { formerId }) },
+      { signal },
+    );
     return { ...issued, ...root, clusterId, otherRoots, keyringVersion, members };
   }
 

@@ -21,6 +21,7 @@ import type { Identity } from "../pki/identity.ts";
 import { seal } from "../pki/seal.ts";
 import { sendUnaryRequest } from "../unary-request.ts";
 import { joinProtocol } from "../unauthenticated-peers.ts";
+import { proveFormerIdentity } from "./former-identity.ts";
 import {
   admittedSchema,
   type JoinRequest,
@@ -37,6 +38,8 @@ const packr = new PeerCodec();
 
 export type JoinOptions = {
   readonly identity: Identity;
+  /** The member that this host was. The cluster replaces it if it is down and has this name. */
+  readonly formerIdentity?: Identity | undefined;
   /** `HOST:PORT` of members, tried in turn. */
   readonly seeds: readonly string[];
   readonly token: string;
@@ -112,6 +115,7 @@ async function joinThrough(
   options: Omit<JoinOptions, "token"> & { readonly seed: string; readonly token: ClusterToken },
 ): Promise<JoinResult> {
   const { identity, token, seed, signal, name, labels, rules, hosts = [], routes = [] } = options;
+  const { formerIdentity } = options;
   const { clusterPublicKey } = token;
   const callSeed = async (request: JoinRequest): Promise<unknown> =>
     packr.unpack(await sendUnaryRequest(connection, joinProtocol, packr.pack(request), signal));
@@ -140,6 +144,7 @@ async function joinThrough(
         .toSorted((a, b) => b.size - a.size)
         .slice(0, joinRoutesMax)
         .map(({ first, size, device }) => ({ first, size, device })),
+      ...(formerIdentity && { former: proveFormerIdentity(formerIdentity, identity.nodeId) }),
     };
     const clusterKey = Buffer.from(clusterPublicKey, "base64url");
     const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));

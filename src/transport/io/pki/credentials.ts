@@ -216,7 +216,7 @@ export function checkTlsKey(publicKeyPem: string): void {
   } catch (error) {
     throw new NetworkError(
       "not_admitted",
-      "The node's TLS key is not a valid P-256 public key. Join again with an empty data directory.",
+      "The node's TLS key is not a valid P-256 public key. Rejoin the node with `skein node rejoin`.",
       {
         cause: error,
       },
