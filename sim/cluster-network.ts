@@ -54,6 +54,8 @@ export class SimClusterNetwork {
   readonly #arrivals = new Map<string, number>();
   readonly #cuts = new Set<string>();
   disorder: Disorder | undefined;
+  /** Sees all Raft messages as they are sent, also those that get lost. */
+  onSend: ((from: SimProcess, messages: readonly PeerMessage[]) => void) | undefined;
   #streams = new Set<Stream>();
 
   constructor(options: SimClusterNetworkOptions) {
@@ -79,6 +81,10 @@ export class SimClusterNetwork {
 
   join(process: SimProcess, admits: (node: NodeId) => boolean): PeerNetwork {
     return this.#gossip.join(process, admits);
+  }
+
+  attachClone(process: SimProcess): Pick<PeerNetwork, "request"> {
+    return this.#gossip.attachClone(process);
   }
 
   admissionChanged(id: NodeId): void {
@@ -155,6 +161,7 @@ export class SimClusterNetwork {
   #send(process: SimProcess, to: NodeId, messages: readonly PeerMessage[]): void {
     const { queue, random } = this.#options;
     const from = process.id;
+    this.onSend?.(process, messages);
     this.#gossip.meter?.count("raft", encodeRaftFrame(messages.map(encodeRaftMessage)).length);
     if (this.#isCut(from, to) || random.next() < this.conditions.lossRate) return;
     const link = `${from}>${to}`;

@@ -1,16 +1,23 @@
 import { type Random, randomBelow } from "../src/lib/index.ts";
+import {
+  type GenerationFile,
+  noGenerations,
+} from "../src/node/identity/stale-disk/generation-store.ts";
 import { type LogStorage, MemoryLogStorage, type SnapshotMeta } from "../src/raft/index.ts";
 import { AppliedProposals } from "../src/raft/runner/applied-proposals.ts";
 import type { SimProcess } from "./gossip/process.ts";
+
+const neverAborted = new AbortController().signal;
 
 /** A simulated node's durable state, which survives crashes and power loss. */
 export class MemoryDisk {
   incarnation = 0;
   /** The encoded offline queue. */
   queuedChanges: Uint8Array | undefined;
+  generations = noGenerations;
   /** Maximum write latency. Raised to simulate a slow disk. */
   maxWriteMs = 3;
-  readonly #log = new MemoryLogStorage();
+  #log = new MemoryLogStorage();
   readonly #random: Random;
 
   constructor(random: Random) {
@@ -24,15 +31,29 @@ export class MemoryDisk {
     this.#log.saveNow({ hardState, entries: [] });
   }
 
+  /** Replaces the contents with a copy of another disk's, as a VM snapshot or a clone does. */
+  copyFrom(source: MemoryDisk): void {
+    this.incarnation = source.incarnation;
+    this.queuedChanges = source.queuedChanges;
+    this.generations = source.generations;
+    this.#log = source.#log.copy();
+  }
+
+  /** Opens the file of disk generations for one process. A write in flight dies with it. */
+  openGenerations(process: SimProcess): GenerationFile {
+    return {
+      load: () => this.generations,
+      save: (content) =>
+        this.#write(process, () => {
+          this.generations = content;
+        }),
+    };
+  }
+
   /** Opens the Raft log for one process. Writes still in flight when it dies are lost. */
   open(process: SimProcess): LogStorage {
     const log = this.#log;
-    const never = new AbortController().signal;
-    const write = async (perform: () => void) => {
-      const ms = 1 + randomBelow(this.#random, this.maxWriteMs);
-      await process.clock.sleep(ms, { signal: never });
-      perform();
-    };
+    const write = (perform: () => void) => this.#write(process, perform);
     return {
       hardState: () => log.hardState(),
       firstIndex: () => log.firstIndex(),
@@ -46,5 +67,11 @@ export class MemoryDisk {
       compact: (index) => write(() => log.compactNow(index)),
       [Symbol.asyncDispose]: async () => undefined,
     };
+  }
+
+  async #write(process: SimProcess, perform: () => void): Promise<void> {
+    const ms = 1 + randomBelow(this.#random, this.maxWriteMs);
+    await process.clock.sleep(ms, { signal: neverAborted });
+    perform();
   }
 }

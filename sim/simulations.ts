@@ -21,6 +21,8 @@ import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
 import { plantedShutdownBugs } from "./shutdown/planted-bugs.ts";
 import { runShutdownWorld } from "./shutdown/world.ts";
+import { plantedStaleDiskBugs } from "./stale-disk/planted-bugs.ts";
+import { runStaleDiskWorld } from "./stale-disk/world.ts";
 import { plantedStorageBugs } from "./storage/planted-bugs.ts";
 import { runStorageWorld } from "./storage/world.ts";
 
@@ -285,6 +287,23 @@ const rotation: Simulation = {
   },
 };
 
+const staleDiskWorlds = new MutatedWorlds<typeof import("./stale-disk/world.ts")>({
+  url: new URL("./stale-disk/world.ts", import.meta.url),
+  bugs: plantedStaleDiskBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const staleDisk: Simulation = {
+  name: "stale-disk",
+  summary: "whole nodes whose disks go back to a snapshot, or are cloned while they run",
+  bugs: plantedStaleDiskBugs,
+  prepare: (bug) => staleDiskWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runStaleDiskWorld } : await staleDiskWorlds.load(bug);
+    return await world.runStaleDiskWorld({ seed, ...(print && { print }) });
+  },
+};
+
 export const simulations: readonly Simulation[] = [
   raft,
   gossip,
@@ -297,6 +316,7 @@ export const simulations: readonly Simulation[] = [
   shutdown,
   failover,
   rotation,
+  staleDisk,
 ];
 
 export function findByName<Value extends { readonly name: string }>(

@@ -41,6 +41,8 @@ import type { NodeContext, Trust } from "../../src/node/context.ts";
 import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
+import type { DiskCheck } from "../../src/node/identity/stale-disk/disk-check.ts";
+import { gateBarrier, gateTransport } from "../../src/node/identity/stale-disk/raft-gates.ts";
 import { decodeObservations, supportsGossipDeltas } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
@@ -85,6 +87,11 @@ export type StartKeys = (
   >,
 ) => Pick<Trust, "mayVote"> & { readonly report: ReadableCell<KeyReport | undefined> };
 
+/** Adds the check for a stale disk to a starting daemon. */
+export type OpenDiskCheck = (
+  node: Pick<NodeContext, "self" | "network" | "state" | "clock" | "random" | "logger">,
+) => DiskCheck;
+
 /** The parts of a host that its daemon uses. */
 type DaemonHost = {
   readonly id: NodeId;
@@ -96,6 +103,7 @@ type DaemonHost = {
   readonly maxClusterVersion: number;
   readonly startStorage: StartStorage | undefined;
   readonly startKeys: StartKeys | undefined;
+  readonly openDiskCheck: OpenDiskCheck | undefined;
   /** Registers a callback for when this daemon process ends. */
   onEnd(run: () => void): void;
 };
@@ -144,11 +152,20 @@ export async function startSimDaemon(
   const admitted = new Cell<ReadonlySet<NodeId>>(members());
   const network = links.join(process, (node) => admitted.get().has(node));
   const knownHead = new Cell(0);
+  const diskCheck = host.openDiskCheck?.({
+    self,
+    network,
+    state: store.state,
+    clock,
+    random,
+    logger,
+  });
+  const transport = links.transport(process, network);
   const raft = await startRaft({
     self,
     storage: host.disk.open(process),
     stateMachine: store,
-    transport: links.transport(process, network),
+    transport: diskCheck ? gateTransport(transport, diskCheck) : transport,
     clock,
     random,
     logger,
@@ -159,9 +176,13 @@ export async function startSimDaemon(
     knownHead,
     snapshots: timing.snapshots,
     ...(timing.feedLimits && { feedLimits: timing.feedLimits }),
-    onFatal: (error) => context.reportViolation(`${self} has lost its log: ${String(error)}`),
+    onFatal: (error) => {
+      if (diskCheck?.explainsRaftFailure(error)) return;
+      context.reportViolation(`${self} has lost its log: ${String(error)}`);
+    },
     nextTurn: (run) => context.queue.after(0, () => process.dispatch(run)),
   });
+  diskCheck?.start(() => raft.status.get().voters);
   store.state.subscribe(() => {
     const next = members();
     if (next.symmetricDifference(admitted.get()).size === 0) return;
@@ -178,7 +199,11 @@ export async function startSimDaemon(
   const { cell: gossiped } = decodeObservations(gossip, decodeOnce);
   trackLogHead(knownHead, gossiped);
   const state = store.state;
-  const isLeader = watchLeadership(raft, { self, clock, signal });
+  const barrier: RaftRunner["barrier"] = (options) => raft.barrier(options);
+  const gated = diskCheck
+    ? { barrier: gateBarrier(raft, diskCheck), signal: diskCheck.staleSignal }
+    : { barrier, signal };
+  const isLeader = watchLeadership({ status: raft.status, ...gated }, { self, clock, ...gated });
   const node = { self, state, isLeader, network, log: raft.status, clock, random, logger };
   const { observations, deliverAcks, confirmedRoutesIndex } = startAcks({ ...node, gossiped });
   const now = () => clock.now();
@@ -207,7 +232,6 @@ export async function startSimDaemon(
     random,
     logger,
   });
-  const barrier: RaftRunner["barrier"] = (options) => raft.barrier(options);
   const fence = startFenceWatch({
     self,
     state,
@@ -217,7 +241,7 @@ export async function startSimDaemon(
     clock,
     logger,
   });
-  const isSettled = watchSettled({ barrier, clock, logger, signal });
+  const isSettled = watchSettled({ ...gated, clock, logger });
   const proxy = host.proxy.clientFor(process);
   const tableIndex = proxy.previous?.head.stateIndex ?? 0;
   const isReady = watchRoutingReadiness({
@@ -295,6 +319,7 @@ export async function startSimDaemon(
     state,
     ...(storage && { replication: storage.replicator.report }),
     ...(keys && { keys: keys.report }),
+    ...(diskCheck && { stalePeers: diskCheck.stalePeers }),
     statuses: agent.statuses,
     hasListed: agent.hasListed,
     routesIndex: routes.routesIndex,

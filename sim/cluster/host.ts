@@ -9,6 +9,7 @@ import { startSimWatchdog } from "../watchdog.ts";
 import type { SimClusterContext } from "./context.ts";
 import {
   clusterId,
+  type OpenDiskCheck,
   type SimDaemon,
   type StartKeys,
   type StartStorage,
@@ -40,6 +41,9 @@ export class SimHost {
   daemon: SimDaemon | undefined;
   startStorage: StartStorage | undefined;
   startKeys: StartKeys | undefined;
+  openDiskCheck: OpenDiskCheck | undefined;
+  /** Its daemon has found the disk stale, and refuses to start again. */
+  standsBack = false;
   state: "running" | "crashed" | "powered_off" = "crashed";
   /** The time of the last fault of any kind. */
   disturbedAtMs = 0;
@@ -84,7 +88,7 @@ export class SimHost {
   }
 
   start(options: { readonly isFirst: boolean; readonly seeds: readonly NodeId[] }): void {
-    if (this.state === "running") return;
+    if (this.state === "running" || this.standsBack) return;
     const { trace, queue } = this.#context;
     trace(() => `${this.id} STARTS`);
     if (this.state === "powered_off") {

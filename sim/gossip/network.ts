@@ -49,6 +49,8 @@ class Endpoint implements PeerNetwork {
   readonly router: SimRouter;
   redials = 0;
   isRedialling = false;
+  /** It belongs to a clone, which no node can dial. */
+  isClone = false;
   readonly #net: SimNetwork;
 
   constructor(net: SimNetwork, process: SimProcess, admits: (node: NodeId) => boolean) {
@@ -148,6 +150,13 @@ export class SimNetwork {
     this.#redial(endpoint);
     // The new node dials the others, and they dial it in case that fails.
     for (const other of this.#endpoints.values()) if (other !== endpoint) this.#redial(other);
+    return endpoint;
+  }
+
+  /** Attaches a second process with a node's id. It can only send requests, in that node's name. */
+  attachClone(process: SimProcess): Pick<PeerNetwork, "request"> {
+    const endpoint = new Endpoint(this, process, () => true);
+    endpoint.isClone = true;
     return endpoint;
   }
 
@@ -426,7 +435,8 @@ export class SimNetwork {
 
   /** As in production, an on-demand connection stays open, so watchers connect the whole ring. */
   #link(endpoint: Endpoint, other: Endpoint): void {
-    if (endpoint.links.has(other.self) || !this.#canLink(endpoint, other)) return;
+    if (endpoint.isClone || endpoint.links.has(other.self)) return;
+    if (!this.#canLink(endpoint, other)) return;
     endpoint.links.add(other.self);
     other.links.add(endpoint.self);
     this.#publishLinks(endpoint);

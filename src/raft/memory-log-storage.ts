@@ -86,6 +86,16 @@ export class MemoryLogStorage implements LogStorage {
     this.#firstIndex = upTo + 1;
   }
 
+  /** Returns an independent log with the same contents. */
+  copy(): MemoryLogStorage {
+    const copy = new MemoryLogStorage();
+    copy.#hardState = this.#hardState;
+    copy.#firstIndex = this.#firstIndex;
+    copy.#entries = [...this.#entries];
+    copy.#snapshot = this.#snapshot;
+    return copy;
+  }
+
   snapshotNow(): Snapshot | undefined {
     return this.#snapshot;
   }

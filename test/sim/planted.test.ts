@@ -8,6 +8,7 @@ import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
 import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
+import { plantedStaleDiskBugs } from "../../sim/stale-disk/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
 // The Raft core's bugs replace safety rules and drivers, not text, so the compiler checks them.
@@ -20,6 +21,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedFailoverBugs,
     ...plantedRotationBugs,
     ...plantedRunnerBugs,
+    ...plantedStaleDiskBugs,
     ...plantedStorageBugs,
     ...plantedReplicationBugs,
   ]) {
