@@ -8,16 +8,17 @@ import {
   backoffMs,
   CodedError,
   codeOf,
+  type Logger,
   messageOf,
   type NodeId,
+  type Random,
   type ReadableCell,
   raceAbort,
   randomName,
   Wakeup,
 } from "../../../lib/index.ts";
-import { nodeName } from "../../../model/state/index.ts";
-import { fanOut } from "../../../transport/rpc.ts";
-import type { NodeContext } from "../../context.ts";
+import { type ClusterState, nodeName } from "../../../model/state/index.ts";
+import { fanOut, type RpcHost } from "../../../transport/rpc.ts";
 import { currentGeneration, type Generation, lacksGeneration } from "./generation.ts";
 import { GenerationExchange } from "./generation-exchange.ts";
 import { type GenerationFile, GenerationStore } from "./generation-store.ts";
@@ -30,10 +31,11 @@ const noticeTimeoutMs = 1_000;
 const lookupBackoff = { initialMs: 50, maxMs: 2_000 };
 const roundBackoff = { initialMs: 500, maxMs: generationIntervalMs };
 
-export type DiskCheckOptions = Pick<
-  NodeContext,
-  "self" | "network" | "state" | "clock" | "random" | "logger"
-> & {
+export type DiskCheckOptions = RpcHost & {
+  readonly self: NodeId;
+  readonly state: ReadableCell<ClusterState>;
+  readonly random: Random;
+  readonly logger: Logger;
   readonly file: GenerationFile;
   /** Whether another daemon with this node's identity responds at its committed address. */
   readonly isOriginalRunning: (options: Abortable) => Promise<boolean>;
