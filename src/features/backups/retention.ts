@@ -35,9 +35,10 @@ export function expiredSnapshots<Backup extends Position>(
   series: readonly Backup[],
   sinceMs: number,
 ): readonly Backup[] {
-  const firstNeeded = selectWellDated(series).findLast(({ atMs }) => atMs <= sinceMs);
-  if (firstNeeded === undefined) return [];
-  return series.slice(0, -minKept).slice(0, series.indexOf(firstNeeded));
+  // The last of these, and the well-dated backups after it, make up the minimum.
+  const candidates = selectWellDated(series).slice(0, 1 - minKept);
+  const firstKept = candidates.findLast(({ atMs }) => atMs <= sinceMs);
+  return firstKept === undefined ? [] : series.slice(0, series.indexOf(firstKept));
 }
 
 /**
@@ -60,10 +61,15 @@ export function selectThinned<Backup extends Position>(
   const last = wellDated.at(-1);
   if (last !== undefined && last !== series.at(-1)) ends.add(last);
   const kept: Backup[] = [];
-  let previous: Backup | undefined;
+  // Misdated backups at the start may end a period for as long as the policy reaches back to them.
+  let followsEnd = isFilling;
+  let hasEarlierEnd = isFilling;
   for (const backup of series) {
-    if (isWellDated.has(backup)) previous = backup;
-    if (previous === undefined ? isFilling : ends.has(previous)) kept.push(backup);
+    if (isWellDated.has(backup)) followsEnd = ends.has(backup);
+    hasEarlierEnd ||= followsEnd;
+    // One without a number is listed by its wrong date, so it may really follow any earlier end.
+    const isUnplaced = backup.sequence === undefined && !isWellDated.has(backup);
+    if (isUnplaced ? hasEarlierEnd : followsEnd) kept.push(backup);
   }
   return kept;
 }
@@ -92,9 +98,11 @@ export function limitDeletions<Backup extends Position>(
   expired: readonly Backup[],
   seriesLength: number,
 ): readonly Backup[] {
-  const firstMs = expired[0]?.atMs ?? 0;
-  const inSpan = expired.filter(({ atMs }) => Math.abs(atMs - firstMs) <= maxSpanPerRunMs);
-  const allowed = Math.max(inSpan.length, seriesLength / 10);
+  const wellDated = selectWellDated(expired);
+  const endMs = (wellDated[0]?.atMs ?? 0) + maxSpanPerRunMs;
+  const beyond = wellDated.find(({ atMs }) => atMs > endMs);
+  const inSpan = beyond === undefined ? expired.length : expired.indexOf(beyond);
+  const allowed = Math.max(inSpan, seriesLength / 10);
   return expired.slice(0, Math.ceil(Math.min(allowed, seriesLength / 2)));
 }
 

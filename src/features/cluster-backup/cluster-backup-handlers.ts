@@ -5,6 +5,7 @@ import { ApiError } from "../../api/contract/problem.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
+import type { ExpiryClock } from "../../lib/expiry-clock.ts";
 import { type Abortable, whenCell } from "../../lib/index.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
@@ -26,6 +27,7 @@ import type { CheckStorageSupport } from "../backups/storage-support.ts";
 type Change = RouteRequest<"updateClusterBackup">["body"];
 type View = RouteResponse<"getClusterBackup">;
 type Deps = Pick<NodeContext, "state" | "observations" | "submit" | "clock"> & {
+  readonly expiryClock: ExpiryClock;
   readonly checkStorageSupport: CheckStorageSupport;
   readonly readStateUpload: (options: Abortable) => Promise<StateUpload | undefined>;
 };
@@ -175,10 +177,12 @@ function checkRules(state: ClusterState, rules: readonly DataRule[]): void {
   }
 }
 
-function toView({ observations, clock }: Deps, state: ClusterState) {
+function toView({ observations, clock, expiryClock }: Deps, state: ClusterState) {
   const nowMs = clock.now();
   const { requestedIndex: _requested, ...view } = state.clusterBackup ?? {};
   const warnings = clusterBackupWarnings(state, nowMs).map(({ message }) => message);
+  const doubt = view.spec && expiryClock.findDoubt();
+  if (doubt) warnings.push(`no backups expire at present, because ${doubt}`);
   const key = storedValueKey({ kind: "secret", name: view.spec?.secret ?? "" });
   const [user] = storedValueUsers(state).get(key) ?? [];
   if (user)

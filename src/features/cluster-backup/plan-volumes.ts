@@ -222,7 +222,10 @@ export function findUnrecordedBackups(
 /** The backups that the saved state's cluster made after that state, until the chosen time. */
 function selectAfterState(backups: readonly BackupView[], inputs: Inputs): readonly BackupView[] {
   const own = backups.filter(({ cluster }) => cluster === inputs.cluster);
-  return selectUntil(own, inputs.untilMs).filter((backup) => isMadeAfter(backup, inputs));
+  // Only the backups of one volume are in order: the others may be from another repository.
+  return [...Map.groupBy(own, ({ volume }) => volume).values()]
+    .flatMap((series) => selectUntil(series, inputs.untilMs))
+    .filter((backup) => isMadeAfter(backup, inputs));
 }
 
 /** Adds the replicas that first wrote after the state was saved, which would otherwise start empty. */
@@ -255,7 +258,7 @@ function withTearWarning(data: PlannedData, all: readonly PlannedData[]): Planne
       data.backup &&
       isMadeAfter(backup, data.backup),
   );
-  return later
-    ? { warning: `it is older than the backup of ${later.name}, which is used with it`, ...data }
-    : data;
+  if (later === undefined) return data;
+  const tear = `it is older than the backup of ${later.name}, which is used with it`;
+  return { ...data, warning: data.warning ? `${data.warning}; ${tear}` : tear };
 }

@@ -100,5 +100,18 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   const idle = await run("backup --now");
   t.equal(idle.stderr.match(/^backed up /gm)?.length, 3, "data needs no workload", idle);
   t.notMatch(idle.stderr, /backed up shop_named|\), while in use/);
+
+  // The records outlive these files.
+  rmSync(`${directory}/data/rows`);
+  outputOf(
+    ["docker volume rm"],
+    await hosts.execAsync(1, ["docker", "volume", "rm", "shop_named"]),
+  );
+  const restored = await run(
+    `restore --from ${directory}/repository --secret-file ${directory}/secret -n shop`,
+  );
+  outputOf(["restore -n shop"], restored);
+  t.equal(restored.stderr.match(/its files are missing on m1/g)?.length, 2, restored.stderr);
+  t.equal(await readRows(1), rows, "an emptied folder and a deleted volume are back");
   t.notMatch(hosts.daemonLog(1) + hosts.daemonLog(2), /correct-horse/);
 });

@@ -12,8 +12,9 @@ import { updateStatus } from "../../../src/features/backups/io/record-status.ts"
 import { startBackups } from "../../../src/features/backups/io/start-backups.ts";
 import { repositoryUsers, retentionsOf } from "../../../src/features/backups/repository-users.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
+import { ClockGuard } from "../../../src/lib/expiry-clock.ts";
 import { assert, Cell } from "../../../src/lib/index.ts";
-import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
+import { isOverdue, volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { fail, failAsAbsent, print, printSummary, storedId } from "./scripted-restic.ts";
@@ -188,4 +189,39 @@ t.test("no schedule runs while backups are paused, or before the node has settle
   t.ok(await runsWith({}));
   t.notOk(await runsWith({ state: new Cell(paused) }));
   t.notOk(await runsWith({ isSettled: new Cell(false) }));
+});
+
+t.test("a repository is checked, but not pruned, until a day after a step", async (t) => {
+  const { restic, backups, deps, spec, backup, statusOf, time } = await createBackedUpNode(t);
+  await backups.backUp("data", options);
+  const status = statusOf("data");
+  assert(status, "a backup records its status");
+  restic.setSnapshots([{ id: storedId, ...toSnapshotLabels(backup) }]);
+  let monotonicMs = 0;
+  const expiryClock = new ClockGuard({ now: () => time.nowMs, monotonic: () => monotonicMs });
+  const maintenance = {
+    spec,
+    status,
+    readResults: () => ({}),
+    findExpired: () => [backup.id],
+    record: async () => undefined,
+  };
+  time.nowMs += 60 * dayMs;
+  await runMaintenance({ ...deps, expiryClock }, maintenance, options);
+  t.equal(restic.callsOf("check").length, 1);
+  t.strictSame(restic.callsOf("forget"), []);
+  time.nowMs += dayMs;
+  monotonicMs += dayMs;
+  await runMaintenance({ ...deps, expiryClock }, maintenance, options);
+  t.strictSame(restic.callsOf("forget"), [`forget ${backup.id}`]);
+});
+
+t.test("a backup that is dated in the future counts as overdue until the next", async (t) => {
+  const { backups, spec, statusOf, time } = await createBackedUpNode(t);
+  time.nowMs += 365 * dayMs;
+  await backups.backUp("data", options);
+  time.nowMs -= 365 * dayMs;
+  t.ok(isOverdue(spec, statusOf("data"), time.nowMs));
+  await backups.backUp("data", options);
+  t.notOk(isOverdue(spec, statusOf("data"), time.nowMs));
 });

@@ -123,3 +123,15 @@ t.test("an older backup than the recorded one is taken only on request", async (
   t.doesNotThrow(() => check(at(1), { atMs: 9_000 }));
   t.doesNotThrow(() => check(at(3)));
 });
+
+t.test("a future date is reported, and wins only if that backup was made last", async (t) => {
+  const ahead = at(9e6, { isDatedAhead: true });
+  t.match(choose([at(1), ahead, at(3)]), { backup: { id: "3" }, warning: /dated in the future/ });
+  const location = { ...lost, backup: { ...backup, success: { ...at(3), bytes: 1 } } };
+  const request = { volume: "data", repository: "/mnt", location, nowMs: 9_000 };
+  t.throws(
+    () => requireRecordedBackup([at(3), ahead], ahead, request),
+    /dated in the future, and 3 is the last recorded/,
+    "a node of 0.4 has listed them by date",
+  );
+});

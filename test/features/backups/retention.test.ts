@@ -125,3 +125,24 @@ t.test("thinning needs cluster version 8, and its removal is announced", async (
   t.match(describeShorterKeep(thinned, spec), /will be deleted/);
   t.equal(describeShorterKeep(spec, thinned), undefined);
 });
+
+t.test("one run deletes two days or a tenth of a series, and never more than half", async (t) => {
+  const countExpired = (hours: number) => {
+    const all = Array.from({ length: hours }, (_, hour) => at(hour));
+    return planExpiry(all, [{ ...series, sinceMs: Infinity }]).expired.length;
+  };
+  t.equal(countExpired(20), 10);
+  t.equal(countExpired(200), 49);
+  t.equal(countExpired(720), 72);
+});
+
+t.test("a misdated backup expires with its neighbours, not by its date", async (t) => {
+  const expire = (misdated: BackupView, sinceHour: number) => {
+    const all = [at(100), at(101), misdated, ...[103, 104, 105, 106, 107].map((hour) => at(hour))];
+    return idsOf(planExpiry(all, [{ ...series, sinceMs: sinceHour * hourMs }]).expired);
+  };
+  for (const misdated of [at(2), at(9_000, { isDatedAhead: true })]) {
+    t.strictSame(expire(misdated, 102), ["data@100"]);
+    t.strictSame(expire(misdated, 103), ["data@100", "data@101", misdated.id]);
+  }
+});

@@ -8,6 +8,7 @@ import { findAutomation } from "../../../src/model/state/automation/records.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { noObservations } from "../../../src/model/state/observations.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
+import { trustClock } from "../../trusted-clock.ts";
 import { sourceSpec } from "../gitops/controller/world.ts";
 import { configured, secret, spec, status, update } from "./fixtures.ts";
 
@@ -33,6 +34,7 @@ function arrange(...commands: Command[]) {
     submit,
     observations: new Cell(noObservations),
     clock: systemClock,
+    expiryClock: trustClock(systemClock),
     checkStorageSupport: async () => ({ repositories: {} }),
     readStateUpload: async () => undefined,
     automationCredentials: {} as never,

@@ -47,13 +47,17 @@ function clockAt(nowMs: number): Clock {
 
 async function open(
   directory: string,
-  { limits = {}, nowMs = 2_000 }: { limits?: Partial<JournalLimits>; nowMs?: number } = {},
+  {
+    limits = {},
+    nowMs = 2_000,
+    trustedMs = nowMs,
+  }: { limits?: Partial<JournalLimits>; nowMs?: number; trustedMs?: number } = {},
 ): Promise<EventJournal> {
   return await openEventJournal({
     directory,
     self,
     clock: clockAt(nowMs),
-    expiryClock: trustClock(clockAt(nowMs)),
+    expiryClock: trustClock(clockAt(trustedMs)),
     logger: silentLogger,
     limits: { ...defaultJournalLimits, ...limits },
   });
@@ -163,6 +167,8 @@ t.test("the journal is bounded in files, in events and in age", async (t) => {
   }
   await using young = await open(path, { limits, nowMs: 86_400_000 });
   t.equal((await all(young)).length, 10, "events within retention are kept");
+  await using jumped = await open(path, { limits, nowMs: 60 * 86_400_000, trustedMs: 2_000 });
+  t.equal((await all(jumped)).length, 10, "a jump of the clock deletes none");
   await using later = await open(path, { limits, nowMs: 86_400_000 + 5_000 });
   t.ok((await all(later)).length < 5, "older files are deleted");
   t.equal(later.lastIndex, 10, "the last Raft index is still known");

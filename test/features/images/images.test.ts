@@ -119,4 +119,7 @@ t.test("unused images expire after a day, or after an hour above the size limit"
   t.strictSame(due(record("used", undefined, 9), record("a", 23, 1), record("b", 24, 1)), ["b"]);
   t.strictSame(due(record("older", 3, 3), record("newer", 2, 3)), ["older"]);
   t.strictSame(due(record("fresh", 0.5, 9)), []);
+  const afterJump = (unused: ImageRecord) => selectExpiredImages([unused], 60 * 86_400_000, 0);
+  t.strictSame(afterJump(record("small", 2, 1)), [], "a jump of the clock expires nothing");
+  t.equal(afterJump(record("large", 2, 9)).length, 1, "the size limit still applies");
 });
