@@ -66,7 +66,7 @@ function listLoadSteps(
   if (database === "sqlite" && !/\.(?:sql|gz)$/.test(dump))
     return [
       "With DATABASE as the file that was dumped:",
-      `  skein exec ${where} sqlite3 -cmd '.timeout 60000' DATABASE ${quote(`.restore '${dump}'`)}`,
+      `  skein exec ${where} sqlite3 -cmd '.timeout 60000' DATABASE ${quote(`.restore ${JSON.stringify(dump)}`)}`,
     ];
   const copy = quote(`./${volume.replaceAll("/", "_")}-${dump.split("/").at(-1)}`);
   const save = `  skein cp ${inContainer}${quote(`${task}:${dump}`)} ${copy}`;

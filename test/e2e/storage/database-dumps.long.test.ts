@@ -20,6 +20,8 @@ const skip = notLong ?? testHostsUnavailable() ?? (!isInstalled("restic") && "ne
 const timeout = 1_200_000;
 t.setTimeout(timeout);
 
+/** The exit status of a volume's backup that has failed. */
+const conflictStatus = 7;
 const postgresImage = "skein-test/postgres:1";
 const clientsImage = "skein-test/sql-clients:1";
 const quick = { stop_grace_period: "5s", deploy: { update_config: { monitor: "1s" } } };
@@ -164,12 +166,14 @@ t.test("databases on plain volumes survive a rebuild", { skip, timeout }, async 
     write(`${project}/compose.yaml`, JSON.stringify(file));
     return attempt(`cd ${project}; skein up; skein volume backup ${project}_data`);
   };
-  t.match(await withCommand("shop", { before: "pg_dumpall -U nobody" }), { status: 1 });
+  t.match(await withCommand("shop", { before: "pg_dumpall -U nobody" }), {
+    status: conflictStatus,
+  });
   t.match(await sh("skein status || true"), /role "nobody" does not exist/);
   const noDump = await withCommand("blog", { before: "true" });
-  t.match(noDump, { status: 1, stdout: /did not write the file/ });
+  t.match(noDump, { status: conflictStatus, stdout: /did not write the file/ });
   const slow = await withCommand("notes", { before: "sleep 4321", timeout: "2s" });
-  t.match(slow, { status: 1, stdout: /did not finish within 2s/ });
+  t.match(slow, { status: conflictStatus, stdout: /did not finish within 2s/ });
   await watch.until("the slow command has ended", 30_000, async () => {
     return !(await sh("skein exec notes/app ps")).includes("sleep 4321");
   });
@@ -201,7 +205,7 @@ t.test("databases on plain volumes survive a rebuild", { skip, timeout }, async 
   await hosts.kill(1);
   host = 2;
   await watch.startCluster({ flags: ["--runtime=docker"], members: [2] });
-  // It exits with 1 if a database does not start on the files that were read while in use.
+  // It fails if a database does not start on the files that were read while in use.
   const { stdout: steps } = await attempt(fromGuide("--secret-file cluster-backup.env\n"));
   // Those files may be intact by luck, and must not be what passes the check.
   await sh(

@@ -58,9 +58,11 @@ export async function backUpVolume(
       `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}${each.command?.dump ? `, with the dump ${each.command.dump}` : ""}\n`,
   );
   show(session, { backups }, () => lines.join(""));
-  if (backups.some(({ method, command }) => method === "live" && !command))
+  const live = backups.filter(({ method, command }) => method === "live" && !command);
+  const names = [...new Set(live.map(({ volume }) => volume))].join(", ");
+  if (names !== "")
     session.note(
-      "warning: its tasks were not stopped, so the files may be inconsistent. For a database, set `x-backup.before`, `x-backup.stop` or `x-copies` on its volume. For other data, see: skein backup --status\n",
+      `warning: the tasks of ${names} were not stopped, so the files may be inconsistent. For a database, set \`x-backup.before\`, \`x-backup.stop\` or \`x-copies\` on its volume. For other data, see: skein backup --status\n`,
     );
   if (!detach)
     await waitUntilRunning(

@@ -131,7 +131,7 @@ export async function importVolume(
   const report = createProgressReporter(session);
   const blobs: BlobRef[] = [];
   let size = 0;
-  for await (const chunk of batchChunks(readArchive(session, file), blobBytes)) {
+  for await (const chunk of batchChunks(readArchive(session, file, { force }), blobBytes)) {
     const blob = { digest: `sha256:${hash("sha256", chunk)}`, size: chunk.length };
     await client.upload(blob, [chunk], { signal });
     blobs.push(blob);
@@ -164,6 +164,7 @@ export async function importVolume(
 async function* readArchive(
   { workingDirectory, signal }: Session,
   file: string,
+  { force }: { readonly force: boolean | undefined },
 ): AsyncGenerator<Uint8Array> {
   const path = resolve(workingDirectory, file);
   try {
@@ -176,8 +177,10 @@ async function* readArchive(
       yield first;
       yield* rest;
     }
+    // An archive without entries has only zeros, but so may a damaged file.
+    const isEmpty = force && first.length >= 512 && first.every((byte) => byte === 0);
     if (first[0] === 0x1f && first[1] === 0x8b) yield* decompress(all());
-    else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
+    else if (isEmpty || first.toString("latin1", 257, 262) === "ustar") yield* all();
     else throw new Error("it is not a tar archive, plain or gzip");
   } catch (error) {
     throw new CliError(
