@@ -10,7 +10,7 @@ type Command = NonNullable<BackupView["command"]>;
 const sqlLoaders: Readonly<Record<string, { readonly tool: string; readonly script: string }>> = {
   postgres: {
     tool: "pg_dumpall",
-    script: 'psql -q -h 127.0.0.1 -U "${POSTGRES_USER:-postgres}" postgres',
+    script: 'psql -q -o /dev/null -h 127.0.0.1 -U "${POSTGRES_USER:-postgres}" postgres',
   },
   mysql: {
     tool: "mariadb-dump",

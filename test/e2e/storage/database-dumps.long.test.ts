@@ -50,8 +50,8 @@ const databases = [
     client: "skein exec -T shop/db psql -qAt -v ON_ERROR_STOP=1 -U shop",
     load: [
       "tar -cT /dev/null | skein volume import shop_data - --replace --force --yes",
-      `skein exec -T shop/db sh -c 'psql -q -h 127.0.0.1 -U`,
-      "skein exec shop/db pg_amcheck -U shop --install-missing --heapallindexed",
+      `skein exec -T shop/db sh -c 'psql -q -o /dev/null -h 127.0.0.1 -U`,
+      "skein exec shop/db pg_amcheck -U shop --install-missing --heapallindexed shop",
     ],
     verdict: /^(?!.*(?:heap table|btree index))/s,
   },
