@@ -1,34 +1,95 @@
+import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../../scripts/run.ts";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
+import type { NodeView } from "../../../src/api/contract/index.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
+import { FakeInternet, noPebble } from "../../features/certificates/outside.ts";
+import { noHaproxy, startRedirectingProxy } from "../../features/certificates/redirecting-proxy.ts";
 import { notLong } from "../../tier.ts";
 import { untilValue } from "../../until.ts";
 import { type DebianHost, DebianHosts, type Outcome } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
-import { addWorkstation, grantLogin, notAmd64 } from "./workstation.ts";
-
-/** Follows docs/tutorial.md on Debian hosts, with the page's own files and commands. */
-
-const options = { skip: notLong ?? debianHostPackagesMissing() ?? notAmd64, timeout: 1_800_000 };
-t.setTimeout(options.timeout);
-
-const user = "ann";
-const exampleAddress = "192.0.2.100";
+import { addForeignWorkstation, screenFile, typeCommand } from "./foreign-workstation.ts";
+import { grantLogin, notAmd64 } from "./workstation.ts";
 
 /**
- * The hosts reach no registry, so they get images built from Debian's packages. That of Python
- * already has psycopg2, which leaves nothing for pip to do.
+ * Follows docs/tutorial.md with the page's own files and commands, as a new user meets it: from a
+ * workstation like a Mac, on servers whose apt is still locked, over a VPN and behind a CDN.
  */
+
+const skip = notLong ?? debianHostPackagesMissing() ?? noPebble ?? noHaproxy ?? notAmd64;
+const options = { skip, timeout: 1_800_000 };
+t.setTimeout(options.timeout);
+
+const exampleAddress = "192.0.2.100";
+const exampleName = "shop.example.com";
+const publicName = "shop.test";
+const ports = { dns: 14053, http: 80, https: 443 };
+const privateMtu = 1280;
+
+/** The hosts reach no registry, so they get an image built from Debian's packages. */
 async function addServer(pool: DebianHosts, name: string): Promise<DebianHost> {
   const server = await pool.add(name);
-  await server.loadImage("skein-test/python:1");
   await server.loadImage("skein-test/postgres:1");
-  await server.must(`docker tag skein-test/postgres:1 postgres:17
-    printf 'FROM skein-test/python:1\\nRUN ln -s /bin/true /usr/bin/pip' | docker build --tag python:3 -`);
+  await server.must("docker tag skein-test/postgres:1 postgres:17");
   return server;
+}
+
+/** This image of Python already has psycopg2, which leaves nothing for pip to do. */
+async function addWorkstation(pool: DebianHosts, directory: string): Promise<DebianHost> {
+  const workstation = await addForeignWorkstation(pool, directory);
+  await workstation.loadImage("skein-test/python:1");
+  await workstation.must(
+    "printf 'FROM skein-test/python:1\\nRUN ln -s /bin/true /usr/bin/pip' | docker build --tag python:3 -",
+  );
+  return workstation;
+}
+
+/** Starts Pebble and a CDN in front of the cluster's address, and has all hosts use them. */
+async function startInternet(
+  pool: DebianHosts,
+  { workstation, servers }: { workstation: DebianHost; servers: readonly DebianHost[] },
+  directory: string,
+) {
+  await using resources = new AsyncDisposableStack();
+  const [program = "", ...enter] = await pool.addNeighbour();
+  const run = (argv: readonly string[]) => spawn(program, [...enter, ...argv]);
+  const address = pool.neighbourAddress;
+  const outside = resources.use(new FakeInternet({ address, directory, ports }, run));
+  const origins = [pool.spareAddress];
+  const proxy = resources.use(
+    await startRedirectingProxy({ address, names: [publicName], origins, ports, directory }, run),
+  );
+  await outside.call("point", publicName, [address]);
+
+  // These settings take the place of Let's Encrypt and public DNS, which are the defaults.
+  const dropIn = `[Service]
+Environment=SKEIN_ISSUER=${outside.issuer} SKEIN_ISSUER_RESOLVER=${address}:${ports.dns}
+Environment=NODE_EXTRA_CA_CERTS=/etc/issuer-ca.pem`;
+  for (const server of servers) {
+    await server.copy(outside.environment["NODE_EXTRA_CA_CERTS"] ?? "", "/etc/issuer-ca.pem");
+    await server.must(`mkdir /etc/systemd/system/skein.service.d
+      echo ${shellQuote(dropIn)} >/etc/systemd/system/skein.service.d/issuer.conf`);
+  }
+  await workstation.must(`echo ${address} ${publicName} >>/etc/hosts
+    echo ${shellQuote(proxy.caPem)} >/etc/proxy-ca.pem
+    echo cacert=/etc/proxy-ca.pem >/home/ann/.curlrc`);
+  return { outside, resources: resources.move() };
+}
+
+/** Has an `apt-get update` hold the lock of the package lists, as cloud-init's does. */
+async function lockApt(server: DebianHost): Promise<void> {
+  const hook = "APT::Update::Pre-Invoke::=touch /run/apt-is-locked; sleep infinity";
+  await server.must(`systemd-run --unit=first-boot apt-get update -o '${hook}'`);
+  await server.eventually("[ -e /run/apt-is-locked ]");
+}
+
+async function unlockAptOnceAwaited(workstation: DebianHost, server: DebianHost): Promise<void> {
+  await workstation.eventually(`grep '${server.name}: waiting for apt' ${screenFile}`);
+  await server.must("systemctl stop first-boot");
 }
 
 /** Ignores column widths. `…` matches any text within a line or, alone, any number of lines. */
@@ -44,51 +105,83 @@ function matchesOutput(actual: string, expected: string): boolean {
 async function runCommands(t: Test, block: string, workstation: DebianHost, repeats: boolean) {
   for (const step of block.split(/^(?=\$ )/m)) {
     const [, command = "", expected = ""] = /^\$ (.*?)\n(.*)/s.exec(step) ?? [];
-    const run = () => workstation.shell(`exec 2>&1; ${command}`, user);
+    const run = () => typeCommand(workstation, command);
     const isExpected = ({ stdout }: Outcome) => matchesOutput(stdout, expected);
     const result = repeats
-      ? await untilValue(command, run, isExpected, { pollMs: 1_000 })
+      ? await untilValue(command, run, isExpected, { pollMs: 1_000, timeoutMs: 180_000 })
       : await run();
     if (result.status !== 0)
       throw new Error(`${command}: status ${result.status}\n${result.stdout}`);
     t.ok(isExpected(result), command);
-    // dpkg prints carriage returns, which stall the TAP parser.
+    // Carriage returns stall the TAP parser.
     t.comment(result.stdout.replaceAll("\r", ""));
   }
 }
 
 t.test("the tutorial's commands succeed and print the expected output", options, async (t) => {
-  await using pool = new DebianHosts("server");
-  const [workstation, n1, n2, n3] = await Promise.all([
-    addWorkstation(pool, shortDirectory(t)),
-    addServer(pool, "n1"),
-    addServer(pool, "n2"),
-    addServer(pool, "n3"),
+  await using pool = new DebianHosts("server", { privateMtu });
+  const directory = shortDirectory(t);
+  const [workstation, ...servers] = await Promise.all([
+    addWorkstation(pool, directory),
+    ...["n1", "n2", "n3"].map((name) => addServer(pool, name)),
   ]);
-  for (const [name, server] of Object.entries({ n1, n2, n3 }))
-    await grantLogin(workstation, server, name);
-  const page = readFileSync(join(root, "docs/tutorial.md"), "utf8").replaceAll(
-    exampleAddress,
-    pool.spareAddress,
-  );
+  for (const server of servers) {
+    await grantLogin(workstation, server, server.name, pool.privateAddressOf(server));
+    await lockApt(server);
+  }
+  const { outside, resources } = await startInternet(pool, { workstation, servers }, directory);
+  await using _internet = resources;
+  const page = readFileSync(join(root, "docs/tutorial.md"), "utf8")
+    .replaceAll(exampleAddress, pool.spareAddress)
+    .replaceAll(exampleName, publicName);
+  const query = async (command: string) => (await typeCommand(workstation, command)).stdout;
   const findPrimary = async () => {
-    const table = await workstation.must("skein volume ls", user);
-    const name = /(\w+) +primary/.exec(table)?.[1] ?? "";
-    return new Map(Object.entries({ n1, n2, n3 })).get(name);
+    const name = /(\w+) +primary/.exec(await query("skein volume ls"))?.[1];
+    return servers.find((server) => server.name === name);
   };
+  /** Asks the cluster itself, as a client that trusts only Pebble's root. */
+  const requestOrigin = () =>
+    outside.call("https", { address: pool.spareAddress, host: publicName, path: "/health" });
+
   let poweredOff: DebianHost | undefined;
+  let firstSerial = "";
   for (const [, prose = "", block = ""] of page.matchAll(/(.*?)^```\w*\n(.*?)^```$/gms)) {
     if (prose.includes("Power off the primary")) {
       poweredOff = await findPrimary();
       await poweredOff?.cutPower();
     }
     if (prose.includes("Power it on")) await poweredOff?.reboot();
+    if (block.includes("skein certificate renew")) firstSerial = (await requestOrigin()).serial;
     const file = /[Ss]ave this as `(.+?)`/.exec(prose)?.[1];
-    if (file !== undefined) await workstation.must(`printf %s ${shellQuote(block)} >${file}`, user);
-    else await runCommands(t, block, workstation, /\bRepeat\b/.test(prose));
+    if (file !== undefined) {
+      await typeCommand(workstation, `printf %s ${shellQuote(block)} >${file}`);
+      continue;
+    }
+    const locked = block.includes("skein node add ") ? servers : [];
+    await Promise.all([
+      runCommands(t, block, workstation, /\bRepeat\b/.test(prose)),
+      ...locked.map((server) => unlockAptOnceAwaited(workstation, server)),
+    ]);
+    if (block.includes("skein certificate renew"))
+      await untilValue(
+        "the cluster serves another certificate from Pebble",
+        requestOrigin,
+        ({ status, serial }) => status === 200 && serial !== firstSerial,
+      );
   }
   t.equal(t.count, page.match(/^ *\$ /gm)?.length, "no command was skipped");
   t.ok(poweredOff, "a node lost power");
+  t.not(firstSerial, "", "a certificate from Pebble was served, and then renewed");
+  const viaProxy = { address: pool.neighbourAddress, host: publicName };
+  t.match(await outside.call("http", viaProxy), { status: 301 }, "the proxy redirects");
+  const nodes: readonly NodeView[] = JSON.parse(await query("skein node ls --json"));
+  t.strictSame(
+    nodes.map(({ address }) => address).sort(),
+    servers.map((server) => `${pool.privateAddressOf(server)}:7946`).sort(),
+    "the nodes use the second network",
+  );
+  t.match(await servers[0]?.must("ip link"), `mtu ${privateMtu}`, "which has a small MTU");
+  t.equal(await query("find ~/.local -name node"), "", "the CLI has no pinned Node");
   const setUp = page.slice(0, page.indexOf("\nHello, visitor 1"));
   t.equal(
     setUp.match(/^\$ .*\bskein /gm)?.length,

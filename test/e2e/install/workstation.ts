@@ -30,14 +30,15 @@ export async function grantLogin(
   workstation: DebianHost,
   server: DebianHost,
   alias: string,
+  address = server.address,
 ): Promise<void> {
   const key = await workstation.must("cat .ssh/id_ed25519.pub", "ann");
   for (const user of ["root", "ann", "bob"])
     await server.must(`mkdir -p .ssh; echo ${shellQuote(key)} >.ssh/authorized_keys`, user);
   const hostKey = await server.must("cat /etc/ssh/ssh_host_ed25519_key.pub");
   await workstation.must(
-    `echo ${server.address} ${shellQuote(hostKey)} >>.ssh/known_hosts
-    printf 'Host ${alias}\\n  HostName ${server.address}\\n' >>.ssh/config`,
+    `echo ${address} ${shellQuote(hostKey)} >>.ssh/known_hosts
+    printf 'Host ${alias}\\n  HostName ${address}\\n' >>.ssh/config`,
     "ann",
   );
 }
