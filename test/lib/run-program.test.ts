@@ -5,7 +5,7 @@ import { runProgram, streamProgram } from "../../src/lib/io/run-program.ts";
 t.test("runProgram returns the output, or throws the first error", async (t) => {
   t.equal(await runProgram(["echo", "a b"]), "a b\n");
   await t.rejects(runProgram(["sh", "-c", "echo full. >&2; echo more >&2; false"]), {
-    message: /^full$/,
+    message: /^sh failed after printing "full"$/,
   });
 });
 

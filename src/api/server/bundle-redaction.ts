@@ -16,6 +16,15 @@ const tokenPattern = /\bskein1_[\w-]+/g;
 /** Match a whole value in a sentence, and a long value embedded in a word such as a URL. */
 const wordPatterns = [/[^\s"'=,;()]{5,}[^\s"'=,;().:]/g, /\w{12,}/g];
 
+/** Match a lower-case word of a command where it is a value, and so may be a password. */
+const valuePatterns = [
+  // After a flag, `=` or `:`, or in quotes.
+  /(?<=(?:^|\s)--?[\w-]+\s+|[=:"'])[a-z]{6,}\b/g,
+  /(?<=(?:pass|pwd|secret|token|key|auth|bearer|identified by|echo)\w*\s+)[a-z]{6,}\b/gi,
+  // Too long for an ordinary word.
+  /\b[a-z]{14,}\b/g,
+];
+
 /**
  * Creates a function that redacts a document for readers outside the cluster. It masks container
  * output, text that looks like a secret, and the sensitive values of service specs wherever they
@@ -65,10 +74,12 @@ function collectSensitiveWords({ services, nodes }: ClusterState): ReadonlySet<s
   const publicWords = collectStrings([specs.map(maskSpecValues), [...nodes.values()]]).flatMap(
     splitWords,
   );
-  // Skip the lower-case words of a command, which also occur in ordinary sentences.
-  const all = collectStrings(specs).flatMap((text) =>
-    splitWords(text).filter((word) => word === text || /[^a-z]/.test(word)),
-  );
+  const all = collectStrings(specs).flatMap((text) => {
+    const values = new Set(valuePatterns.flatMap((pattern) => text.match(pattern) ?? []));
+    // The other lower-case words of a command also occur in ordinary sentences.
+    const words = splitWords(text).filter((word) => word === text || /[^a-z]/.test(word));
+    return [...words, ...values];
+  });
   return new Set(all).difference(new Set(publicWords));
 }
 

@@ -66,6 +66,7 @@ export async function runCommand(
   const lines = stderr.trim().split("\n");
   const detail = lines.at(errorLine === "first" ? 0 : -1)?.replace(/\.$/, "");
   const outcome = child.signalCode ?? `status ${child.exitCode}`;
+  // Debug bundles find a program's output by these words.
   throw new Error(`${program} ended with ${outcome}${detail ? `: ${detail}` : ""}`);
 }
 

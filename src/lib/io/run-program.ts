@@ -83,5 +83,7 @@ async function* streamPrefixed(
 }
 
 function firstErrorLine([program]: Command, stderr: string): string {
-  return stderr.split("\n")[0]?.replace(/\.$/, "") || `${program} failed`;
+  const line = stderr.split("\n")[0]?.replace(/\.$/, "");
+  // Debug bundles find a program's output by these words.
+  return line ? `${program} failed after printing "${line}"` : `${program} failed`;
 }

@@ -12,9 +12,19 @@ const quotations: readonly RegExp[] = [
   /((?:^|: )The command )(?!ended |\S+ is missing|.* is not an executable).+/is,
   /(\bGET [^\s?]*\?)\S+/g,
   /(\bprinted last: |\bafter printing ).+/is,
+  // Every hook, and each tool that `runCommand` runs.
+  /(\bended with (?:status \w+|SIG[A-Z\d]+): ).+/s,
+  // The tools whose callers word the failure themselves.
+  /(\b(?:btrfs|chgrp|chown|helm|ip|iptables|kustomize|losetup|mkfs|nft|nsenter|sops|systemctl|u?mount)\b[\w. -]* failed: ).+/s,
+  /(\brestic (?:failed on|made no progress on|could not delete from) \S+ ).+/s,
+  /(\bCannot (?:fetch \S+:|run \S+ in a sandbox) ).+/s,
+  /(\bfailed on [\w-]+: ).+/s,
 ];
 
-/** Masks quotations in the log of an older daemon, whose records have no reason fields. */
+/**
+ * Masks quotations in text that has no reason fields: the log of an older daemon, and the message
+ * of an error, which reaches logs, events and status records as one string.
+ */
 export function maskLoggedQuotations(text: string): string {
   return quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), text);
 }
