@@ -33,6 +33,8 @@ import { type NodeTraits, type SchedulingReport, traitsOf } from "./scheduling-r
 
 /** Giving up a task that cannot run again fails its job, so its node gets time to return. */
 const unrepeatableWaitMs = 300_000;
+/** How long a job waits for a node that has not reported since this daemon started, and may boot. */
+const unreportedJobWaitMs = 300_000;
 
 export type SchedulerSettings = {
   /** How long a node must be marked failed before its tasks are replaced. */
@@ -266,6 +268,10 @@ export class SchedulerView {
     // Only the operator can tell that such a pod is gone, and not just unreachable.
     if (spec && hasStableNames(spec)) return undefined;
     if (spec && runsAtMostOnce(spec, this)) return node.lostAtMs + unrepeatableWaitMs;
+    // After an outage of all nodes, only its own disk can tell whether the task has completed.
+    const mayHaveCompleted = task.run !== undefined && node.report === undefined;
+    if (mayHaveCompleted && spec?.failover?.afterMs === undefined)
+      return Math.max(node.lostAtMs, this.#input.leaderSinceMs + unreportedJobWaitMs);
     const failover = spec?.failover;
     // A node without its engine cannot enforce the lease, so only the engine can confirm the stop.
     if (failover?.isFenced === true && node.status === "alive") return undefined;

@@ -134,6 +134,8 @@ export class FakeCluster {
   #term = newTerm();
   #lastInput: SchedulerViewInput | undefined;
   readonly #reports = new Map<NodeId, NodeReport>();
+  /** The nodes whose reports were lost in an outage of the whole cluster. */
+  readonly #unreported = new Set<NodeId>();
   #ids = 0;
 
   constructor(nodes: readonly string[], options: FakeClusterOptions = {}) {
@@ -147,7 +149,8 @@ export class FakeCluster {
     for (const id of this.#members.keys()) {
       // As with gossip, an unchanged report keeps its identity.
       const report = this.#buildReport(id);
-      if (!sameValue(report, this.#reports.get(id))) this.#reports.set(id, report);
+      if (this.#unreported.has(id)) this.#reports.delete(id);
+      else if (!sameValue(report, this.#reports.get(id))) this.#reports.set(id, report);
     }
     return { members: new Map(this.#members), reports: new Map(this.#reports) };
   }
@@ -173,6 +176,7 @@ export class FakeCluster {
   }
 
   setMember(name: string, status: Member["status"], more: Pick<Member, "isGone"> = {}): void {
+    if (status === "alive") this.#unreported.delete(nodeId(name));
     this.#members.set(nodeId(name), { status, sinceMs: this.now, ...more });
   }
 
@@ -216,6 +220,14 @@ export class FakeCluster {
   setStatus(id: TaskId, change: Partial<TaskStatus>): void {
     const container = this.#containers.get(id);
     if (container !== undefined) container.status = { ...container.status, ...change };
+  }
+
+  /** Simulates an outage of all nodes, after which `missing` stays down and its report is lost. */
+  restartWithout(missing: NodeId): void {
+    this.setMember(missing, "failed");
+    this.#unreported.add(missing);
+    this.#term = new LeaderTerm(this.now - bootedMs, defaultSchedulerSettings);
+    this.#lastInput = undefined;
   }
 
   /**

@@ -156,6 +156,28 @@ for (const [what, awayMs] of [
   });
 }
 
+t.test("after an outage of all nodes, a job waits five minutes for its node", async (t) => {
+  const afterOutage = () => {
+    const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 25_000 });
+    cluster.put({ mode: job(1), template: once });
+    cluster.run(3_000);
+    const node = active(cluster)[0]?.nodeId ?? nodeId("");
+    cluster.restartWithout(node);
+    cluster.run(290_000);
+    return { cluster, node };
+  };
+  const { cluster, node } = afterOutage();
+  t.equal(active(cluster).length, 1, "no second task has started");
+  cluster.setMember(node, "alive");
+  cluster.run(30_000);
+  matchWhole(t, runs(cluster), [{ state: "succeeded" }]);
+  t.equal(cluster.tasks().length, 1, "the job has run once");
+
+  const abandoned = afterOutage().cluster;
+  abandoned.run(15_000);
+  t.equal(active(abandoned).length, 2, "a node that stays away is replaced");
+});
+
 t.test("a job on a node that drains is moved", async (t) => {
   const cluster = new FakeCluster(["n1", "n2"], { ...completing, workMs: 60_000 });
   cluster.put({ mode: job(1), template: once });
