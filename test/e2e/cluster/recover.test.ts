@@ -69,6 +69,7 @@ services:
     t.equal(unconfirmed.status, 2, "it cannot confirm without a terminal");
     t.match(unconfirmed.stdout, /goes +m1, m3/);
     t.match(unconfirmed.stdout, /May be lost: .* after log index \d+/);
+    t.match(unconfirmed.stdout, /A token that was revoked, also by a key rotation, works again/);
     const recovered = await hosts.skein(2, "recover", "--yes");
     t.equal(recovered.status, 0, recovered.stderr);
     matchWhole(t, await watch.nodes(2), [{ name: "m2", role: "leader", status: "ready" }]);

@@ -16,6 +16,13 @@ is renewed, and no further node receives secrets. Services keep running, but pla
 backup in a new cluster.
 `;
 
+/** The survivors cannot know what they have missed, so this is always shown. */
+const revocationWarning = `Revocations among the lost changes are undone:
+  - A token that was revoked, also by a key rotation, works again. Check: skein token ls
+  - A replaced cluster key and CA are valid again. If the key was rotated, repeat: skein node rotate-key
+  - A removed user of a route, an old secret or a wider allow-list returns. Deploy the newest files.
+`;
+
 /** Shows what recovery may lose, asks for confirmation and removes the unreachable nodes. */
 export async function recover(session: Session, { yes }: RecoverOptions): Promise<void> {
   const { client, signal, output } = session;
@@ -39,6 +46,7 @@ export async function recover(session: Session, { yes }: RecoverOptions): Promis
       ? `${JSON.stringify({ ...view, index }, undefined, 2)}\n`
       : `The cluster has a quorum again. See: skein node ls\n${next}\n`,
   );
+  if (isJson) session.note(`warning: ${revocationWarning}`);
 }
 
 function formatRecoveryPlan({ nodes, commitIndex, volumes, storage }: RecoveryView): string {
@@ -62,7 +70,7 @@ function formatRecoveryPlan({ nodes, commitIndex, volumes, storage }: RecoveryVi
   goes    ${names(lost)}: their membership ends, their tasks start elsewhere
 ${data.join("")}${reachableVoters.length === 0 ? keyLossWarning : ""}
 May be lost: changes committed after log index ${last} without ${names(survivors)}.
-${uncommitted > 0 ? `The last ${uncommitted === 1 ? "entry" : `${uncommitted} entries`} of this log may be uncommitted; ${uncommitted === 1 ? "it" : "they"} will be treated as committed.\n` : ""}
+${revocationWarning}${uncommitted > 0 ? `The last ${uncommitted === 1 ? "entry" : `${uncommitted} entries`} of this log may be uncommitted; ${uncommitted === 1 ? "it" : "they"} will be treated as committed.\n` : ""}
 If any of ${names(lost)} can still come back with its disk, start it instead: then nothing is lost.
 A node that returns later must rejoin as a new member.
 `;
