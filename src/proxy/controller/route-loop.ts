@@ -23,6 +23,7 @@ import type { RoutingInputs } from "../index.ts";
 import { nothingPlanned, replanRoutes, sliceServices } from "../route-planner.ts";
 import type { IndexedTable } from "../table/indexed-table.ts";
 import { listAwaitedTasks } from "./awaited-tasks.ts";
+import { RouteBatcher } from "./route-batch.ts";
 import type { StartGate } from "./start-gate.ts";
 
 /** The daemon's client of the proxy process. */
@@ -67,6 +68,8 @@ type RouteLoopOptions = {
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
+  /** Runs before each table is sent, so that no route is served with older settings than its own. */
+  readonly configureProxy?: (options: Abortable) => Promise<void>;
   readonly ports?: PortFilter;
   readonly engineDns?: ContainerRuntime["dns"];
   readonly isBridgeIsolated?: ContainerRuntime["isBridgeIsolated"];
@@ -113,6 +116,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   };
   let bindProblems: readonly PortProblem[] = [];
   let planned = nothingPlanned;
+  const batcher = new RouteBatcher();
   /** The slices that remain of the current full pass. */
   let resyncSlices: (readonly ServiceKey[])[] = [];
   let resyncAtMs = clock.monotonic() + resyncMs;
@@ -143,6 +147,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   }
 
   async function syncProxy({ signal }: Abortable): Promise<void> {
+    await options.configureProxy?.({ signal });
     const filtered = await options.ports?.filterTable(planned.table, { signal });
     const { table } = filtered ?? planned;
     if (table !== confirmed) {
@@ -165,8 +170,11 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     if (options.routeUsers && routeUsers === undefined) return;
     const { previous } = proxy;
     const plannedIndex = changedIndex;
+    const isCatchingUp = options.isSettled?.get() === false;
+    // A node that catches up must not become ready with the routes of an earlier state.
+    const selected = isCatchingUp ? undefined : batcher.select(state.get(), clock.monotonic());
     const inputs = {
-      state: state.get(),
+      state: selected?.state ?? state.get(),
       observations: observations.get(),
       self,
       httpPort,
@@ -177,12 +185,14 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       dnsServers: options.engineDns?.get().dnsServers,
       isBridgeIsolated: options.isBridgeIsolated?.get() || options.isForwardingBlocked?.get(),
       starting: starting.get(),
-      isCatchingUp: options.isSettled?.get() === false,
+      isCatchingUp,
       isShuttingDown: options.isShuttingDown?.get(),
       nowMs: clock.now(),
     };
     planned = await replan(inputs, signal);
     await syncProxy({ signal });
+    // The table is from an earlier state, so it confirms nothing.
+    if (selected?.retryInMs !== undefined) return controller.wakeAfter(selected.retryInMs);
     const notServing = listAwaitedTasks(inputs.state, inputs.observations);
     if (!sameValue(notServing, awaited.get())) awaited.set(notServing);
     routesIndex.set(plannedIndex);

@@ -5,6 +5,7 @@ import type { ServiceView } from "../../../api/contract/index.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import { type ManifestObject, readObjects } from "../../../features/kubernetes/client/manifests.ts";
 import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
+import { isRouteObject, orderRoutes } from "../../../features/kubernetes/client/route-order.ts";
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { createSecretReader } from "../../deploy/secret-reader.ts";
@@ -102,9 +103,10 @@ async function applyAll(session: Session, options: Options, items: readonly Item
     const action = isNew ? "create" : (checked?.action ?? "create");
     return { ...item, action, warnings: checked?.warnings ?? [] };
   });
+  const apply = stopAtRefusedRoute((item) => api.apply(item));
   const printed = await forEach(plan, async ({ action, ...item }) => {
     // The dry run did not see the objects before this one, so its warnings may no longer apply.
-    const { warnings } = options.dryRun ? item : await api.apply(item);
+    const { warnings } = options.dryRun ? item : await apply(item);
     for (const text of warnings)
       session.note(`warning: ${item.place}: ${describe(item)}: ${text}\n`);
     const verb = options.dryRun && action !== "none" ? `would ${action}` : pastTense[action];
@@ -135,7 +137,10 @@ export async function downKubernetes(
     throw new CliError("not_found", "These manifests have nothing left to remove. See: skein ls");
   await confirmDestructive(session, options, "removes", () => removed.map(describe));
   const services = await findWorkloads(session, removed);
-  await forEach(removed, (item) => api.delete(item));
+  await forEach(
+    removed,
+    stopAtRefusedRoute((item) => api.delete(item)),
+  );
   for (const { namespace, name } of services)
     await waitUntilGone(session, { namespace, service: name });
   const lines = [
@@ -168,7 +173,7 @@ async function locateAll(session: Session, options: Options, { files, names }: I
     ...each,
     ...(await api.locate(each.object, namespace)),
   }));
-  return keepLastDefinitions(session, items);
+  return orderRoutes(keepLastDefinitions(session, items));
 }
 
 /** The last one counts, as with kubectl. Applying each in turn would start a rollout every time. */
@@ -203,6 +208,24 @@ async function forEach<T extends ManifestObject, Result>(
   }
   if (refusals[0] === undefined) return results;
   throw new ApiError(refusals[0].code, refusals.map(({ message }) => message).join("\n"));
+}
+
+/** The routes are in a safe order, which holds only if none of them is skipped. */
+function stopAtRefusedRoute<Result>(write: (item: Item) => Promise<Result>) {
+  let refused: Item | undefined;
+  return async (item: Item): Promise<Result> => {
+    if (!isRouteObject(item.object)) return await write(item);
+    if (refused !== undefined) {
+      const message = `${describe(item)} is left as it is, because ${describe(refused)} was refused. Correct that, and run the command again.`;
+      throw new ApiError("conflict", message);
+    }
+    try {
+      return await write(item);
+    } catch (error) {
+      refused = item;
+      throw error;
+    }
+  };
 }
 
 async function findMissingNamespaces(api: ObjectClient, items: readonly Item[]) {

@@ -12,6 +12,7 @@ import {
   toResourceName,
 } from "../../../model/state/automation/source-inventory.ts";
 import type { ManifestObject } from "../../kubernetes/client/manifests.ts";
+import { orderRoutes, sortRoutes } from "../../kubernetes/client/route-order.ts";
 import { type KubeObject, nameOf, namespaceOf } from "../../kubernetes/object.ts";
 import { asObject } from "../../kubernetes/schema/json.ts";
 import { type Directives, readDirectives } from "../directives/read-directives.ts";
@@ -60,13 +61,28 @@ export function listDesiredObjects(
       );
     if (!first || first.directives.isIgnored || isOrdinary(target)) desired.set(key, target);
   }
-  const sorted = [...desired.values()].sort(
+  const sorted = advanceAwaitedRoutes(orderRoutes([...desired.values()])).sort(
     (a, b) => compareWaves(a, b) || stageOf(a, namespace) - stageOf(b, namespace),
   );
   const last = sorted.at(-1);
   return sorted.map((target) =>
     last && compareWaves(target, last) < 0 ? withLastingOutcome(target) : target,
   );
+}
+
+/**
+ * Moves a route into the wave of a broader one that is applied earlier. Otherwise the broader one
+ * would serve its paths, without its restrictions, for as long as the waves between them take.
+ */
+function advanceAwaitedRoutes(targets: readonly DesiredObject[]): DesiredObject[] {
+  const waves = new Map<DesiredObject, number>();
+  const waveOf = (target: DesiredObject) => waves.get(target) ?? target.directives.wave;
+  for (const [route, followers] of [...sortRoutes(targets.filter(isOrdinary))].reverse())
+    waves.set(route, Math.min(waveOf(route), ...followers.map(waveOf)));
+  return targets.map((target) => ({
+    ...target,
+    directives: { ...target.directives, wave: waveOf(target) },
+  }));
 }
 
 function isOrdinary({ directives }: DesiredObject): boolean {

@@ -9,6 +9,8 @@ import {
   type ResourceName,
   toObjectName,
 } from "../../../../model/state/automation/source-inventory.ts";
+import { isRouteObject, orderRoutes } from "../../../kubernetes/client/route-order.ts";
+import { decodeCached } from "../../../kubernetes/io/body-codec.ts";
 import type { KubernetesDeps } from "../../../kubernetes/io/deps.ts";
 import { openLocalTransport } from "../../../kubernetes/io/local-transport.ts";
 import { withMetadata } from "../../../kubernetes/object.ts";
@@ -37,8 +39,20 @@ export async function syncObjects(sync: ObjectSync, rendered?: RenderedObjects):
   // Pruning a workload frees what it referred to.
   for (let due = listDue(); due.length > 0; due = listDue()) {
     await progress.save();
-    for (const target of due) await prune(writer, target, progress);
+    for (const target of orderPrunes(due, progress)) await prune(writer, target, progress);
   }
+}
+
+/** Routes go in the reverse of the order of applying, so that none is left to a broader one. */
+function orderPrunes(due: readonly ResourceName[], progress: SyncProgress): ResourceName[] {
+  const items = due.toReversed().map((target) => {
+    const stored = isRouteObject(target) ? progress.findLive(target)?.object : undefined;
+    const object = stored ? decodeCached(stored) : { apiVersion: "", kind: target.kind };
+    return { target, object };
+  });
+  return orderRoutes(items)
+    .map(({ target }) => target)
+    .reverse();
 }
 
 function isObject({ kind }: ResourceName): boolean {
