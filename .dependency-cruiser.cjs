@@ -90,6 +90,7 @@ const mayImport = {
   "features/autoscale": ["features/events"],
   "features/firewall": [],
   "features/public-address": ["features/secrets"],
+  "features/settings": ["features/secrets"],
   "features/alerts": [],
   "features/exec": [],
   "features/diagnostics": [

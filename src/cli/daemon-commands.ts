@@ -110,6 +110,34 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
     program.commands.find((command) => command.name() === "node") ?? program.command("node");
   addBootstrapCommand(node, skeinPackage);
   addRejoinCommand(node, skeinPackage);
+  addSettingsCommands(node, skeinPackage);
+}
+
+/** Declares `skein node settings`, which takes those of the daemon's flags that nodes share. */
+function addSettingsCommands(node: Command, { options }: RunningPackage): void {
+  const load = () => import("./commands/cluster/node-settings.ts");
+  const settings = node
+    .command("settings")
+    .description("manage the daemon settings that all nodes share")
+    .exitOverride();
+  const set = settings
+    .command("set")
+    .summary("change settings on all nodes")
+    .description(
+      'change settings on all nodes, without a restart; omitted ones stay, and "" removes one',
+    );
+  // The flags of `settingNames`, which is not imported because every command would load it.
+  const shared = /^(?:trusted-proxy|proxy-protocol|issuer|dns-hook|outbound-)/;
+  addOptions(
+    set,
+    options.filter((option) => shared.test(option.name())),
+  );
+  set.option("--outbound-proxy-file <FILE>", "a file with the proxy's URL, if it has a password");
+  clientAction(set, async (session, _, flags) => (await load()).setSettings(session, flags));
+  clientAction(
+    settings.command("show").description("show the settings, and the flags that override them"),
+    async (session) => (await load()).showSettings(session),
+  );
 }
 
 /** Declares `skein node add`, which passes the daemon's flags on to `install`. */

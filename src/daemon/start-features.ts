@@ -31,6 +31,7 @@ import {
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
 import { startRouteUsers } from "../features/secrets/route-users.ts";
 import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
+import { startSettings } from "../features/settings/io/start-settings.ts";
 import { startShutdown } from "../features/shutdown/io/start-shutdown.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
@@ -173,6 +174,8 @@ function startWorkloadFeatures(
   hostPorts: PrestartHook,
 ) {
   const secrets = startSecrets(context);
+  // Starts before everything that connects to the outside.
+  const settings = startSettings(context, secrets.automationCredentials);
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
@@ -227,6 +230,7 @@ function startWorkloadFeatures(
     backups,
     fileSync,
     secrets,
+    settings,
     certificates,
     clusterBackup,
     registries,

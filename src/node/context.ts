@@ -35,6 +35,7 @@ import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
 import type { TokenClock } from "./pki/token-clock.ts";
 import type { Settings } from "./settings.ts";
+import type { SharedSettings } from "./shared-settings.ts";
 import type { HostShutdown } from "./shutdown/host-shutdown.ts";
 
 export type DaemonOptions = {
@@ -71,6 +72,8 @@ export type LocalContext = DaemonOptions & {
   readonly membership: ClusterMembership;
   /** The credentials at start. `trust.credentials` follows certificate renewals. */
   readonly credentials: Credentials;
+  /** `settings` has only this node's flags. These include what it inherits from the cluster. */
+  readonly sharedSettings: ReadableCell<SharedSettings>;
   readonly store: ClusterStore;
   /** Desired state, as applied from the Raft log. */
   readonly state: ReadableCell<ClusterState>;

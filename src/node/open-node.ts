@@ -13,6 +13,7 @@ import { ensureSecureDirectory } from "./identity/secure-directory.ts";
 import { assertNotStale } from "./identity/stale-disk/stale-marker.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
+import { followSharedSettings } from "./shared-settings.ts";
 import { HostShutdown } from "./shutdown/host-shutdown.ts";
 
 /** Loads the node's identity and credentials from disk. A new node creates or joins a cluster. */
@@ -48,6 +49,14 @@ export async function openNode(
     identity,
     membership,
     credentials,
+    sharedSettings: followSharedSettings({
+      settings,
+      state: store.state,
+      path: paths.clusterSettings,
+      clusterId: credentials.clusterId,
+      logger,
+      resources,
+    }),
     store,
     state: store.state,
     removedBy: new Cell<string | undefined>(undefined),

@@ -7,6 +7,7 @@ import { quotesInput } from "../api/contract/validation-errors.ts";
 import { CodedError, messageOf } from "../lib/index.ts";
 import { configureOutbound } from "../lib/io/outbound.ts";
 import { isBypassEntry } from "../lib/io/proxy-bypass.ts";
+import { settingOff } from "../model/state/automation/setting-names.ts";
 
 const bypassEntry = z.string().refine(isBypassEntry, {
   ...quotesInput,
@@ -18,7 +19,7 @@ export const outboundSchema = z.object({
   outboundProxy: z
     .string()
     .refine(
-      isProxyUrl,
+      (text) => text === settingOff || isProxyUrl(text),
       "--outbound-proxy: must be http[s]://[USER:PASSWORD@]HOST:PORT, with the login URL-encoded",
     )
     .optional(),
@@ -29,8 +30,10 @@ export const outboundSchema = z.object({
     .optional(),
 });
 
+/** Applies this node's own flags. @throws CodedError if the CA file is unusable. */
 export function applyOutboundSettings(settings: z.infer<typeof outboundSchema>): Disposable {
-  const { outboundProxy: proxy, outboundNoProxy: noProxy, outboundCaFile: caFile } = settings;
+  const { outboundProxy, outboundNoProxy: noProxy, outboundCaFile: caFile } = settings;
+  const proxy = outboundProxy === settingOff ? undefined : outboundProxy;
   return configureOutbound({ proxy, noProxy, ca: caFile && readAuthorities(caFile) });
 }
 
@@ -46,7 +49,7 @@ function splitBypassList(text: string): string[] {
   return entries.map((entry) => entry.replace(/^\*?\./, ""));
 }
 
-function readAuthorities(path: string): string {
+export function readAuthorities(path: string): string {
   try {
     const blocks = readFileSync(path, "utf8").match(
       /-----BEGIN CERTIFICATE-----[^-]*(?:-----END CERTIFICATE-----)?/g,

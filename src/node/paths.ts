@@ -56,6 +56,8 @@ export type Paths = {
   readonly formerAddresses: string;
   /** The time at which the daemon last ran, and its doubts about the clock. */
   readonly clock: string;
+  /** The cluster's settings, for the time before the Raft log is replayed. */
+  readonly clusterSettings: string;
   readonly proxySocket: string;
   readonly proxyLog: string;
   /** The configuration and pid files of keepalived. Deleted when it stops. */
@@ -140,6 +142,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     portHistory: join(dataDirectory, "host-ports.json"),
     formerAddresses: join(dataDirectory, "former-addresses.json"),
     clock: join(dataDirectory, "skein-clock.json"),
+    clusterSettings: join(dataDirectory, "skein-settings.json"),
     run,
     apiSocket: join(run, "skein.sock"),
     remoteApiSocket,

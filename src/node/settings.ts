@@ -10,6 +10,7 @@ import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
 import { cloudflareKeyword } from "../model/spec/network/cloudflare.ts";
 import { readPort } from "../model/spec/scalars.ts";
+import { settingOff } from "../model/state/automation/setting-names.ts";
 import { privateRangeKeyword, validateAddressRange, voterCounts } from "../model/state/index.ts";
 import { discoveryBackends } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";
@@ -55,7 +56,7 @@ const settingsSchema = z.strictObject({
   isHttpsPortDefault: z.boolean().optional(),
   /**
    * Upstream proxies that are trusted to report client addresses, and the ports that expect a PROXY
-   * header.
+   * header. An empty list, written as `off`, overrides the cluster's setting.
    */
   trustedProxies: z.array(z.string()).optional(),
   proxyProtocolPorts: z.array(z.number()).optional(),
@@ -326,6 +327,8 @@ function parseTrustedProxies(
   ranges: string,
   ports: string,
 ): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
+  if (ranges === settingOff) return { trustedProxies: [], proxyProtocolPorts: [] };
+  if (ports === settingOff) return { ...parseTrustedProxies(ranges, ""), proxyProtocolPorts: [] };
   const trustedProxies = splitList(ranges).map((each) => {
     const entry = each.trim();
     if (entry === cloudflareKeyword || isAddressRange(entry)) return entry;
@@ -342,8 +345,8 @@ function parseTrustedProxies(
       `--proxy-protocol: "${each}" is not a port. Write a list such as 80,443`,
     );
   });
+  if (proxyProtocolPorts.length === 0) return trustedProxies.length > 0 ? { trustedProxies } : {};
   if (trustedProxies.length > 0) return { trustedProxies, proxyProtocolPorts };
-  if (proxyProtocolPorts.length === 0) return {};
   throw new SettingsError(
     "usage",
     "--proxy-protocol: requires --trusted-proxy with the addresses that send the header",

@@ -74,9 +74,11 @@ export function proxyCommand(
 }
 
 export function proxyConfiguration(
-  { settings, paths, self, libp2p }: Pick<NodeContext, "settings" | "paths" | "self" | "libp2p">,
+  context: Pick<NodeContext, "settings" | "sharedSettings" | "paths" | "self" | "libp2p">,
   credentials: Credentials,
 ): ProxyConfiguration {
+  const { settings, paths, self, libp2p } = context;
+  const { trustedProxies, proxyProtocolPorts } = context.sharedSettings.get();
   const isEverywhere = settings.listen.host === wildcardHost;
   return {
     nodeId: self,
@@ -87,8 +89,8 @@ export function proxyConfiguration(
     httpPort: settings.httpPort,
     httpsPort: settings.httpsPort,
     ...(settings.isHttpsPortDefault && { httpsLeftPath: paths.httpsYieldedMarker }),
-    trustedProxies: settings.trustedProxies,
-    proxyProtocolPorts: settings.proxyProtocolPorts,
+    trustedProxies,
+    proxyProtocolPorts,
     workers: chooseWorkers(settings),
     tls: tlsFiles(credentials),
     libp2p: { host: "127.0.0.1", port: libp2p.listenPort },

@@ -1,5 +1,6 @@
-import { abortOnDispose, Cell } from "../lib/index.ts";
+import { type Abortable, abortOnDispose, Cell } from "../lib/index.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
+import { sameValue } from "../model/state/same-value.ts";
 import { type PortFilter, type RouteLoop, startRouteLoop } from "../proxy/controller/route-loop.ts";
 import { StartGate } from "../proxy/controller/start-gate.ts";
 import type { NodeContext } from "./context.ts";
@@ -33,6 +34,7 @@ export function startRouting(
       webhookPort,
       routeUsers,
       isShuttingDown: context.shutdown.isActive,
+      configureProxy: createTrustSync(context),
       gate,
       ports,
       engineDns: context.runtime.dns,
@@ -40,4 +42,20 @@ export function startRouting(
     }),
   );
   return { routes, gate, webhookPort, routeUsers };
+}
+
+/** Returns a function that tells the proxy whom to trust, if the settings have changed. */
+function createTrustSync({ sharedSettings, proxy }: NodeContext) {
+  let isUnconfirmed = false;
+  return async (options: Abortable) => {
+    const { trustedProxies, proxyProtocolPorts } = sharedSettings.get();
+    const { configuration } = proxy;
+    const isSame =
+      sameValue(trustedProxies, configuration.trustedProxies) &&
+      sameValue(proxyProtocolPorts, configuration.proxyProtocolPorts);
+    if (isSame && !isUnconfirmed) return;
+    isUnconfirmed = true;
+    await proxy.configure({ ...configuration, trustedProxies, proxyProtocolPorts }, options);
+    isUnconfirmed = false;
+  };
 }

@@ -13,7 +13,7 @@ const entry = new URL("../../src/main.mjs", import.meta.url).pathname;
  * import a new file on first use before you raise a number.
  */
 const maxFiles: Readonly<Record<string, number>> = {
-  alerts: 36,
+  alerts: 37,
   audit: 13,
   autoscale: 12,
   backups: 4,
@@ -42,6 +42,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   replication: 5,
   secrets: 20,
   services: 38,
+  settings: 5,
   shutdown: 8,
   takeover: 6,
   upgrade: 21,

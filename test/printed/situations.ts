@@ -239,6 +239,13 @@ const serviceSituations: readonly Situation[] = [
     after: ["skein node address rm"],
   },
   { pattern: /^skein node address rm$/, before: ["skein node address set --hook true"] },
+  {
+    pattern: /^skein node settings set (?!--help)/,
+    after: [
+      "skein node settings set --trusted-proxy= --proxy-protocol= --dns-hook= --dns-hook-zone=",
+    ],
+  },
+  { pattern: /^skein node settings show$/ },
   { pattern: /^skein node hook set (?!--help)/, after: ["skein node hook rm"] },
   {
     pattern: /^skein node hook show$/,

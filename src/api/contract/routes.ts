@@ -11,6 +11,7 @@ import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
 import type { routes as openapi } from "./cluster/openapi.ts";
 import type { routes as reboot } from "./cluster/reboot.ts";
 import type { routes as recovery } from "./cluster/recovery.ts";
+import type { routes as settings } from "./cluster/settings.ts";
 import type { routes as shutdown } from "./cluster/shutdown.ts";
 import type { routes as tokens } from "./cluster/tokens.ts";
 import type { routes as upgrade } from "./cluster/upgrade.ts";
@@ -93,6 +94,7 @@ type Resources = {
   prometheus: typeof prometheus;
   reboot: typeof reboot;
   recovery: typeof recovery;
+  settings: typeof settings;
   shutdown: typeof shutdown;
   registries: typeof registries;
   replication: typeof replication;

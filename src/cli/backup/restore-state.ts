@@ -2,7 +2,10 @@
 
 import type { Change, NamespaceView } from "../../api/contract/index.ts";
 import { hasReason } from "../../api/contract/problem.ts";
-import { restoreAutomations } from "../../features/cluster-backup/io/state/backup-automations.ts";
+import {
+  restoreAutomations,
+  restoreNodeSettings,
+} from "../../features/cluster-backup/io/state/backup-automations.ts";
 import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
 import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
 import { prepareBlobRestore } from "../../features/cluster-backup/io/state/backup-synced-files.ts";
@@ -49,6 +52,7 @@ export async function prepareRestore(
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   const store = async (options?: { readonly loadsData: boolean }) => {
     await restoreLimits(session, content.limits);
+    await restoreNodeSettings(session, content.automations ?? []);
     await files.store();
     await values.store();
     await restoreStorageRecords(session, content, options);

@@ -134,7 +134,7 @@ export const ingressKeys: SectionSchema = {
   trusted_proxies: supported(
     texts,
     "[10.0.0.0/8]",
-    "Addresses, networks or `private`: proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted, in addition to those of `skein daemon --trusted-proxy`.",
+    "Addresses, networks or `private`: proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted, in addition to those of the node setting `--trusted-proxy`.",
   ),
 };
 

@@ -81,6 +81,8 @@ export const alertReasons = {
   sync_rolled_back: "A service was rolled back from what its Git source declares.",
   source_drifted: "Something that a Git source manages was changed or removed outside Git.",
   certificate: "A host name has no certificate, or its certificate is expiring without renewal.",
+  settings_differ: "A daemon flag that should be the same on all nodes is not.",
+  program_missing: "A voter lacks a hook or program that it would run as the leader.",
   issuer_differs: "Daemons are configured with different certificate issuers.",
   token_expiring:
     "An API token or kubeconfig that was valid for a week or more is about to expire.",

@@ -43,6 +43,7 @@ import { hasRecovered } from "./recovery.ts";
 import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
 import { detectServiceAlerts, detectStalledUpdate } from "./service-alerts.ts";
+import { detectSettingsAlerts } from "./settings-alerts.ts";
 import { detectSourceAlerts } from "./source-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
 import { type TaskObservations, TaskObserver } from "./task-observer.ts";
@@ -165,6 +166,7 @@ export class AlertEvaluator {
       ...detectSourceAlerts(context),
       ...unschedulable,
       ...detectCertificateAlerts(context),
+      ...detectSettingsAlerts(context),
     ];
     // These follow from other problems, so each step is told what has been found.
     const broken = listObjects(this.#settle(candidates, context).alerts.filter(isBroken));

@@ -217,6 +217,7 @@ const dedicatedReasons = [
   "cluster_backup_failed",
   "backups_paused",
   "keepalived_missing",
+  "program_missing",
   "pod_api_refused",
 ] as const;
 const brokenReasons: ReadonlySet<AlertReason> = new Set([

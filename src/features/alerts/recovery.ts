@@ -23,6 +23,9 @@ const tasksServe = ofService(haveTasksRecovered);
 const tasksArePlaced = ofService(areTasksPlaced);
 const nodeReports = ofNode(isReporting);
 const nodeHasRechecked = ofNode(hasRechecked);
+const allNodesReport: Evidence = (context, alert) =>
+  context.state.nodes.keys().every((id) => isReporting(context, id)) ||
+  isViewSettled(context, alert);
 
 const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   no_quorum: ({ log }) => log.hasQuorum,
@@ -102,9 +105,9 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   sync_rolled_back: durable,
   source_drifted: durable,
   certificate: durable,
-  issuer_differs: (context, alert) =>
-    context.state.nodes.keys().every((id) => isReporting(context, id)) ||
-    isViewSettled(context, alert),
+  issuer_differs: allNodesReport,
+  settings_differ: allNodesReport,
+  program_missing: nodeHasRechecked,
   token_expiring: durable,
   change_refused: durable,
 };

@@ -72,7 +72,8 @@ export function selectChallengeTypes(
   if (hasHook) return ["dns-01"];
   throw new CertificateError("setup", {
     cause: "A wildcard certificate needs a DNS challenge, but the leader has no DNS hook",
-    remedy: "Start the daemons with --dns-hook PROGRAM, or set `certificate` in the ingress rule.",
+    remedy:
+      "Add --dns-hook PROGRAM to the node settings, or set `certificate` in the ingress rule.",
   });
 }
 

@@ -90,7 +90,7 @@ export type IssuingDeps = Pick<
 > & {
   /** The issuer selected from the settings of all nodes. */
   readonly issuer: ReadableCell<string>;
-  /** This node's `--issuer-profile`. */
+  /** The `--issuer-profile` that applies to this node. It may change at any time. */
   readonly profile?: string | undefined;
   /** Resolves once `state` reflects the command. */
   readonly submit: (command: HttpsCommand, options: Abortable) => Promise<Outcome>;

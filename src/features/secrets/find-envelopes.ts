@@ -15,15 +15,15 @@ export function findSecretObject(state: ClusterState, sealed: SealedName): Value
 
 /**
  * Returns the envelopes that another node may request from a voter. Excludes the CA and ACME
- * account keys, and the credentials of automation records other than receivers.
+ * account keys, and the credentials of automation records other than receivers and settings.
  */
 export function findShareableEnvelopes(
   state: ClusterState,
   { kind, name }: SealedName,
 ): readonly Envelope[] {
   if (kind === "automation") {
-    return automationsOf(state, "receiver")
-      .filter((receiver) => automationKey(receiver).name === name)
+    return [...automationsOf(state, "receiver"), ...automationsOf(state, "settings")]
+      .filter((record) => automationKey(record).name === name)
       .flatMap(({ credentials }) => credentials ?? []);
   }
   if (kind === "Secret") {

@@ -47,6 +47,9 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
     if (body?.kind === "sealed") keys.add(body.key);
   }
   for (const key of listReceiverKeys(state, node)) keys.add(key);
+  // Every node connects through the outbound proxy.
+  for (const { credentials } of automationsOf(state, "settings"))
+    if (credentials) keys.add(credentials.key);
   // Every node serves every host name.
   for (const { record } of state.https?.hosts.values() ?? []) {
     if (record.certificate) keys.add(record.certificate.key.key);

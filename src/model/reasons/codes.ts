@@ -84,6 +84,8 @@ export const warningCodes = {
   storage_unsupported: "The node lacks a program or directory that its pools or backups need.",
   certificate_failed: "A host name has no valid certificate, or its renewal fails.",
   issuer_differs: "Daemons are configured with different certificate issuers.",
+  program_missing: "A voter lacks a hook or program that it would run as the leader.",
+  settings_unusable: "The node cannot use the cluster's outbound CA file or proxy login.",
   changes_queued: "Changes wait on the node for a quorum or a decision.",
   queue_unreadable: "The file of queued changes could not be read.",
   unknown,

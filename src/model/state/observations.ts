@@ -6,6 +6,7 @@ import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
 import type { WarningFields } from "../reasons/warning.ts";
 import type { NodeDevices } from "../spec/index.ts";
 import type { VrrpReport } from "./automation/public-address.ts";
+import type { SettingValues } from "./automation/setting-names.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
 import type { KeyReport } from "./keys/keyring.ts";
 import type { OldProxyReport } from "./old-proxies.ts";
@@ -45,6 +46,8 @@ export type NodeReport = {
   readonly httpsPort?: number | undefined;
   /** The certificate issuer, if the daemon was configured with one. */
   readonly issuer?: string | undefined;
+  /** The daemon's own flags among the cluster's settings. Absent in reports before 0.5. */
+  readonly settings?: SettingValues | undefined;
   /** State index whose routes this node's proxy has confirmed. */
   readonly routesIndex: number;
   /** Tasks of a rollout that this node has not seen serving, as of `routesIndex`. */

@@ -9,6 +9,7 @@ import { parseLegacyPending } from "../reasons/legacy/pending.ts";
 import { encodeStoredFailure } from "../reasons/legacy/state.ts";
 import { parseLegacyWarning, upgradePortProblem } from "../reasons/legacy/warnings.ts";
 import { failureSchema, nodeWarningSchema, pendingReasonSchema } from "../reasons/schemas.ts";
+import { settingValuesSchema } from "./automation/cluster-settings.ts";
 import { vrrpReportSchema } from "./automation/public-address.ts";
 import { keyReportSchema } from "./keys/keyring.ts";
 import {
@@ -179,6 +180,7 @@ const reportSchema = z.object({
   httpPort: port,
   httpsPort: port.optional(),
   issuer: z.string().max(300).optional(),
+  settings: settingValuesSchema.optional(),
   routesIndex: z.number(),
   awaited: z.array(z.string().max(64).transform(taskId)).max(maxAwaitedTasks).optional(),
   appliedIndex: z.number(),

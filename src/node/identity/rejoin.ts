@@ -45,6 +45,7 @@ function listMemberFiles(dataDirectory: string): readonly string[] {
     paths.hookCounters,
     paths.oomKillCounters,
     paths.suspendedRuns,
+    paths.clusterSettings,
   ];
   const markers = [logMarkerName, removedMarkerName, staleMarkerName];
   const others = [addressFileName, generationsFileName, "incarnation", "pod-api.json"];

@@ -55,6 +55,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
     | "httpPort"
     | "httpsPort"
     | "issuer"
+    | "settings"
   >;
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   /**

@@ -16,6 +16,7 @@ import type { DiskWatch } from "../disks/watch-disks.ts";
 import { judgeClocks } from "../expiry-clock.ts";
 import type { Warnings } from "../feature.ts";
 import type { PortHistory } from "../ports/port-history.ts";
+import { reportOwnValues } from "../shared-settings.ts";
 import type { Scheduling } from "../start-scheduler.ts";
 import { blobWarnings } from "./blob-warning.ts";
 import { clockWarnings } from "./clock-warning.ts";
@@ -164,6 +165,7 @@ function fixedFields(
     capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
     ...(info.equipment && { equipment: info.equipment }),
     ...(settings.issuer && { issuer: settings.issuer }),
+    settings: reportOwnValues(settings),
     httpPort: settings.httpPort,
     ...(settings.httpsPort && { httpsPort: settings.httpsPort }),
   };

@@ -66,6 +66,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   getNodeHook: "admin",
   setNodeHook: "admin",
   removeNodeHook: "admin",
+  listSettings: "admin",
+  changeSettings: "admin",
   getPublicAddress: "admin",
   setPublicAddress: "admin",
   removePublicAddress: "admin",

@@ -247,7 +247,7 @@ t.test("issuer_differs clears when all daemons have the same issuer", async (t) 
     [
       "cluster:issuer_differs",
       "The cluster's issuer is local, but a different one is configured on n2.",
-      "Start all daemons with the same --issuer.",
+      "Remove --issuer from those daemons, or give them the same one.",
     ],
   ]);
   t.strictSame(alertsFor("local"), []);

@@ -236,6 +236,7 @@ t.test("a report with every field round-trips", async (t) => {
     oldProxies: [{ pid: 41, replacedAtMs: 1_000, connections: 2, closesAtMs: 601_000 }],
     httpsPort: 443,
     issuer: "local",
+    settings: { trustedProxy: "192.0.2.10" },
     volumes: [{ name: "files", isThere: true }],
     equipment: {
       drivers: ["cdi"],

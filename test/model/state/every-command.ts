@@ -116,6 +116,14 @@ const script: Script = {
     { record: { kind: "routeClass", name: "internal", spec: { allow: ["10.0.0.0/8"] } } },
     {
       record: {
+        kind: "settings",
+        name: "cluster",
+        spec: { trustedProxy: "192.0.2.10", dnsHook: "/etc/skein/dns-hook" },
+        status: { adoptedFrom: { trustedProxy: ["n1"] } },
+      },
+    },
+    {
+      record: {
         kind: "ageKey",
         name: "cluster",
         spec: {},

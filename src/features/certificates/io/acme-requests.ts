@@ -18,7 +18,7 @@ const problemSchema = z
 
 const openPortsHint =
   "Check that the issuer can reach ports 80 and 443 on every address of the host name, through any firewall or NAT router.";
-export const bindingHint = "Start all daemons with --issuer-eab-kid and --issuer-eab-key-file.";
+export const bindingHint = "Add --issuer-eab-kid and --issuer-eab-key-file to the node settings.";
 /** Keyed by the last segment of the error type (RFC 8555, section 6.7). */
 const remedies: ReadonlyMap<string | undefined, string> = new Map([
   ["connection", openPortsHint],
@@ -26,9 +26,9 @@ const remedies: ReadonlyMap<string | undefined, string> = new Map([
   ["unauthorized", "Check that the host name also points to this cluster from the internet."],
   ["dns", "Check that the host name exists in public DNS."],
   ["caa", "Allow this issuer in the CAA records of the host name."],
-  ["invalidContact", "Start the daemons with another --issuer-email."],
+  ["invalidContact", "Change --issuer-email in the node settings."],
   ["externalAccountRequired", bindingHint],
-  ["invalidProfile", "Start the daemons with another --issuer-profile."],
+  ["invalidProfile", "Change --issuer-profile in the node settings."],
 ]);
 
 const signals = new AsyncLocalStorage<AbortSignal>();

@@ -67,7 +67,7 @@ function checkProfile(profile: string, offered: readonly string[]): void {
   if (offered.includes(profile)) return;
   throw new CertificateError("setup", {
     cause: `The issuer has no profile "${profile}". It offers ${offered.join(", ") || "none"}`,
-    remedy: "Correct or remove --issuer-profile on all daemons.",
+    remedy: "Correct or remove --issuer-profile in the node settings.",
   });
 }
 

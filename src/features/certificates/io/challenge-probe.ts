@@ -51,7 +51,7 @@ function ignoreNotFound(error: unknown): readonly string[] {
   throw new CertificateError("setup", {
     cause: `DNS lookup of the host name failed (${codeOf(error) ?? messageOf(error)})`,
     remedy:
-      "Check the leader's DNS, or start all daemons with --issuer-resolver. Without internet access, use --issuer local.",
+      "Check the leader's DNS, or add --issuer-resolver to the node settings. Without internet access, use --issuer local.",
   });
 }
 

@@ -10,6 +10,7 @@ import { certificateWarnings } from "../../../model/state/certificates/views.ts"
 import { clusterVersionOf, httpsMinVersion } from "../../../model/state/index.ts";
 import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { SharedSettings } from "../../../node/shared-settings.ts";
 import type { KeyService } from "../../secrets/io/key-service.ts";
 import {
   findDeadAddresses,
@@ -34,7 +35,7 @@ export function startCertificates(
   { keyService, valueSets }: Pick<IssuingDeps, "valueSets"> & { readonly keyService: KeyService },
 ) {
   const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
-  const { self, settings, state, clock } = context;
+  const { self, settings, sharedSettings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });
   const servesHttps = settings.httpsPort !== undefined;
   const proxyKeys = resources.use(
@@ -60,14 +61,16 @@ export function startCertificates(
     open: (name, envelope) => keyService.openAsVoter(name, envelope).toString(),
     valueSets,
     crypto: certificateCrypto,
-    connect: lazyConnector(settings),
+    connect: lazyConnector(sharedSettings),
     changeAccountKey: async (keys, options) =>
       (await import("./acme-account.ts")).changeAccountKey(keys, options),
     fetchRenewalInfo: async (certificate, options) =>
       (await import("./acme-directory.ts")).fetchRenewalInfo(certificate, options),
-    profile: settings.issuerProfile,
+    get profile() {
+      return sharedSettings.get().issuerProfile;
+    },
     random: context.random,
-    ...createChallengeSolver({ settings, state, logger }, publisher),
+    ...createChallengeSolver({ settings, sharedSettings, state, logger }, publisher),
     clock,
     logger,
   };
@@ -98,21 +101,24 @@ function watchIssuer({ store, observations, isLeader, resources }: NodeContext) 
 }
 
 /** Loads the ACME client on first use, since most daemons never order a certificate. */
-function lazyConnector(settings: NodeContext["settings"]): IssuingDeps["connect"] {
-  let connect: IssuingDeps["connect"] | undefined;
+function lazyConnector(sharedSettings: NodeContext["sharedSettings"]): IssuingDeps["connect"] {
+  let connector: { settings: SharedSettings; connect: IssuingDeps["connect"] } | undefined;
   return async (account, options) => {
     const { createAcmeConnector } = await import("./acme.ts");
-    connect ??= createAcmeConnector(settings);
-    return await connect(account, options);
+    const settings = sharedSettings.get();
+    if (connector?.settings !== settings)
+      connector = { settings, connect: createAcmeConnector(settings) };
+    return await connector.connect(account, options);
   };
 }
 
 /** Proves control of a host name: first in a self-check, then to the ACME issuer. */
 function createChallengeSolver(
-  { settings, state, logger }: Pick<NodeContext, "settings" | "state" | "logger">,
+  context: Pick<NodeContext, "settings" | "sharedSettings" | "state" | "logger">,
   publisher: ChallengePublisher,
 ): Pick<IssuingDeps, "planValidation" | "present"> {
-  const { dnsHook, dnsHookZones = [], issuerResolver, httpPort, httpsPort = 443 } = settings;
+  const { sharedSettings, state, logger } = context;
+  const { httpPort, httpsPort = 443 } = context.settings;
   /**
    * Issuers connect to ports 80 and 443, however these are forwarded, unless they run on this host.
    */
@@ -124,6 +130,7 @@ function createChallengeSolver(
   async function probeHost(host: string, options: Abortable) {
     const { probeChallenge, resolveHostAddresses } = await import("./challenge-probe.ts");
     const name = host.replace("*", "skein-check");
+    const { issuerResolver } = sharedSettings.get();
     const lookUp = (each: string) => resolveHostAddresses(each, issuerResolver, options);
     const addresses = await lookUp(name);
     if (addresses.length === 0) return [];
@@ -140,6 +147,7 @@ function createChallengeSolver(
 
   return {
     planValidation: async (host, options) => {
+      const { dnsHook, dnsHookZones = [] } = sharedSettings.get();
       const isPaused = isRehearsal(state.get());
       // An admin has vouched for these names. All others must prove that they lead here.
       if (isInZones(host, dnsHookZones) && !isPaused)
@@ -153,13 +161,14 @@ function createChallengeSolver(
     },
     present: async (challenge, { signal }) => {
       if (challenge.type !== "dns-01") return await publisher.present(challenge, { signal });
+      const { dnsHook } = sharedSettings.get();
       if (dnsHook !== undefined) {
         const { presentDnsChallenge } = await import("./dns-hook.ts");
         return await presentDnsChallenge(dnsHook, challenge, { signal, logger });
       }
       throw new CertificateError("setup", {
         cause: "The order was started with a DNS hook, but the current leader has none",
-        remedy: "Start all daemons with --dns-hook PROGRAM.",
+        remedy: "Set it for all nodes: skein node settings set --dns-hook PROGRAM",
       });
     },
   };

@@ -7,15 +7,20 @@ import { commit } from "../../../api/server/commit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { pathEndsWith } from "../../../lib/outline.ts";
 import { type FrozenRelease, outlineFor } from "../../../model/spec/releases/frozen-releases.ts";
-import type { AutomationContent } from "../../../model/state/automation/automation.ts";
+import type {
+  AutomationCommand,
+  AutomationContent,
+} from "../../../model/state/automation/automation.ts";
+import { clusterSettingsName } from "../../../model/state/automation/cluster-settings.ts";
 import {
   allAutomations,
   describeAutomation,
   findAutomation,
 } from "../../../model/state/automation/records.ts";
+import type { SettingValues } from "../../../model/state/automation/setting-names.ts";
 import { exportInventory } from "../../../model/state/automation/source-drift.ts";
 import { namespaceOfSource } from "../../../model/state/automation/source-grant.ts";
-import type { ClusterState } from "../../../model/state/index.ts";
+import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
 
@@ -35,7 +40,11 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
         !!body.publicKey && "with credentials",
       ),
     handle: async ({ body: { publicKey } }, { state, automationCredentials }) => {
-      const { saved = [], omitted = [] } = Object.groupBy(allAutomations(state.get()), (each) =>
+      // The outbound proxy is never restored, so the settings need no credentials.
+      const all = allAutomations(state.get()).map((each) =>
+        each.kind === "settings" ? { ...each, credentials: undefined } : each,
+      );
+      const { saved = [], omitted = [] } = Object.groupBy(all, (each) =>
         each.credentials && !publicKey ? "omitted" : "saved",
       );
       const records = saved.map((record) => {
@@ -53,6 +62,11 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
     audit: "raft-log",
     handle: async (request, { state, submit, automationCredentials }) => {
       const { record: saved, credentials } = request.body;
+      if (saved.kind === "settings") {
+        const command = planSettingsRestore(state.get(), saved.spec);
+        if (command !== undefined) await commit(submit, command, request);
+        return { isNew: command !== undefined };
+      }
       if (findAutomation(state.get(), saved.kind, saved.name)) return { isNew: false };
       const record = {
         ...suspend(saved),
@@ -63,6 +77,21 @@ export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
     },
   },
 };
+
+/**
+ * Adds the saved settings that this cluster lacks. The outbound proxy is left out: the new nodes may
+ * be in another network, where it would cut the restore off from its repository.
+ */
+function planSettingsRestore(
+  state: ClusterState,
+  { outboundProxy: _, ...saved }: SettingValues,
+): AutomationCommand | undefined {
+  const current = findAutomation(state, "settings", clusterSettingsName.name);
+  const spec = { ...saved, ...current?.spec };
+  if (sameValue(spec, current?.spec ?? {})) return undefined;
+  const record = { ...clusterSettingsName, spec };
+  return { kind: "put_automation", record, expectedVersion: current?.version ?? 0 };
+}
 
 /** An earlier CLI rejects unknown settings. It warns of the kinds of records that it lacks. */
 function toLegacyBackup(backup: AutomationBackup, release: FrozenRelease): AutomationBackup {

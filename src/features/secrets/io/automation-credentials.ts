@@ -35,8 +35,14 @@ export function createAutomationCredentials(
       const plain = keys.openAsVoter(automationKey(record), record.credentials);
       return decodeCredentials(plain);
     },
-    /** Works on the `fallbackReporters`. After the first call it needs no voter. */
-    async openShared(record: Automation<"receiver">, options: Abortable): Promise<Credentials> {
+    /**
+     * Works for a receiver on the `fallbackReporters`, and for the settings on every node. After
+     * the first call it needs no voter.
+     */
+    async openShared(
+      record: Automation<"receiver" | "settings">,
+      options: Abortable,
+    ): Promise<Credentials> {
       if (record.credentials === undefined) return {};
       const plain = await keys.open(automationKey(record), record.credentials, options);
       return decodeCredentials(Buffer.from(plain));

@@ -4,6 +4,7 @@
 import { z } from "zod";
 import type { Envelope } from "../secrets/stored-values.ts";
 import { ageKeySchemas } from "./age-key.ts";
+import { clusterSettingsSchemas } from "./cluster-settings.ts";
 import { heartbeatSchemas } from "./heartbeat.ts";
 import { nodeHookSchemas } from "./node-hook.ts";
 import { policySchemas } from "./policy.ts";
@@ -36,6 +37,7 @@ export const automationSchema = z.discriminatedUnion("kind", [
   defineKind("publicAddress", publicAddressSchemas),
   defineKind("receiver", receiverSchemas),
   defineKind("routeClass", routeClassSchemas),
+  defineKind("settings", clusterSettingsSchemas),
   defineKind("source", sourceSchemas),
 ]);
 

@@ -21,11 +21,13 @@ export const automationLabels: Readonly<Record<AutomationKind, string>> = {
   publicAddress: "public address",
   receiver: "receiver",
   routeClass: "route class",
+  settings: "cluster configuration",
   source: "source",
 };
 
 export function describeAutomation({ kind, name }: AutomationName): string {
-  return kind === "publicAddress" ? automationLabels[kind] : `${automationLabels[kind]} ${name}`;
+  const isOnlyOne = kind === "publicAddress" || kind === "settings";
+  return isOnlyOne ? automationLabels[kind] : `${automationLabels[kind]} ${name}`;
 }
 
 /** Keeps its identity until a record of that kind changes. */

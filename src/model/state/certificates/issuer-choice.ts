@@ -1,5 +1,6 @@
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
+import { clusterSettingsOf } from "../automation/settings-drift.ts";
 import type { ClusterState, Observations } from "../index.ts";
 
 const defaultIssuer = "https://acme-v02.api.letsencrypt.org/directory";
@@ -8,8 +9,8 @@ type Inputs = { readonly state: ClusterState; readonly observations: Observation
 
 /**
  * Chooses the cluster's certificate issuer, independently of which node leads. One node configuring
- * it is enough. The committed issuer stays while any node names it, or might because it has not
- * reported yet.
+ * it is enough, and takes precedence over the cluster's setting. The committed issuer stays while
+ * any node names it. It also does not give way to the default while a node has not reported yet.
  */
 export function chooseIssuer({ state, observations }: Inputs): string {
   const committed = state.https?.issuer ?? "off";
@@ -18,7 +19,8 @@ export function chooseIssuer({ state, observations }: Inputs): string {
   if (!reports.some((report) => report?.httpsPort)) return haveAllReported ? "off" : committed;
   const configured = reports.flatMap((report) => report?.issuer ?? []);
   if (configured.includes(committed)) return committed;
-  return configured[0] ?? (haveAllReported || committed === "off" ? defaultIssuer : committed);
+  const named = configured[0] ?? clusterSettingsOf(state).issuer;
+  return named ?? (haveAllReported || committed === "off" ? defaultIssuer : committed);
 }
 
 export function issuerWarnings({ state, observations }: Inputs): readonly NodeWarning[] {
@@ -33,7 +35,7 @@ export function issuerWarnings({ state, observations }: Inputs): readonly NodeWa
     nodeWarning(
       "issuer_differs",
       `The cluster's issuer is ${chosen}, but a different one is configured on ${others.join(", ")}`,
-      { remedy: "Start all daemons with the same --issuer." },
+      { remedy: "Remove --issuer from those daemons, or give them the same one." },
     ),
   ];
 }

@@ -99,6 +99,8 @@ export const deadAddressesMinVersion = 9;
 export const dumpsMinVersion = 9;
 /** A container records the platforms of its image, and runs only on those. */
 export const platformImagesMinVersion = 9;
+/** Daemon settings that belong to the cluster. */
+export const clusterSettingsMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

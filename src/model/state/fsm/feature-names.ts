@@ -44,6 +44,7 @@ const featureNames: PartNames = {
   "Restricting an Ingress or a load balancer": ["record.allow", "usersSecret"],
   "A route class": ["classes", "kind=routeClass"],
   "Changing a limit": ["kind=set_limits"],
+  "A setting for all nodes": ["kind=settings"],
   "A public address": ["kind=publicAddress"],
   "Reserving or assigning a host's port": ["isExplicit", "restrictedNamespaces"],
   "A quota on a storage class, ephemeral storage, huge pages or an extended resource": [

@@ -242,6 +242,11 @@ export class ProxyClient implements AsyncDisposable {
     await connection.request({ kind: "configure", configuration }, { signal });
   }
 
+  /** The configuration that was last requested. Every later proxy process gets it too. */
+  get configuration(): ProxyConfiguration {
+    return this.#configuration;
+  }
+
   /** Counts the in-flight requests, relays and tunnels of each of these local tasks. */
   async inUse(
     taskIds: readonly TaskId[],

@@ -26,6 +26,22 @@ export async function saveAutomations(context: BackupContext, lock: PassphraseLo
   }
 }
 
+/** Call it before the workloads are restored, since their allow-lists rely on the trusted proxies. */
+export async function restoreNodeSettings(
+  { client, signal, note, print, output }: RestoreContext,
+  records: readonly AutomationContent[],
+): Promise<void> {
+  const record = records.find((each) => each.kind === "settings");
+  if (record === undefined) return;
+  const { isNew } = await client.call("restoreAutomation", { body: { record }, signal });
+  if (isNew && output !== "json") print(`+ ${describeAutomation(record)}\n`);
+  const { outboundProxy } = record.spec;
+  if (outboundProxy !== undefined)
+    note(
+      `notice: the outbound proxy ${outboundProxy} is not restored. If this cluster needs it, see: skein node settings set --help\n`,
+    );
+}
+
 /** Call it after the workloads are restored, so that no policy refuses what ran before. */
 export async function restoreAutomations(
   context: RestoreContext,
@@ -33,7 +49,8 @@ export async function restoreAutomations(
   seed: Uint8Array | undefined,
 ): Promise<void> {
   const { client, signal, note, print, output } = context;
-  const { locked = [], open = [] } = Object.groupBy(records, (each) =>
+  const remaining = records.filter(({ kind }) => kind !== "settings");
+  const { locked = [], open = [] } = Object.groupBy(remaining, (each) =>
     each.credentials && !seed ? "locked" : "open",
   );
   warnNotRestored(context, locked.map(describeAutomation));

@@ -66,7 +66,7 @@ function describeProblem({ url, problem, cause }: RegistryRequestError): string 
     case "connection": {
       const code = codeOf(cause) ?? "an unknown error";
       const remedy = /CERT|SIGNATURE/.test(code)
-        ? "For a private CA, start the daemons with --outbound-ca-file."
+        ? "For a private CA, add --outbound-ca-file to the node settings."
         : "Check that the leader can reach it.";
       return `the request to ${url.host} failed with ${code}. ${remedy}`;
     }
