@@ -6,7 +6,10 @@ import { listLeaderPrograms } from "../../../src/features/settings/leader-needs.
 import { planAdoption } from "../../../src/features/settings/plan-adoption.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { clusterSettingsName } from "../../../src/model/state/automation/cluster-settings.ts";
-import { type SettingValues, settingNames } from "../../../src/model/state/automation/setting-names.ts";
+import {
+  type SettingValues,
+  settingNames,
+} from "../../../src/model/state/automation/setting-names.ts";
 import {
   clusterSettingsOf,
   findSettingDifferences,
