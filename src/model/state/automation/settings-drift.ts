@@ -8,7 +8,7 @@ import { type SettingName, type SettingValues, settingNames, settingOff } from "
 
 type Cluster = { readonly state: ClusterState; readonly observations: Observations };
 
-export type SettingDifference = {
+type SettingDifference = {
   readonly name: SettingName;
   /** The names of the nodes whose own flag causes the difference. */
   readonly nodes: readonly string[];
