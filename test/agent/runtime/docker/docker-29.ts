@@ -32,6 +32,8 @@ export class Docker29 {
   readonly socketPath: string;
   readonly #containers = new Set<ModelContainer>();
   readonly #eventStreams = new Set<ServerResponse>();
+  /** Makes the creation of containers fail, as on a full disk. */
+  refusesCreation = false;
   #created = 0;
   #bridgeId = "bridge-1";
   #hasLiveRestore = false;
@@ -102,6 +104,7 @@ export class Docker29 {
   }
 
   #create(name: string, config: ContainerCreateOptions): Reply {
+    if (this.refusesCreation) return [500, { message: "no space left on device" }];
     if ([...this.#containers].some((container) => container.name === name))
       return [409, { message: `The container name ${name} is already in use` }];
     this.#created += 1;

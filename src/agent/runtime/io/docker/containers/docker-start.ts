@@ -280,13 +280,14 @@ export class DockerStarter {
 
   /**
    * Removes the container of a failed start by name, since a lost create response leaves no id.
-   * Another task's container with that name is kept.
+   * Another task's container with that name is kept. So is the one that was to be reused: a failed
+   * restart has given it that name, and its removal here would delete its anonymous volumes.
    */
-  async #removeFailed({ name, taskId }: ContainerRequest): Promise<void> {
+  async #removeFailed({ name, taskId, reuseId }: ContainerRequest): Promise<void> {
     const signal = this.#engine.closedSignal; // The caller's signal may have aborted.
     try {
       const existing = await this.#containers.inspect(name, { signal });
-      if (existing?.container.taskId !== taskId) return;
+      if (existing?.container.taskId !== taskId || existing.container.id === reuseId) return;
       await this.#containers.remove(existing.container.id, { signal });
     } catch {
       // Report the original error instead. The agent's next pass cleans up.
