@@ -27,10 +27,13 @@ function startWatch() {
     clock: new VirtualClock(),
     logger: silentLogger,
   };
-  const host = { verdict: "blocked" as ForwardVerdict, paths: [] as string[] };
-  const watch = new ForwardFilterWatch(context, async ({ source, target }) => {
-    host.paths.push(`${source.address} > ${target}`);
-    return host.verdict;
+  const host = { verdict: "blocked" as ForwardVerdict, rules: "drop", paths: [] as string[] };
+  const watch = new ForwardFilterWatch(context, {
+    readRulesDigest: async () => host.rules,
+    probeForwarding: async ({ source, target }) => {
+      host.paths.push(`${source.address} > ${target}`);
+      return host.verdict;
+    },
   });
   const runContainers = async (count: number) => {
     const statuses = ids.slice(0, count).map((id, i) => {
@@ -51,7 +54,7 @@ t.test("the first container shows a forward filter, and later checks its removal
   t.strictSame(host.paths, [], "an empty node sends no probe");
   await runContainers(1);
   t.equal(isForwardingBlocked.get(), true);
-  host.verdict = "open";
+  Object.assign(host, { verdict: "open", rules: "accept" });
   await clock.advance(70_000);
   t.equal(isForwardingBlocked.get(), false);
   host.verdict = "blocked";
@@ -62,9 +65,30 @@ t.test("without a verdict, it tries each path and keeps the last result", async 
   const { host, watch, runContainers, isForwardingBlocked } = startWatch();
   t.teardown(() => watch[Symbol.asyncDispose]());
   await runContainers(1);
-  Object.assign(host, { verdict: "unknown", paths: [] });
+  Object.assign(host, { verdict: "unknown", rules: "other", paths: [] });
   await runContainers(2);
   t.strictSame(host.paths, ["172.17.0.2 > 172.17.0.3", "172.17.0.2 > 172.17.0.2"]);
+  t.equal(isForwardingBlocked.get(), true);
+});
+
+t.test("with unchanged rules, it probes once an hour", async (t) => {
+  const { host, watch, runContainers, clock } = startWatch();
+  t.teardown(() => watch[Symbol.asyncDispose]());
+  await runContainers(1);
+  await runContainers(2);
+  await clock.advance(150 * 60_000);
+  t.equal(host.paths.length, 3);
+});
+
+t.test("probes without a verdict back off, until another container may give one", async (t) => {
+  const { host, watch, runContainers, isForwardingBlocked, clock } = startWatch();
+  t.teardown(() => watch[Symbol.asyncDispose]());
+  host.verdict = "unknown";
+  await runContainers(1);
+  await clock.advance(150 * 60_000);
+  t.ok(host.paths.length < 16, `${host.paths.length} probes`);
+  host.verdict = "blocked";
+  await runContainers(2);
   t.equal(isForwardingBlocked.get(), true);
 });
 

@@ -59,3 +59,28 @@ t.test("the rule that doctor prints opens the path", { skip }, async (t) => {
   const rule = "nft insert rule inet host forward iifname br0 oifname br0 accept";
   t.match(await probeWith("priority 0; policy drop;", rule), /^open/);
 });
+
+t.test(
+  "the digest of the rules changes only with another firewall's rules",
+  { skip },
+  async (t) => {
+    const program = `
+    const { readRulesDigest } = await import(${JSON.stringify(module)});
+    const { execFileSync } = await import("node:child_process");
+    for (const change of process.argv.slice(1)) {
+      execFileSync("nft", [change]);
+      console.log(await readRulesDigest());
+    }`;
+    const changes = [
+      "add table inet host; add chain inet host forward",
+      "add table ip skein_1; add chain ip skein_1 services",
+      "add rule inet host forward drop",
+    ];
+    const argv = ["--net", process.execPath, "--input-type=module", "--eval", program, ...changes];
+    const [first, withOwn, withRule] = (await promisify(execFile)("unshare", argv)).stdout.split(
+      "\n",
+    );
+    t.equal(withOwn, first);
+    t.not(withRule, first);
+  },
+);

@@ -9,11 +9,13 @@ import {
   startController,
 } from "../../../../lib/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import { type ForwardProbe, probeForwarding } from "./forward-probe.ts";
+import { type ForwardProbe, probeForwarding, readRulesDigest } from "./forward-probe.ts";
 
 const checkEveryMs = 60_000;
+/** A probe starts a process in a container. With unchanged rules, it is repeated only this often. */
+const probeEveryMs = 60 * 60_000;
 /** A container that has just started gives no verdict until the proxy has added its rules. */
-const unknownBackoff = { initialMs: 1_000, maxMs: checkEveryMs };
+const unknownBackoff = { initialMs: 1_000, maxMs: probeEveryMs };
 const maxPairs = 2;
 
 type WatchContext = Pick<
@@ -26,6 +28,16 @@ type WatchContext = Pick<
 
 type BridgedContainer = ForwardProbe["source"] & { readonly namespace: string };
 
+const realHost = { probeForwarding, readRulesDigest };
+
+type LastProbe = {
+  readonly rules: string;
+  /** The paths that were tried in vain. Other containers may give a verdict. */
+  readonly unknownPaths?: string;
+  /** Monotonic clock. */
+  readonly repeatAtMs: number;
+};
+
 /**
  * Keeps `isForwardingBlocked` current. The kernel forwards a service connection to a local replica
  * through the forward hook, which Docker's own bridged traffic skips. So a firewall can break those
@@ -33,15 +45,16 @@ type BridgedContainer = ForwardProbe["source"] & { readonly namespace: string };
  */
 export class ForwardFilterWatch implements AsyncDisposable {
   readonly #context: WatchContext;
-  readonly #probe: typeof probeForwarding;
+  readonly #host: typeof realHost;
   readonly #controller: Controller;
   #inFlight: Promise<void> | undefined;
+  #lastProbe: LastProbe | undefined;
   #unknownVerdicts = 0;
 
-  constructor(context: WatchContext, probe = probeForwarding) {
+  constructor(context: WatchContext, host = realHost) {
     const { observations, proxy, runtime, clock, logger } = context;
     this.#context = context;
-    this.#probe = probe;
+    this.#host = host;
     this.#controller = startController({
       watch: [
         // The first two containers make a verdict possible. Further ones change nothing.
@@ -62,6 +75,7 @@ export class ForwardFilterWatch implements AsyncDisposable {
 
   /** Checks now, and returns whether forwarding is blocked. On failure, the last verdict holds. */
   async refresh(signal: AbortSignal): Promise<boolean> {
+    this.#lastProbe = undefined;
     await raceAbort(this.#checkOnce(), signal).catch(() => undefined);
     return this.#context.isForwardingBlocked.get();
   }
@@ -79,26 +93,43 @@ export class ForwardFilterWatch implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    const { proxy, runtime } = this.#context;
+    const { proxy, runtime, clock } = this.#context;
     const discovery = proxy.discovery.get();
     if (discovery?.resolver === undefined) return;
     // With another backend or `icc: false`, the proxy carries these connections anyway.
     if (discovery.way !== "nftables" || runtime.isBridgeIsolated?.get() === true) {
       this.#context.isForwardingBlocked.set(false);
+      this.#lastProbe = undefined;
       return;
     }
     const paths = choosePaths(this.#listContainers());
     if (paths.length === 0) return;
+    const rules = await this.#host.readRulesDigest();
+    const unknownPaths = JSON.stringify(paths);
+    if (this.#hasChanged(rules, unknownPaths)) this.#unknownVerdicts = 0;
+    else if (clock.monotonic() < (this.#lastProbe?.repeatAtMs ?? 0)) return;
+
+    // Assume that there will be no verdict, so that a probe that throws backs off too.
+    const delayMs = backoffMs(this.#unknownVerdicts, unknownBackoff);
+    this.#unknownVerdicts += 1;
+    this.#lastProbe = { rules, unknownPaths, repeatAtMs: clock.monotonic() + delayMs };
     for (const path of paths) {
       const probe = { ...path, resolver: discovery.resolver };
-      const verdict = await this.#probe(probe, this.#controller.signal);
+      const verdict = await this.#host.probeForwarding(probe, this.#controller.signal);
       if (verdict === "unknown") continue;
       this.#unknownVerdicts = 0;
+      this.#lastProbe = { rules, repeatAtMs: clock.monotonic() + probeEveryMs };
       this.#record(verdict === "blocked");
       return;
     }
-    this.#controller.wakeAfter(backoffMs(this.#unknownVerdicts, unknownBackoff));
-    this.#unknownVerdicts += 1;
+    this.#controller.wakeAfter(delayMs);
+  }
+
+  /** Whether a probe may have another result than the last one. */
+  #hasChanged(rules: string, paths: string): boolean {
+    const last = this.#lastProbe;
+    if (last === undefined || last.rules !== rules) return true;
+    return last.unknownPaths !== undefined && last.unknownPaths !== paths;
   }
 
   #record(isBlocked: boolean): void {

@@ -1,5 +1,7 @@
 // Tests whether the host's firewall lets the kernel forward a connection between two containers.
 
+import { hash } from "node:crypto";
+import { readFile } from "node:fs/promises";
 import { runTool } from "../../../../lib/io/run-tool.ts";
 import { probeFrom } from "./probe.ts";
 
@@ -46,6 +48,21 @@ export async function probeForwarding(
   } finally {
     await runTool("nft", [`delete table ${table}`]);
   }
+}
+
+/**
+ * Returns a digest of the host's firewall rules, which is much cheaper than a probe. It leaves out
+ * counters, the elements of sets and Skein's own tables, which change all the time.
+ */
+export async function readRulesDigest(): Promise<string> {
+  const ruleset = await runTool("nft", ["--terse", "--stateless", "list", "ruleset"]);
+  const foreignTables = ruleset.replaceAll(/^table \w+ skein.*?^\}\n/gms, "");
+  // nft also lists the rules of iptables, unless the host uses its legacy backend.
+  const legacyTables = await readFile("/proc/net/ip_tables_names", "utf8").catch(() => "");
+  const legacyRules = legacyTables.includes("filter")
+    ? await runTool("iptables", ["--wait", "1", "-S"]).catch(() => "")
+    : "";
+  return hash("sha256", foreignTables + legacyRules);
 }
 
 function buildScript(table: string, { resolver, source, target }: ForwardProbe): string {
