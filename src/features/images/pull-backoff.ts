@@ -1,7 +1,13 @@
 // Spaces out the pulls of an image that keeps failing on this node.
 
-import { isRationed } from "../../agent/runtime/errors.ts";
-import { backoffMs, type Clock, codeOf, type ReadableCell } from "../../lib/index.ts";
+import { isRationed, RuntimeError } from "../../agent/runtime/errors.ts";
+import {
+  type Abortable,
+  backoffMs,
+  type Clock,
+  codeOf,
+  type ReadableCell,
+} from "../../lib/index.ts";
 import { containerImages, containersOf } from "../../model/spec/index.ts";
 import {
   type ClusterState,
@@ -9,14 +15,17 @@ import {
   findStoredValue,
 } from "../../model/state/index.ts";
 import { findValueSet, pullSecretsOf } from "../../model/state/secrets/value-sets.ts";
+import type { LayerWatch } from "./layer-watch.ts";
 
 const minuteMs = 60_000;
 /**
  * The delays after failures that use up a registry's allowance. The first lets a task retry after
- * a brief fault. The first hour then has four pulls, and each later one has two.
+ * a brief fault. The first hour then has at most four pulls, and each later one has two.
  */
 const rationedDelaysMs = [500, 5 * minuteMs, 26 * minuteMs];
 const maxRationedDelayMs = 30 * minuteMs;
+/** While a layer is seen to be missing. The engine may still get it, as from a mirror. */
+const missingLayerDelayMs = 60 * minuteMs;
 /** For a missing image or an unreachable registry. Such a pull downloads nothing. */
 const freeBackoff = { initialMs: 500, maxMs: 30_000 };
 
@@ -25,9 +34,14 @@ type Failure = {
   readonly rationedCount: number;
   readonly freeCount: number;
   /** Monotonic clock. */
+  readonly failedAtMs: number;
   readonly retryAtMs: number;
   readonly inputs: ReadonlySet<unknown>;
+  /** There is one until a pull succeeds, since each costs manifest requests. */
+  layers: LayerWatch | undefined;
 };
+
+type AttemptOptions = Abortable & { readonly watchLayers: () => Promise<LayerWatch> };
 
 /**
  * Keeps one backoff per image. Those of the agent and the scheduler belong to a task, so each
@@ -44,19 +58,18 @@ export class PullBackoff {
   }
 
   isWaiting(image: string): boolean {
-    const failure = this.#failures.get(image);
-    if (failure === undefined) return false;
-    // A user has logged in, deployed or restarted since, and expects a new attempt.
-    if (!listInputs(this.#state.get(), image).isSubsetOf(failure.inputs)) {
-      this.reset(image);
-      return false;
-    }
-    return this.#clock.monotonic() < failure.retryAtMs;
+    const failure = this.#findFailure(image);
+    return failure !== undefined && this.#clock.monotonic() < failure.retryAtMs;
   }
 
   /** Runs `pull`, unless the image has to wait. @throws the last pull's error if it has to. */
-  async attempt<Result>(image: string, pull: () => Promise<Result>): Promise<Result> {
-    if (this.isWaiting(image)) throw this.#failures.get(image)?.error;
+  async attempt<Result>(
+    image: string,
+    pull: () => Promise<Result>,
+    options: AttemptOptions,
+  ): Promise<Result> {
+    const failure = this.#findFailure(image);
+    if (failure !== undefined && !(await this.#mayRetry(failure, options))) throw failure.error;
     // Read first, so that a login during the pull counts as new.
     const inputs = listInputs(this.#state.get(), image);
     try {
@@ -74,9 +87,32 @@ export class PullBackoff {
     this.#failures.delete(image);
   }
 
+  #findFailure(image: string): Failure | undefined {
+    const failure = this.#failures.get(image);
+    if (failure === undefined) return undefined;
+    if (listInputs(this.#state.get(), image).isSubsetOf(failure.inputs)) return failure;
+    // A user has logged in, deployed or restarted since, and expects a new attempt.
+    this.reset(image);
+    return undefined;
+  }
+
+  /** After the second failure at a layer, the registry is asked for the layers instead of a pull. */
+  async #mayRetry(failure: Failure, { watchLayers, signal }: AttemptOptions): Promise<boolean> {
+    if (failure.rationedCount >= 2 && hasFailedAtLayer(failure.error)) {
+      failure.layers ??= await watchLayers();
+      const verdict = await failure.layers.check({ signal });
+      if (verdict === "recovered") return true;
+      if (verdict === "missing")
+        return this.#clock.monotonic() >= failure.failedAtMs + missingLayerDelayMs;
+    }
+    return this.#clock.monotonic() >= failure.retryAtMs;
+  }
+
   #record(image: string, error: unknown, inputs: ReadonlySet<unknown>): void {
     const nowMs = this.#clock.monotonic();
-    let { rationedCount = 0, freeCount = 0 } = this.#failures.get(image) ?? {};
+    const before = this.#failures.get(image);
+    let rationedCount = before?.rationedCount ?? 0;
+    let freeCount = before?.freeCount ?? 0;
     let delayMs: number;
     if (isRationed(error)) {
       delayMs = rationedDelaysMs[rationedCount] ?? maxRationedDelayMs;
@@ -87,10 +123,22 @@ export class PullBackoff {
     }
     // An image that nothing has asked for since its delay ended is no longer needed.
     for (const [other, { retryAtMs }] of this.#failures)
-      if (nowMs > retryAtMs + maxRationedDelayMs) this.#failures.delete(other);
-    const retryAtMs = nowMs + delayMs;
-    this.#failures.set(image, { error, rationedCount, freeCount, retryAtMs, inputs });
+      if (nowMs > retryAtMs + missingLayerDelayMs) this.#failures.delete(other);
+    this.#failures.set(image, {
+      error,
+      rationedCount,
+      freeCount,
+      failedAtMs: nowMs,
+      retryAtMs: nowMs + delayMs,
+      inputs,
+      layers: before?.layers,
+    });
   }
+}
+
+function hasFailedAtLayer(error: unknown): boolean {
+  const problem = error instanceof RuntimeError ? error.details?.imageProblem : undefined;
+  return isRationed(error) && problem !== "rate_limited";
 }
 
 /**

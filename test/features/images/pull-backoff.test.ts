@@ -20,12 +20,16 @@ const failures = {
 };
 
 /** One node with the real agent, scheduler and image fetcher, and three replicas whose pull fails. */
-async function deployFailing(t: Test, fault: keyof typeof failures) {
+async function deployFailing(
+  t: Test,
+  fault: keyof typeof failures,
+  { isLayerMissing = false } = {},
+) {
   const cluster = virtualCluster(t, "a");
   const { clock, state, observations, submit, signal } = cluster;
   const context = await cluster.open("a");
   const { self, runtime, logger, random, resources } = context;
-  const registry = { pulls: 0, isFailing: true };
+  const registry = { pulls: 0, listings: 0, blobChecks: 0, isFailing: true };
   let isPresent = false;
   const found = { id: "1", fingerprint: "1", platform: "linux/amd64", size: 1, createdAtMs: 0 };
   const find: ImageStore["find"] = async () =>
@@ -33,6 +37,16 @@ async function deployFailing(t: Test, fault: keyof typeof failures) {
   Object.assign(runtime, { images: { find } });
   const images = startImages(context, {
     pin: async () => image,
+    openLayers: async () => ({
+      listBlobs: async () => {
+        registry.listings += 1;
+        return ["config", "layer"];
+      },
+      servesBlob: async (digest) => {
+        registry.blobChecks += 1;
+        return digest === "config" || !(isLayerMissing && registry.isFailing);
+      },
+    }),
     pull: async () => {
       registry.pulls += 1;
       if (registry.isFailing) throw failures[fault]();
@@ -71,20 +85,41 @@ async function deployFailing(t: Test, fault: keyof typeof failures) {
   return { clock, state, submit, signal, registry, images, countRunning };
 }
 
-t.test("a layer that cannot be fetched costs four pulls in an hour, and recovers", async (t) => {
-  const { clock, state, registry, countRunning } = await deployFailing(t, "layer");
-  const tasks = new Set<string>();
-  state.subscribe(() => {
-    for (const id of state.get().tasks.keys()) tasks.add(id);
-  });
+t.test("a missing layer costs two pulls and one listing in its first hour", async (t) => {
+  const { clock, registry } = await deployFailing(t, "layer", { isLayerMissing: true });
   await clock.advance(60 * minuteMs);
-  t.equal(registry.pulls, 4);
-  t.ok(tasks.size > 30, `the backoff has outlived ${tasks.size} tasks`);
-  registry.isFailing = false;
-  await clock.advance(5 * minuteMs);
-  t.equal(countRunning(), 3);
-  t.equal(registry.pulls, 5);
+  t.match(registry, { pulls: 2, listings: 1 });
+  t.ok(registry.blobChecks <= 61, `${registry.blobChecks} requests for blobs`);
+  await clock.advance(10 * minuteMs);
+  t.match(registry, { pulls: 3, listings: 1 }, "the engine may have another way to the layer");
 });
+
+t.test("a layer that returns is pulled within minutes", async (t) => {
+  const deployed = await deployFailing(t, "layer", { isLayerMissing: true });
+  await deployed.clock.advance(20 * minuteMs);
+  deployed.registry.isFailing = false;
+  await deployed.clock.advance(4 * minuteMs);
+  t.equal(deployed.countRunning(), 3);
+  t.equal(deployed.registry.pulls, 3);
+});
+
+t.test(
+  "a pull that fails although the layers are served is tried four times an hour",
+  async (t) => {
+    const { clock, state, registry, countRunning } = await deployFailing(t, "layer");
+    const tasks = new Set<string>();
+    state.subscribe(() => {
+      for (const id of state.get().tasks.keys()) tasks.add(id);
+    });
+    await clock.advance(60 * minuteMs);
+    t.equal(registry.pulls, 4);
+    t.ok(tasks.size > 30, `the backoff has outlived ${tasks.size} tasks`);
+    registry.isFailing = false;
+    await clock.advance(5 * minuteMs);
+    t.equal(countRunning(), 3);
+    t.equal(registry.pulls, 5);
+  },
+);
 
 t.test("an image that is pushed late is pulled soon", async (t) => {
   const { clock, registry, countRunning } = await deployFailing(t, "missing");
@@ -112,7 +147,12 @@ const userActions: Record<string, (deployed: Deployed) => Promise<unknown>> = {
     return images.pin("a.test/web:1", { ...options, signal });
   },
   "a restart": ({ submit, clock }) =>
-    submit({ kind: "steer_service", action: "restart", service: serviceKey("shop", "web"), nowMs: clock.now() }),
+    submit({
+      kind: "steer_service",
+      action: "restart",
+      service: serviceKey("shop", "web"),
+      nowMs: clock.now(),
+    }),
 };
 
 for (const [name, act] of Object.entries(userActions)) {

@@ -5,6 +5,7 @@ import type { ExpiryClock } from "../../../lib/expiry-clock.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { LayerSource } from "../layer-watch.ts";
 import type { PinOptions } from "../pin-images.ts";
 import type { ImageLedger } from "./image-ledger.ts";
 import type { ImagePeers } from "./image-peers.ts";
@@ -28,6 +29,8 @@ export type Registries = {
     image: string,
     options: Pick<PinOptions, "namespace" | "logins" | "signal">,
   ): Promise<readonly string[]>;
+  /** Uses the credentials of this node's tasks. The result works until `signal` aborts. */
+  openLayers?(image: string, options: Abortable): Promise<LayerSource>;
 };
 
 export type ImageDeps = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {

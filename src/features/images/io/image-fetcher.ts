@@ -90,7 +90,10 @@ export class ImageFetcher {
     const isPullable = !isByContent && !isNeverPulled(state.get(), image);
     if (isPullable && (sources.length === 0 || (await this.#isInRegistry(image, options)))) {
       try {
-        return await this.#backoff.attempt(image, () => this.#pull(image, options));
+        return await this.#backoff.attempt(image, () => this.#pull(image, options), {
+          watchLayers: () => this.#watchLayers(image, platform),
+          signal: options.signal,
+        });
       } catch (error) {
         if (sources.length === 0 || codeOf(error) !== "image_not_found") throw error;
       }
@@ -111,6 +114,13 @@ export class ImageFetcher {
     const rebuild = isForPod ? "" : "; or rebuild it: skein up --build";
 
     throw unavailableError(image, push + rebuild, { summary, imageProblem: "not_pushed" });
+  }
+
+  async #watchLayers(image: string, platform: string) {
+    const { registries, clock } = this.#deps;
+    const { LayerWatch } = await import("../layer-watch.ts");
+    const open = async (options: Abortable) => await registries.openLayers?.(image, options);
+    return new LayerWatch({ open, platform, clock });
   }
 
   async #isInRegistry(image: string, options: Abortable): Promise<boolean> {

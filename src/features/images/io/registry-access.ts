@@ -17,6 +17,7 @@ import {
   type ValueSet,
 } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { LayerSource } from "../layer-watch.ts";
 import type { PinOptions } from "../pin-images.ts";
 import { findPullLogins } from "../pull-secrets.ts";
 import type { Registries } from "./image-deps.ts";
@@ -100,17 +101,25 @@ export class RegistryAccess implements Registries {
     // A registry that does not serve the image to the engine is not asked directly.
     if (known === undefined) return [];
     if (known.length > 0) return known;
-    const { readPlatforms } = await import("./read-platforms.ts");
-    const { runtime } = this.#options;
-    const platforms = await readPlatforms(image, {
-      logins: [...logins, ...(await this.openStoredLogins(image, namespace, { signal }))],
-      isInsecure:
-        (await runtime.isInsecureRegistry?.(registryOf(image), { signal }).catch(() => false)) ??
-        false,
-      signal,
-    });
+    const stored = await this.openStoredLogins(image, namespace, { signal });
+    const inRegistry = await this.#openImage(image, [...logins, ...stored], { signal });
+    const platforms = await inRegistry.readPlatforms();
     this.#rememberPlatforms(image, platforms);
     return platforms;
+  }
+
+  async openLayers(image: string, options: Abortable): Promise<LayerSource> {
+    const ofPods = await this.#readPullSecrets(image, this.#templatesUsing(image), [], options);
+    const stored = await this.openStoredLogins(image, undefined, options);
+    return await this.#openImage(image, [...ofPods, ...stored], options);
+  }
+
+  async #openImage(image: string, logins: readonly RegistryLogin[], { signal }: Abortable) {
+    const { RegistryImage } = await import("./registry-image.ts");
+    const isInsecure = await this.#options.runtime
+      .isInsecureRegistry?.(registryOf(image), { signal })
+      .catch(() => false);
+    return new RegistryImage(image, { logins, isInsecure: isInsecure === true, signal });
   }
 
   #rememberPlatforms(image: string, platforms: readonly string[]): void {
@@ -128,7 +137,7 @@ export class RegistryAccess implements Registries {
   /** The readable credentials of `skein registry login`: the namespace's, then the cluster's. */
   async openStoredLogins(
     image: string,
-    namespace: string,
+    namespace: string | undefined,
     options: Abortable,
   ): Promise<RegistryLogin[]> {
     const logins: RegistryLogin[] = [];

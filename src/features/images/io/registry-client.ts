@@ -58,14 +58,24 @@ export class RegistryClient {
   }
 
   async read(url: URL, maxBytes: number, accept = "*/*"): Promise<Buffer> {
-    const authorization = this.#authorizations.get(url.origin);
-    const first = await this.#follow(url, { accept, authorization });
-    const reply = refusals.includes(first.status) ? await this.#logIn(first, accept) : first;
-    return await readBody(reply, maxBytes);
+    return await readBody(await this.#open(url, accept), maxBytes);
+  }
+
+  /** Begins a download and ends it at once. A HEAD request would not be redirected to the CDN. */
+  async isServed(url: URL): Promise<boolean> {
+    const { status, response } = await this.#open(url, "*/*");
+    response.destroy();
+    return status === 200;
   }
 
   async readJson<T>(url: URL, schema: z.ZodType<T>, accept: string): Promise<T> {
     return parseJson(url, await this.read(url, maxDocumentBytes, accept), schema);
+  }
+
+  async #open(url: URL, accept: string): Promise<Reply> {
+    const authorization = this.#authorizations.get(url.origin);
+    const first = await this.#follow(url, { accept, authorization });
+    return refusals.includes(first.status) ? await this.#logIn(first, accept) : first;
   }
 
   /** Like an image pull, ends with anonymous access: an expired login must not block public content. */

@@ -63,6 +63,7 @@ export function startRegistries(
     openLogins: (...args) => access.openLogins(...args),
     openStoredLogins: (...args) => access.openStoredLogins(...args),
     listPlatforms: (image, options) => access.listPlatforms(image, options),
+    openLayers: (image, options) => access.openLayers(image, options),
     pull: (image, options) => access.pull(image, options),
     pin: async (image, options) => {
       if (access.loginsFor(image, options.namespace).length === 0)

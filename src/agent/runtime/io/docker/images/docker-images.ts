@@ -238,4 +238,4 @@ export function imageNotFoundError(
 }
 
 const layerRemedy =
-  "check that the registry serves the image's layers, and that the node has disk space for them. The node tries again within 30 minutes, or when you restart the service";
+  "check that the registry serves the image's layers, and that the node has disk space for them. The node tries again by itself, or when you restart the service";

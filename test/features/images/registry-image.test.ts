@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import t from "tap";
 import { RegistryAccess } from "../../../src/features/images/io/registry-access.ts";
@@ -62,6 +62,54 @@ t.test("if the engine names no platform, the image's configuration is read once"
   t.strictSame(await access.listPlatforms(image, withLogin), ["linux/arm64"]);
   t.equal(served, 2);
 });
+
+/** A registry on loopback whose responses `respond` writes. */
+async function serveRegistry(respond: RequestListener) {
+  const server = createServer(respond).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  return { server, port, image: `127.0.0.1:${port}/web:1@${digest}` };
+}
+
+t.test("an insecure registry cannot send the daemon to another host without TLS", async (t) => {
+  const hosts: unknown[] = [];
+  const { server, port, image } = await serveRegistry(({ headers }, response) => {
+    hosts.push(headers.host);
+    response.writeHead(307, { location: `http://localhost:${port}/`, connection: "close" }).end();
+  });
+  await using _server = server;
+  await t.rejects(accessWith([]).access.listPlatforms(image, options), /does not use HTTPS/);
+  t.strictSame(hosts, [`127.0.0.1:${port}`]);
+});
+
+t.test(
+  "the blobs are those of the node's platform, and are checked behind redirects",
+  async (t) => {
+    const [amd64, arm64, config = "", layer = ""] = [..."2345"].map(
+      (c) => `sha256:${c.repeat(64)}`,
+    );
+    const manifests = [
+      { digest: amd64, platform: { os: "linux", architecture: "amd64" } },
+      { digest: arm64, platform: { os: "linux", architecture: "arm64" } },
+    ];
+    const documents: Record<string, object> = {
+      [`/v2/web/manifests/${digest}`]: { manifests },
+      [`/v2/web/manifests/${arm64}`]: { config: { digest: config }, layers: [{ digest: layer }] },
+      [`/cdn/v2/web/blobs/${config}`]: {},
+    };
+    const { server, image } = await serveRegistry(({ url = "" }, response) => {
+      response.setHeader("connection", "close");
+      if (url.startsWith("/v2/web/blobs/"))
+        response.writeHead(307, { location: `/cdn${url}` }).end();
+      else response.writeHead(url in documents ? 200 : 503).end(JSON.stringify(documents[url]));
+    });
+    await using _server = server;
+    const source = await accessWith([]).access.openLayers(image, options);
+    t.strictSame(await source.listBlobs("linux/aarch64"), [config, layer]);
+    t.equal(await source.servesBlob(config), true);
+    t.equal(await source.servesBlob(layer), false);
+  },
+);
 
 t.test("attestations are no platform, and an entry without one lifts the limit", async (t) => {
   const arm = { os: "linux", architecture: "arm64" };
