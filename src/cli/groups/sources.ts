@@ -1,8 +1,9 @@
 import { type Command, Option } from "commander";
-import { clientAction } from "../command-action.ts";
+import { clientAction, clusterWideAction } from "../command-action.ts";
 import { collect, optionalString } from "./arguments.ts";
 
 const load = {
+  ageKey: () => import("../commands/sources/rotate-age-key.ts"),
   configure: () => import("../commands/sources/configure.ts"),
   control: () => import("../commands/sources/control.ts"),
   inspect: () => import("../commands/sources/inspect.ts"),
@@ -66,6 +67,14 @@ export function addSourceCommands(program: Command): void {
       .description("print the public age key for SOPS files")
       .argument("[NAMESPACE]", "print the key whose files only this namespace can decrypt"),
     async (session, [name]) => (await load.inspect()).showAgeKey(session, optionalString(name)),
+  );
+  clusterWideAction(
+    source
+      .command("rotate-age-key")
+      .description("replace the age key; the old one decrypts until you retire it")
+      .option("--retire", "delete the old keys instead, if no source needs them")
+      .option("--force", "with --retire, do not check the sources"),
+    async (session, _, options) => (await load.ageKey()).rotateAgeKey(session, options),
   );
 }
 

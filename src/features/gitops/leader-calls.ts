@@ -4,10 +4,13 @@ import { z } from "zod";
 import { ApiError } from "../../api/contract/problem.ts";
 import { routes } from "../../api/contract/workloads/sources.ts";
 import type { Abortable } from "../../lib/index.ts";
+import { ageKeySchemas } from "../../model/state/automation/age-key.ts";
 import { sourceSchemas } from "../../model/state/automation/source.ts";
 
 /** The name of the source, in its released spelling. */
 const bySource = z.object({ namespace: z.string() });
+
+const envelope = z.object({ key: z.string(), box: z.string() });
 
 const schemas = {
   /** Completes the settings, tries them, and seals the credentials. */
@@ -15,7 +18,7 @@ const schemas = {
     request: routes.putSource.body.extend(bySource.shape),
     response: z.object({
       spec: sourceSchemas.spec,
-      credentials: z.object({ key: z.string(), box: z.string() }),
+      credentials: envelope,
     }),
   },
   diff: { request: bySource, response: routes.diffSource.response },
@@ -23,6 +26,17 @@ const schemas = {
   /** Any member may have it: it only permits `poll`. */
   readWebhookSecret: { request: bySource, response: z.string().nullable() },
   readAgeRecipient: { request: bySource.partial(), response: z.string() },
+  sealNextAgeKey: {
+    request: z.object({}),
+    response: z.object({
+      name: z.string(),
+      spec: ageKeySchemas.spec,
+      credentials: envelope,
+      recipient: z.string(),
+    }),
+  },
+  /** The SOPS files of the newest commit that only a replaced age key decrypts. */
+  listOldKeyFiles: { request: bySource, response: z.array(z.string()) },
 };
 
 type Name = keyof typeof schemas;

@@ -106,6 +106,18 @@ export const sourceHandlers: Handlers<"sources", Deps> = {
       recipient: await callLeader("readAgeRecipient", request.query, request),
     }),
   },
+  rotateAgeKey: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, deps) =>
+      (await import("./replace-age-key.ts")).rotateAgeKey(deps, request),
+  },
+  retireAgeKeys: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, deps) =>
+      (await import("./replace-age-key.ts")).retireAgeKeys(deps, request, request.body),
+  },
 };
 
 /** Its status and errors tell of every namespace in its grant. */

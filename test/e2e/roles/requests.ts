@@ -302,6 +302,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   },
   diffSource: { role: "deploy", scoped: source },
   getAgeRecipient: { role: "deploy", unscoped: {}, scoped: selected },
+  rotateAgeKey: "admin",
+  retireAgeKeys: "admin",
   listValues: list,
   getValue: { role: "viewer", scoped: (fixture) => ({ params: secret(fixture) }) },
   putValue: {

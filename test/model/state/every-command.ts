@@ -131,6 +131,7 @@ const script: Script = {
       },
       expectedVersion: 0,
     },
+    { record: { kind: "ageKey", name: "cluster-2", spec: { serial: 2 } }, expectedVersion: 0 },
     {
       record: {
         kind: "publicAddress",

@@ -149,4 +149,18 @@ export const routes = {
     query: z.object({ namespace: namespaceName.optional() }),
     response: z.object({ recipient: z.string() }),
   },
+  rotateAgeKey: {
+    method: "POST",
+    path: "/v1/age-key/rotate",
+    summary: "Replace the age key. The old one decrypts until it is retired",
+    body: z.strictObject({}),
+    response: z.object({ recipient: z.string() }),
+  },
+  retireAgeKeys: {
+    method: "POST",
+    path: "/v1/age-key/retire",
+    summary: "Delete the replaced age keys, unless a source still needs one",
+    body: z.strictObject({ force: z.boolean().default(false) }),
+    response: z.object({ retired: z.int() }),
+  },
 } as const satisfies RouteContracts;

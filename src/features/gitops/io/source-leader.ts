@@ -21,7 +21,13 @@ import type { DownloadCharts } from "../charts/remote-chart.ts";
 import { type SourceController, startSourceController } from "../controller/source-controller.ts";
 import type { SyncStep } from "../controller/source-reconciler.ts";
 import type { LeaderOperations, RequestOf } from "../leader-calls.ts";
-import { ageRecipients, loadAgeKey, parseAgeKeys, toRecipient } from "../render/io/age-key.ts";
+import {
+  ageRecipients,
+  loadAgeKeys,
+  parseAgeKeys,
+  sealNextAgeKey,
+  toRecipient,
+} from "../render/io/age-key.ts";
 import { listRefs } from "../render/io/git.ts";
 import { renderCommit } from "../render/io/render-commit.ts";
 import { completeSettings, resolveRef, toRemote, withoutDefaults } from "../source-settings.ts";
@@ -63,8 +69,16 @@ export async function createSourceLeader(deps: Deps) {
     readWebhookSecret: async ({ namespace }) =>
       credentials.open(requireSource(state.get(), namespace))["webhookSecret"] ?? null,
     async readAgeRecipient({ namespace }, options) {
-      const recipients = ageRecipients(await loadAgeKey(deps, credentials, options), namespace);
+      const { ageKey } = await loadAgeKeys(deps, credentials, options);
+      const recipients = ageRecipients(ageKey, namespace);
       return recipients.namespace ?? recipients.cluster;
+    },
+    sealNextAgeKey: (_, options) => sealNextAgeKey(deps, credentials, options),
+    async listOldKeyFiles({ namespace }, options) {
+      const source = requireSource(state.get(), namespace);
+      const commit = await resolveCommit(deps, source, options);
+      await using rendered = await render(deps, source, commit, options);
+      return [...rendered.oldKeyFiles];
     },
   };
 
@@ -122,8 +136,12 @@ function chooseNamespace(current: Source | undefined, requested: string | undefi
   );
 }
 
+async function resolveCommit(deps: Deps, source: Source, options: Abortable) {
+  return resolveRef(source.spec, await listRefs(openRemote(deps, source), options)).commit;
+}
+
 async function diff(deps: Deps, source: Source, options: Abortable) {
-  const { commit } = resolveRef(source.spec, await listRefs(openRemote(deps, source), options));
+  const commit = await resolveCommit(deps, source, options);
   const saveInventory = async () => assert(false, "a dry run saves no inventory");
   const step = { commit, corrects: "all", isDryRun: true, saveInventory } as const;
   const { changes, warnings } = await sync(deps, source, step, options);
@@ -140,22 +158,7 @@ async function sync(
   const namespace = namespaceOfSource(source);
   // Read before any wait: it fences the writes of a leader that is deposed meanwhile.
   const { term } = deps.raft.status.get();
-  await using rendered = await renderCommit(
-    {
-      remote: openRemote(deps, source),
-      commit,
-      settings: {
-        ...spec,
-        namespace,
-        canSeal: canSeal(deps.state.get()),
-        ageKeys: parseAgeKeys(deps.credentials.open(source)["ageKeys"]),
-      },
-      ageKey: await loadAgeKey(deps, deps.credentials, options),
-      directory: deps.paths.checkouts,
-      downloadCharts: openCharts(deps, source),
-    },
-    options,
-  );
+  await using rendered = await render(deps, source, commit, options);
   const request = {
     ...step,
     source: { name, generation, term },
@@ -165,6 +168,25 @@ async function sync(
     prunes: spec.prunes,
   };
   return { ...(await syncCommit(deps.api, request, options)), subject: rendered.subject };
+}
+
+async function render(deps: Deps, source: Source, commit: string, options: Abortable) {
+  return await renderCommit(
+    {
+      ...(await loadAgeKeys(deps, deps.credentials, options)),
+      remote: openRemote(deps, source),
+      commit,
+      settings: {
+        ...source.spec,
+        namespace: namespaceOfSource(source),
+        canSeal: canSeal(deps.state.get()),
+        ageKeys: parseAgeKeys(deps.credentials.open(source)["ageKeys"]),
+      },
+      directory: deps.paths.checkouts,
+      downloadCharts: openCharts(deps, source),
+    },
+    options,
+  );
 }
 
 function openCharts({ paths, openStoredLogins }: Deps, source: Source): DownloadCharts {

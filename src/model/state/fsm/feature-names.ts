@@ -36,6 +36,7 @@ const featureNames: PartNames = {
   "A Kubernetes object": ["kind=put_object", "kind=delete_object"],
   "Recorded protection": ["records.protection"],
   "Replacing the ACME account key": ["shared.nextAccount"],
+  "Replacing the age key": ["spec.serial"],
   "Replacing the local CA": ["replacesAuthority"],
   "Ending the protection of an unused volume": ["kind=unprotect_storage"],
   "Assigning a backup repository": ["kind=repository"],

@@ -1,36 +1,76 @@
 // The cluster's age key, and the keys that are derived from it for each namespace.
 
-import { createHmac, randomBytes } from "node:crypto";
+import { createHmac, hash, randomBytes } from "node:crypto";
 import { x25519 } from "@noble/curves/ed25519.js";
 import { bech32 } from "@scure/base";
 import { type Abortable, CodedError } from "../../../../lib/index.ts";
-import { findAutomation } from "../../../../model/state/automation/records.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { AutomationCredentials } from "../../../secrets/io/automation-credentials.ts";
+import { findAgeKeyRecords, serialOf } from "../../age-key-records.ts";
 import { RenderError } from "../rendered.ts";
 
-const recordName = { kind: "ageKey", name: "cluster" } as const;
+const firstRecord = { kind: "ageKey", name: "cluster" } as const;
 
-/** Returns the cluster's age identity, and creates it on first use. Works only on a voter. */
-export async function loadAgeKey(
-  { state, submit }: Pick<NodeContext, "state" | "submit">,
+export type ClusterAgeKeys = {
+  /** The identity to which new files are encrypted. */
+  readonly ageKey: string;
+  /** Replaced identities, which decrypt until they are retired. */
+  readonly oldAgeKeys?: readonly string[];
+  /** See {@link digestKeyOf}. Absent until the first key is replaced. */
+  readonly digestKey?: string | undefined;
+};
+
+type KeyStore = Pick<NodeContext, "state" | "submit">;
+
+/** Returns the cluster's age identities, and creates one on first use. Works only on a voter. */
+export async function loadAgeKeys(
+  { state, submit }: KeyStore,
   credentials: AutomationCredentials,
   { signal }: Abortable,
-): Promise<string> {
-  const find = () => findAutomation(state.get(), recordName.kind, recordName.name);
-  if (find() === undefined) {
-    const sealed = credentials.seal(recordName, { identity: generateAgeKey() });
-    const record = { ...recordName, spec: {}, credentials: sealed };
+): Promise<ClusterAgeKeys & { readonly serial: number }> {
+  if (findAgeKeyRecords(state.get()).current === undefined) {
+    const sealed = credentials.seal(firstRecord, { identity: generateAgeKey() });
+    const record = { ...firstRecord, spec: {}, credentials: sealed };
     // Of concurrent callers one wins, and all read its key.
     await submit({ kind: "put_automation", record, expectedVersion: 0 }, { signal });
   }
-  const record = find();
-  const identity = record && credentials.open(record)["identity"];
-  if (identity !== undefined) return identity;
-  throw new RenderError(
-    "unavailable",
-    "Cannot create the cluster's age key. Upgrade all nodes, and try again.",
-  );
+  const { current, old } = findAgeKeyRecords(state.get());
+  const { identity, digestKey } = current ? credentials.open(current) : {};
+  if (current === undefined || identity === undefined)
+    throw new RenderError(
+      "unavailable",
+      "Cannot create the cluster's age key. Upgrade all nodes, and try again.",
+    );
+  const oldAgeKeys = old.flatMap((record) => credentials.open(record)["identity"] ?? []);
+  return { ageKey: identity, oldAgeKeys, digestKey, serial: serialOf(current) };
+}
+
+/** Generates the record of the key that replaces the current one. The caller commits it. */
+export async function sealNextAgeKey(
+  store: KeyStore,
+  credentials: AutomationCredentials,
+  options: Abortable,
+) {
+  const keys = await loadAgeKeys(store, credentials, options);
+  const serial = keys.serial + 1;
+  const name = `${firstRecord.name}-${serial}`;
+  const identity = generateAgeKey();
+  const secrets = { identity, digestKey: digestKeyOf(keys) };
+  return {
+    name,
+    spec: { serial },
+    credentials: credentials.seal({ kind: "ageKey", name }, secrets),
+    recipient: toRecipient(identity),
+  };
+}
+
+/**
+ * Returns the HMAC key of the digests in an inventory, in hex. It never changes, or every source
+ * would build its images and run its jobs again. Earlier releases used the first identity itself.
+ * That gives the same digests as its hash, because HMAC hashes a key of more than 64 bytes.
+ */
+export function digestKeyOf({ ageKey, digestKey }: ClusterAgeKeys): string {
+  return digestKey ?? hash("sha256", ageKey);
 }
 
 export function generateAgeKey(): string {

@@ -17,15 +17,15 @@ import {
   type RenderedCompose,
   type RenderSettings,
 } from "../rendered.ts";
+import type { ClusterAgeKeys } from "./age-key.ts";
 import { fetchCommit } from "./git.ts";
 import type { DaemonMethods, RendererMethods } from "./renderer.ts";
 import { connectThreads } from "./thread-calls.ts";
 
-type RenderRequest = {
+type RenderRequest = ClusterAgeKeys & {
   readonly remote: Remote;
   readonly commit: string;
   readonly settings: RenderSettings;
-  readonly ageKey: string;
   /** The parent of the temporary checkout. */
   readonly directory: string;
   readonly downloadCharts: DownloadCharts;
@@ -38,9 +38,9 @@ const cancelTimeoutMs = 2_000;
 
 /** @throws RenderError */
 export async function renderCommit(
-  { remote, commit, settings, ageKey, directory, downloadCharts }: RenderRequest,
+  { remote, commit, settings, directory, downloadCharts, ...keys }: RenderRequest,
   { signal }: Abortable,
-): Promise<Rendered> {
+): Promise<Rendered & { readonly oldKeyFiles: readonly string[] }> {
   await using resources = new AsyncDisposableStack();
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const scratch = resources.use(
@@ -64,7 +64,7 @@ export async function renderCommit(
   const result = await withTimeout(
     systemClock,
     { timeoutMs: renderTimeoutMs, signal, reason },
-    (limited) => raceAbort(call("render", { ...tree, settings, ageKey }), limited),
+    (limited) => raceAbort(call("render", { ...tree, settings, ...keys }), limited),
   );
   const owned = resources.move();
   const common = {

@@ -13,17 +13,17 @@ import {
   type RenderedCompose,
   type RenderSettings,
 } from "../rendered.ts";
+import { type ClusterAgeKeys, digestKeyOf } from "./age-key.ts";
 import { Checkout } from "./checkout.ts";
 import type { TreeEntry } from "./git.ts";
 import { renderPath } from "./render-path.ts";
 import { Decryptor } from "./sops.ts";
 import { connectThreads } from "./thread-calls.ts";
 
-type RenderJob = {
+type RenderJob = ClusterAgeKeys & {
   readonly root: string;
   readonly entries: readonly TreeEntry[];
   readonly settings: RenderSettings;
-  readonly ageKey: string;
 };
 
 /** What the daemon's thread serves while services are prepared. */
@@ -66,13 +66,14 @@ function createRenderer(
     });
   }
 
-  async function render({ root, entries, settings, ageKey }: RenderJob) {
+  async function render({ root, entries, settings, ...keys }: RenderJob) {
     const { namespace } = settings;
     const checkout = new Checkout(root, entries);
-    const decryptor = new Decryptor(checkout, { ...settings, ageKey });
+    const decryptor = new Decryptor(checkout, { ...settings, ...keys });
     redact = (text) => decryptor.redact(text.replaceAll(`${root}/`, "").slice(0, maxMessageLength));
+    const digestKey = Buffer.from(digestKeyOf(keys), "hex");
     const digest = (value: unknown) =>
-      createHmac("sha256", ageKey)
+      createHmac("sha256", digestKey)
         .update(JSON.stringify(["digest", namespace, value]))
         .digest("hex");
     const found = new Set<string>();
@@ -84,15 +85,20 @@ function createRenderer(
       signal,
       warn: (text) => found.add(text),
     });
-    const warnings = [...found].map(redact);
+    const { oldKeyFiles } = decryptor;
+    for (const path of oldKeyFiles)
+      found.add(
+        `${path} is encrypted to a replaced age key. Encrypt it to the new one, which this prints: skein source key ${namespace}`,
+      );
+    const common = { warnings: [...found].map(redact), oldKeyFiles };
     if (result.format === "chart") {
       const { readOutput, ...chart } = result;
       readChart = readOutput;
-      return { ...chart, warnings };
+      return { ...chart, ...common };
     }
-    if (result.format !== "compose") return { ...result, warnings };
+    if (result.format !== "compose") return { ...result, ...common };
     compose = result;
-    return { format: result.format, services: result.services, warnings };
+    return { format: result.format, services: result.services, ...common };
   }
 
   return {

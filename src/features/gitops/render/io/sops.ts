@@ -9,14 +9,13 @@ import { refuseMergedObjects } from "../../../kubernetes/client/repeated-keys.ts
 import { maxEncryptedFiles } from "../limits.ts";
 import { redactValues } from "../redact.ts";
 import { RenderError, type RenderSettings } from "../rendered.ts";
-import { ageRecipients, deriveNamespaceKey, toRecipient } from "./age-key.ts";
+import { ageRecipients, type ClusterAgeKeys, deriveNamespaceKey, toRecipient } from "./age-key.ts";
 import type { Checkout } from "./checkout.ts";
 import { runSandboxed } from "./sandbox.ts";
 
 type Format = "yaml" | "json" | "dotenv" | "ini" | "binary";
-type Keys = Pick<RenderSettings, "path" | "namespace" | "allowedNamespaces" | "ageKeys"> & {
-  readonly ageKey: string;
-};
+type Keys = Pick<RenderSettings, "path" | "namespace" | "allowedNamespaces" | "ageKeys"> &
+  ClusterAgeKeys;
 
 /** A shorter value cannot be told from ordinary text, nor can these words. */
 const minSecretLength = 4;
@@ -30,6 +29,7 @@ export class Decryptor {
   readonly #plaintexts = new Map<string, Buffer>();
   /** The paths of all files that were asked for. */
   readonly #inputs = new Set<string>();
+  readonly #oldKeyFiles = new Set<string>();
   #committed: readonly string[] | undefined;
   #values: readonly string[] = [];
 
@@ -41,6 +41,11 @@ export class Decryptor {
   /** The files decrypted so far, by resolved path. */
   get plaintexts(): ReadonlyMap<string, Buffer> {
     return this.#plaintexts;
+  }
+
+  /** The files read so far that only a replaced key of the cluster decrypts. */
+  get oldKeyFiles(): readonly string[] {
+    return [...this.#oldKeyFiles];
   }
 
   /** Returns a file's content, or undefined if {@link read} has yet to decrypt it. */
@@ -134,11 +139,14 @@ export class Decryptor {
   #checkDecryptable(path: string, stored: Buffer): void {
     const { ageKey, namespace } = this.#keys;
     const recipients = ageRecipients(ageKey, namespace);
-    if (!listIdentities(this.#keys).some((identity) => stored.includes(toRecipient(identity))))
+    const isEncryptedTo = (keys: Keys) =>
+      listIdentities(keys).some((identity) => stored.includes(toRecipient(identity)));
+    if (!isEncryptedTo(this.#keys))
       throw new RenderError(
         "render_failed",
         `${path}: it is encrypted neither for this cluster nor for namespace ${namespace}. Encrypt it to the age recipient ${recipients.namespace}, or import its key with --age-key-file.`,
       );
+    if (!isEncryptedTo({ ...this.#keys, oldAgeKeys: [] })) this.#oldKeyFiles.add(path);
     if (this.#plaintexts.size >= maxEncryptedFiles)
       throw new RenderError(
         "render_failed",
@@ -176,9 +184,13 @@ function readIfUsable(checkout: Checkout, path: string): string {
   }
 }
 
-function listIdentities({ ageKey, namespace, allowedNamespaces = [], ageKeys = [] }: Keys) {
-  const derived = [namespace, ...allowedNamespaces].map((name) => deriveNamespaceKey(ageKey, name));
-  return [ageKey, ...ageKeys, ...derived];
+function listIdentities(keys: Keys) {
+  const { ageKey, oldAgeKeys = [], namespace, allowedNamespaces = [], ageKeys = [] } = keys;
+  const clusterKeys = [ageKey, ...oldAgeKeys];
+  const derived = clusterKeys.flatMap((key) =>
+    [namespace, ...allowedNamespaces].map((name) => deriveNamespaceKey(key, name)),
+  );
+  return [...clusterKeys, ...ageKeys, ...derived];
 }
 
 /** Goes by content, since names such as `db.env.enc` are common. Undefined for any other file. */

@@ -1,0 +1,64 @@
+import { createHmac } from "node:crypto";
+import t from "tap";
+import {
+  digestKeyOf,
+  loadAgeKeys,
+  sealNextAgeKey,
+} from "../../../src/features/gitops/render/io/age-key.ts";
+import type { AutomationCredentials } from "../../../src/features/secrets/io/automation-credentials.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
+import { type Command, noObservations } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf } from "../../builders.ts";
+
+const options = { signal: new AbortController().signal };
+const unsealed = {
+  seal: (_: unknown, secrets: object) => ({ key: "a2V5", box: JSON.stringify(secrets) }),
+  open: ({ credentials }: { credentials: { box: string } }) => JSON.parse(credentials.box),
+} as unknown as AutomationCredentials;
+
+function createCluster() {
+  let state = clusterOf("n1");
+  const commit = (command: Command) => {
+    state = applyAll([command], state);
+  };
+  const store = { state: { get: () => state }, submit: commit } as unknown as Parameters<
+    typeof loadAgeKeys
+  >[0];
+  return {
+    state: store.state,
+    load: () => loadAgeKeys(store, unsealed, options),
+    async rotate(): Promise<Command> {
+      const { recipient: _recipient, ...next } = await sealNextAgeKey(store, unsealed, options);
+      const command = { kind: "put_automation", record: { kind: "ageKey", ...next } } as const;
+      commit(command);
+      return command;
+    },
+  };
+}
+
+t.test(
+  "after ten replacements the last key is current, and digests are those of 0.4",
+  async (t) => {
+    const cluster = createCluster();
+    const seen = [(await cluster.load()).ageKey];
+    for (let count = 0; count < 10; count += 1) {
+      await cluster.rotate();
+      seen.unshift((await cluster.load()).ageKey);
+    }
+    const keys = await cluster.load();
+    t.equal(new Set(seen).size, 11);
+    t.strictSame([keys.ageKey, ...(keys.oldAgeKeys ?? [])], seen);
+    const digest = (key: string | Buffer) => createHmac("sha256", key).update("a").digest("hex");
+    t.equal(digest(Buffer.from(digestKeyOf(keys), "hex")), digest(seen.at(-1) ?? ""));
+  },
+);
+
+t.test("the key is not replaced while a leader of 0.4 could go on using the old one", async (t) => {
+  const cluster = createCluster();
+  const command = await cluster.rotate();
+  const state = { ...cluster.state.get(), rules: 8 };
+  t.match(
+    checkVersionGates(command, { state, observations: noObservations }),
+    "Replacing the age key requires a newer version",
+  );
+});
