@@ -209,7 +209,8 @@ function addInstallCommands(program: Command, skeinPackage: RunningPackage): voi
       "install the daemon as a systemd service; these settings are merged with the existing ones",
     )
     .option("--allow-downgrade", "install this package even if the node runs a newer version")
-    .option(...dryRun);
+    .option(...dryRun)
+    .option(...yesFlag);
   addOptions(install, skeinPackage.options);
   localAction(install, async (session, _, flags) =>
     (await import("./install/install.ts")).install(session, flags, skeinPackage),

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
-import { collect } from "./arguments.ts";
+import { collect, yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/network/firewall.ts");
 
@@ -22,7 +22,8 @@ export function addFirewallCommands(program: Command): void {
         "--trust <SOURCE>",
         "allow all traffic from a network or interface: 10.0.0.0/24, wg0",
         collect,
-      ),
+      )
+      .option(...yesFlag),
     async (session, _, options) => (await load()).enableFirewall(session, options),
   );
   clientAction(

@@ -27,7 +27,8 @@ export function addNamespaceCommands(program: Command): void {
       .option("--memory <SIZE>", "total memory that they may reserve, such as 8g")
       .option("--tasks <N>", "maximum number of tasks")
       .option("--services <N>", "maximum number of services")
-      .option("--none", "remove the quota"),
+      .option("--none", "remove the quota")
+      .option(...yesFlag),
     async (session, [name], options) =>
       (await load.namespace()).namespaceQuota(session, String(name), options),
   );

@@ -145,7 +145,8 @@ function addAddressCommands(node: Command): void {
       .argument("[IP]")
       .option("--constraint <EXPRESSION>", "select nodes, as in node.labels.edge==true", collect)
       .option("--hook <URL|COMMAND...>", "send the ready nodes here instead of running keepalived")
-      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL"),
+      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL")
+      .option(...yesFlag),
     async (session, [ip], options) =>
       (await load.address()).setAddress(
         session,

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { clientAction } from "../command-action.ts";
-import { collect } from "./arguments.ts";
+import { collect, yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/cluster/policy.ts");
 
@@ -40,7 +40,8 @@ export function addPolicyCommands(program: Command): void {
       .option("--scanner-timeout <DURATION>", "the time limit of one scan")
       .option("--scanner-reads-spec", "cache verdicts by digest and spec")
       .option("--rescan <DURATION>", "how often running images are checked again")
-      .option("--dry-run", "only list the services that would violate it"),
+      .option("--dry-run", "only list the services that would violate it")
+      .option(...yesFlag),
     async (session, [name], options) => (await load()).setPolicy(session, String(name), options),
   );
   clientAction(

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { clientAction } from "../command-action.ts";
-import { collect } from "./arguments.ts";
+import { collect, yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/network/route-class.ts");
 
@@ -15,7 +15,8 @@ export function addRouteClassCommands(route: Command): void {
       .description("set the clients of a class, also for its existing objects")
       .argument("<CLASS>")
       .option("--allow <CIDR>", "an address, a network or `private`; repeatable", collect)
-      .option("--public", "admit everyone"),
+      .option("--public", "admit everyone")
+      .option(...yesFlag),
     async (session, [name], options) =>
       (await load()).setRouteClass(session, String(name), options),
   );

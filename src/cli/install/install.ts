@@ -35,6 +35,8 @@ import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
 import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
+import type { YesFlag } from "../session/confirm.ts";
+import { confirmDropped } from "../session/confirm-dropped.ts";
 import type { Session } from "../session/session.ts";
 import { checkOldProxyLimit, warnOfLostConnections } from "../upgrade/connection-warnings.ts";
 import { dockerSnapProblem, dockerSnapTest } from "./docker-snap.ts";
@@ -64,6 +66,7 @@ import {
   type DaemonVariables,
   flagsToVariables,
   formatEnvironmentFile,
+  listRepeatedSettings,
   parseEnvironmentFile,
 } from "./variables.ts";
 
@@ -74,12 +77,13 @@ const pollMs = 200;
 /** The running package and the flags of its daemon. */
 export type RunningPackage = { readonly root: string; readonly options: readonly Option[] };
 
-type InstallFlags = DaemonFlags & { readonly dryRun?: boolean; readonly allowDowngrade?: boolean };
+type InstallFlags = DaemonFlags &
+  YesFlag & { readonly dryRun?: boolean; readonly allowDowngrade?: boolean };
 
 /** Applies only the missing steps, so it is idempotent. Rolls them back on failure. */
 export async function install(
   session: Session,
-  { dryRun, allowDowngrade, ...flags }: InstallFlags,
+  { dryRun, allowDowngrade, yes, ...flags }: InstallFlags,
   { root, options }: RunningPackage,
 ): Promise<void> {
   const { environment, signal } = session;
@@ -102,6 +106,15 @@ export async function install(
   const settings = readSettings(flags.token === undefined ? {} : { token: flags.token }, given);
   const paths = resolveNodePaths(settings.dataDirectory);
   await checkPrerequisites(session, settings, given);
+  await confirmDropped(
+    session,
+    { yes, dryRun },
+    {
+      subject: "a list in this node's settings",
+      before: listRepeatedSettings(setup.variables),
+      after: listRepeatedSettings(given),
+    },
+  );
   if (unit !== undefined) rejectDataDirChange(setup.variables, paths);
   await rejectUnmanagedDaemon(paths.apiSocket, signal);
   const range = await chooseRangeOfNewCluster(session, settings, { mayAsk: !dryRun });

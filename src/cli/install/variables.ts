@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import type { Option } from "commander";
 import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
+import { repeatedFlag, type Setting } from "../session/confirm-dropped.ts";
 
 /** The environment file of the installed daemon, with one variable per flag. */
 export type DaemonVariables = Readonly<Record<string, string>>;
@@ -41,6 +42,25 @@ export function flagsToVariables(
     return [[name, isPath ? resolve(value) : value]];
   });
   return Object.fromEntries(pairs);
+}
+
+/** The entries of the lists that one flag replaces as a whole. */
+export function listRepeatedSettings(variables: DaemonVariables): readonly Setting[] {
+  const split = (name: string) =>
+    (variables[name] ?? "")
+      .split(",")
+      .map((entry) => entry.trim())
+      .filter(Boolean);
+  // Another value for a label's name changes that label.
+  const labels = split("SKEIN_LABELS").map((label) => ({
+    key: `--label ${label.split("=", 1)[0]}`,
+    text: `--label ${label}`,
+  }));
+  return [
+    ...labels,
+    ...repeatedFlag("--trusted-proxy", split("SKEIN_TRUSTED_PROXY")),
+    ...repeatedFlag("--proxy-protocol", split("SKEIN_PROXY_PROTOCOL")),
+  ];
 }
 
 /** Formats an `EnvironmentFile=` of systemd.exec(5). Empty values are omitted. */

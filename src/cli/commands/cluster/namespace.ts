@@ -9,6 +9,7 @@ import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
+import { confirmDropped, singleFlag } from "../../session/confirm-dropped.ts";
 import { type Session, show } from "../../session/session.ts";
 import { waitUntilGone } from "../deploy/wait-until-gone.ts";
 import { type QueueFlags, toQueueQuery } from "./queue.ts";
@@ -58,7 +59,7 @@ function formatNamespaceTable(views: readonly NamespaceView[]): string {
   );
 }
 
-type QuotaFlags = {
+type QuotaFlags = YesFlag & {
   readonly cpus?: string;
   readonly memory?: string;
   readonly tasks?: string;
@@ -85,8 +86,31 @@ export async function namespaceQuota(
     show(session, await findNamespace(session, namespace), (view) => formatNamespaceTable([view]));
     return;
   }
+  if (flags.none !== true) {
+    const views = await client.call("listNamespaces", { signal });
+    const current = views.find((each) => each.namespace === namespace);
+    await confirmDropped(session, flags, {
+      subject: `the quota of ${namespace}`,
+      before: listQuotaSettings(current?.quota ?? {}),
+      after: listQuotaSettings(quota),
+    });
+  }
   const view = await client.call("setQuota", { params, body: quota, signal });
   show(session, view, (shown) => formatNamespaceTable([shown]));
+}
+
+function listQuotaSettings({ cpuMillis, memoryBytes, tasks, services }: NamespaceView["quota"]) {
+  const format = (amount: number | undefined, toText: (amount: number) => string) =>
+    amount === undefined ? undefined : toText(amount);
+  return [
+    ...singleFlag(
+      "--cpus",
+      format(cpuMillis, (millis) => String(millis / 1_000)),
+    ),
+    ...singleFlag("--memory", format(memoryBytes, formatBytesCompact)),
+    ...singleFlag("--tasks", format(tasks, String)),
+    ...singleFlag("--services", format(services, String)),
+  ];
 }
 
 function parseQuota({ cpus, memory, tasks, services }: QuotaFlags): NamespaceView["quota"] {

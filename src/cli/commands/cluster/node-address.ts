@@ -1,6 +1,7 @@
 // Implements `skein node address set`, `show` and `rm`.
 
 import type { PublicAddressView } from "../../../api/contract/network/public-address.ts";
+import { codeOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   addressConstraintSchema,
@@ -10,6 +11,7 @@ import { formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { confirmDropped, repeatedFlag, singleFlag } from "../../session/confirm-dropped.ts";
 import { type Session, show } from "../../session/session.ts";
 import { formatHookTarget, parseHook, readHookToken } from "./hook-flags.ts";
 
@@ -17,7 +19,7 @@ import { formatHookTarget, parseHook, readHookToken } from "./hook-flags.ts";
 const holderTimeoutMs = 40_000;
 const pollMs = 250;
 
-type SetFlags = {
+type SetFlags = YesFlag & {
   readonly constraint?: readonly string[];
   readonly hook?: readonly string[];
   readonly hookTokenFile?: string;
@@ -37,6 +39,12 @@ export async function setAddress(
   const hook = flags.hook && parseHook(flags.hook);
   const spec = { address, hook, constraints: (flags.constraint ?? []).map(parseConstraint) };
   const body = { spec, token: await readHookToken(session, hook, flags.hookTokenFile) };
+  const current = await findAddress(session);
+  await confirmDropped(session, flags, {
+    subject: "the settings of the public address",
+    before: current ? listAddressSettings(current) : [],
+    after: listAddressSettings(spec),
+  });
   const { warnings } = await session.client.call("setPublicAddress", {
     body,
     signal: session.signal,
@@ -45,6 +53,28 @@ export async function setAddress(
   if (hook && "command" in hook)
     session.note(`notice: any node may become the leader, so install ${hook.command[0]} on all\n`);
   show(session, await awaitHolder(session), formatOutcome);
+}
+
+async function findAddress({ client, signal }: Session): Promise<PublicAddressView | undefined> {
+  try {
+    return await client.call("getPublicAddress", { signal });
+  } catch (error) {
+    if (codeOf(error) === "not_found") return undefined;
+    throw error;
+  }
+}
+
+function listAddressSettings({
+  address,
+  hook,
+  constraints,
+}: Pick<PublicAddressView, "address" | "hook" | "constraints">) {
+  const expressions = constraints.map(({ key, operator, value }) => `${key}${operator}${value}`);
+  return [
+    ...singleFlag("the address", address),
+    ...singleFlag("--hook", hook && formatHookTarget(hook)),
+    ...repeatedFlag("--constraint", expressions),
+  ];
 }
 
 function parseConstraint(text: string): PublicAddressView["constraints"][number] {

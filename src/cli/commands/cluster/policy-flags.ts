@@ -1,11 +1,14 @@
-// Converts the flags of `skein policy set` to a policy.
+// Converts between the flags of `skein policy set` and a policy.
 
+import { durationLiteral } from "../../../lib/units.ts";
 import { splitShellWords } from "../../../model/spec/scalars.ts";
 import type { PolicySpec } from "../../../model/state/automation/policy.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { repeatedFlag, type Setting, singleFlag } from "../../session/confirm-dropped.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import type { Session } from "../../session/session.ts";
 import { readGivenFiles } from "../../session/text-file.ts";
+import { formatHookTarget } from "./hook-flags.ts";
 
 export type PolicyFlags = {
   readonly mode?: PolicySpec["mode"];
@@ -44,6 +47,41 @@ export async function parsePolicyFlags(session: Session, flags: PolicyFlags) {
   };
   const [token] = await readGivenFiles(session, scannerTokenFile ? [scannerTokenFile] : []);
   return { spec, scannerToken: token?.text.trim() };
+}
+
+/** The flags that would set this policy. Defaults are left out. */
+export function listPolicySettings(spec: PolicySpec): readonly Setting[] {
+  const { signature, scanner } = spec;
+  const scope = spec.namespace === undefined ? "all namespaces (no -n)" : `-n ${spec.namespace}`;
+  const formatDuration = (ms: number | undefined) =>
+    ms === undefined ? undefined : durationLiteral(ms);
+  return [
+    { key: scope, text: scope },
+    ...singleFlag("--mode", spec.mode === "warn" ? spec.mode : undefined),
+    ...repeatedFlag("--exempt", spec.exemptNamespaces),
+    ...repeatedFlag("--registry", spec.registries),
+    ...singleFlag("--deny-privileged", spec.deniesPrivileged),
+    ...singleFlag("--deny-host-mounts", spec.deniesHostMounts),
+    ...singleFlag("--require-non-root", spec.requiresNonRoot),
+    ...repeatedFlag("--require-limits", spec.requiredLimits),
+    ...repeatedFlag("--cosign-key", signature?.keys.map(describePublicKey)),
+    ...repeatedFlag(
+      "--cosign-identity",
+      signature?.identities.map(({ subject }) => subject),
+    ),
+    ...singleFlag("--cosign-issuer", signature?.identities[0]?.issuer),
+    ...repeatedFlag("--signed-images", signature?.images),
+    ...singleFlag("--scanner", scanner && formatHookTarget(scanner.hook)),
+    ...singleFlag("--scanner-timeout", formatDuration(scanner?.timeoutMs)),
+    ...singleFlag("--scanner-reads-spec", scanner?.readsSpec),
+    ...singleFlag("--rescan", formatDuration(spec.rescanMs)),
+  ];
+}
+
+/** The name of its file is not stored, and keys of one type all begin alike. */
+function describePublicKey(pem: string): string {
+  const base64 = pem.replaceAll(/-----[A-Z ]+-----|\s/g, "");
+  return `(the key that ends with ${base64.slice(-20)})`;
 }
 
 function checkCombinations(flags: PolicyFlags): void {

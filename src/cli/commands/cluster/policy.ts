@@ -5,18 +5,34 @@ import { pluralize } from "../../../lib/index.ts";
 import type { PolicySpec } from "../../../model/state/automation/policy.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDropped, singleFlag } from "../../session/confirm-dropped.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
-import { type PolicyFlags, parsePolicyFlags } from "./policy-flags.ts";
+import { listPolicySettings, type PolicyFlags, parsePolicyFlags } from "./policy-flags.ts";
 
 /** `skein policy set POLICY` */
 export async function setPolicy(
   session: Session,
   name: string,
-  { dryRun = false, ...flags }: PolicyFlags & { readonly dryRun?: boolean },
+  { dryRun = false, yes, ...flags }: PolicyFlags & YesFlag & { readonly dryRun?: boolean },
 ): Promise<void> {
   const { client, signal } = session;
   const body = { ...(await parsePolicyFlags(session, flags)), dryRun };
+  const policies = await client
+    .call("listPolicies", { query: {}, signal })
+    .catch(rethrowAsOldDaemon);
+  const current = policies.find((policy) => policy.name === name);
+  await confirmDropped(
+    session,
+    { yes, dryRun },
+    {
+      subject: `the policy ${name}`,
+      before: current ? listPolicySettings(current.spec) : [],
+      // A mode that the user names is a deliberate change.
+      after: [...listPolicySettings(body.spec), ...singleFlag("--mode", flags.mode)],
+    },
+  );
   const result = await client
     .call("setPolicy", { params: { name }, body, signal })
     .catch(rethrowAsOldDaemon);

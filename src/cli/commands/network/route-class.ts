@@ -3,6 +3,8 @@
 import { addressRangeSyntax, isAddressRange } from "../../../model/spec/network/address-ranges.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDropped, repeatedFlag } from "../../session/confirm-dropped.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -10,7 +12,7 @@ import { type Session, show } from "../../session/session.ts";
 export async function setRouteClass(
   session: Session,
   name: string,
-  flags: { readonly allow?: readonly string[]; readonly public?: boolean },
+  flags: YesFlag & { readonly allow?: readonly string[]; readonly public?: boolean },
 ): Promise<void> {
   const allow = flags.allow?.flatMap((list) => list.split(",")).map((range) => range.trim());
   if ((allow !== undefined) === (flags.public === true))
@@ -22,6 +24,16 @@ export async function setRouteClass(
   if (invalid !== undefined)
     throw new CliError("usage", `--allow "${invalid}" is invalid. Write ${addressRangeSyntax}.`);
   const { client, signal } = session;
+  // `--public` admits every client that the class has admitted before.
+  if (allow !== undefined) {
+    const classes = await client.call("listRouteClasses", { signal }).catch(rethrowAsOldDaemon);
+    const current = classes.find((each) => each.name === name);
+    await confirmDropped(session, flags, {
+      subject: `the clients of the route class ${name}`,
+      before: repeatedFlag("--allow", current?.allow ?? []),
+      after: repeatedFlag("--allow", allow),
+    });
+  }
   const result = await client
     .call("setRouteClass", { body: { name, spec: allow ? { allow } : {} }, signal })
     .catch(rethrowAsOldDaemon);
