@@ -1,4 +1,4 @@
-// The programs beyond Debian's that the tests of GitOps and admission policies use.
+// The programs beyond Debian's that the tests of GitOps, CI and admission policies use.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -13,6 +13,7 @@ const packages = {
   kustomize: "kustomize=5",
   sops: "go-sops=3",
   age: "age=1",
+  actionlint: "actionlint=1",
 };
 
 /** A PATH that also has what `setup:test` installed, for the daemons of a test. */

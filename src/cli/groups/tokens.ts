@@ -49,7 +49,7 @@ export function addTokenCommands(program: Command): void {
     create
       .addHelpText(
         "after",
-        "\nEach -n adds a namespace to the scope of a viewer or deploy token.\nWithout -n, the scope is the namespace of SKEIN_NAMESPACE or the context, else all.",
+        "\nEach -n adds a namespace to the scope of a viewer or deploy token.\nWithout -n or a prefix, the scope is the namespace of SKEIN_NAMESPACE or the context, else all.",
       )
       .description("create a join token or an API token")
       .option(
@@ -58,6 +58,11 @@ export function addTokenCommands(program: Command): void {
         "node",
       )
       .option("--name <NAME>", "the holder, shown in the token list and the audit log")
+      .option(
+        "--namespace-prefix <PREFIX>",
+        "for all namespaces that start with this, such as pr-; repeatable",
+        collect,
+      )
       .option("-A, --all-namespaces", "for all namespaces, ignoring SKEIN_NAMESPACE")
       .option("--ttl <DURATION>", "how long it is valid", "24h")
       .option("--uses <N>", "how many nodes may join with it, or any (default: 1 on a terminal)"),

@@ -9,6 +9,7 @@ import { CliError } from "./cli-error.ts";
  */
 export function validateNamespace(text: string): string {
   const problem = validateNamespaceName(text);
-  if (problem !== undefined) throw new CliError("usage", problem);
-  return text;
+  if (problem === undefined) return text;
+  const hint = text.endsWith("*") ? ". To limit a token to a prefix, use --namespace-prefix" : "";
+  throw new CliError("usage", problem + hint);
 }

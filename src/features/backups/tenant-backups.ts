@@ -3,6 +3,7 @@
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import { locationsOfData } from "../../model/state/backups/data-locations.ts";
 import { type ClusterState, recordNameOf } from "../../model/state/index.ts";
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import { declaredProtection } from "../../model/state/volumes/declared-protection.ts";
 
 /**
@@ -16,7 +17,7 @@ export function filterOwnBackups(
 ): readonly BackupView[] {
   if (within === undefined) return backups;
   return backups.filter(({ volume, namespace, lineage }) => {
-    if (namespace !== undefined) return within.includes(namespace);
+    if (namespace !== undefined) return isInScope(within, namespace);
     // An external volume, or a backup of release 0.3. An admin has chosen a volume's own repository.
     if (declaredProtection(state, recordNameOf(state, volume)).backup) return true;
     return locationsOfData(state, volume).some(({ backup }) => backup?.lineage === lineage);

@@ -1,3 +1,4 @@
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import {
   type ClusterEvent,
   compareEvents,
@@ -41,7 +42,7 @@ export function isInNamespaces(
   { namespace }: EventObject,
   within: EventSelection["within"],
 ): boolean {
-  return namespace === undefined || (within?.includes(namespace) ?? true);
+  return namespace === undefined || isInScope(within, namespace);
 }
 
 /** Whether an entry of `objects` refers to this object. */

@@ -5,6 +5,7 @@ import { ApiError } from "../../api/contract/problem.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import { listAllRules, listFrontendKeys } from "../../model/state/routes/backends.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { AccessLogOptions } from "./access-log-reader.ts";
@@ -33,8 +34,8 @@ export const accessLogHandlers: Handlers<"accessLogs", Deps> = {
       const selectServices = (now: ClusterState) =>
         named.length > 0
           ? selectNamed(now, named)
-          : [...findLoggedBackends(now)].filter(
-              (key) => namespaces?.includes(splitServiceKey(key).namespace) ?? true,
+          : [...findLoggedBackends(now)].filter((key) =>
+              isInScope(namespaces, splitServiceKey(key).namespace),
             );
       if (selectServices(state.get()).length === 0)
         throw notEnabled(namespaces ? ` in ${namespaces.join(", ")}` : "");

@@ -10,6 +10,7 @@ import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, tasksOf } from "../../model/state/index.ts";
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { parseOptionalTime } from "../events/event-handlers.ts";
 import type { FindSavedLogs, SavedLogListing } from "./saved/find-saved-logs.ts";
@@ -82,7 +83,7 @@ export const logHandlers: Handlers<"logs", Deps> = {
       for (const target of named) checkTarget(deps.state.get(), target, container, saved?.logs);
       const isSelected: TaskFilter = (task) =>
         named.length === 0
-          ? (namespaces?.includes(splitServiceKey(task.service).namespace) ?? true)
+          ? isInScope(namespaces, splitServiceKey(task.service).namespace)
           : named.some((target) => matchesTarget(target, task));
       const options = {
         ...parseLogQuery(query),

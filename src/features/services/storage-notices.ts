@@ -3,6 +3,7 @@
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import {
   abandonedDataNotices,
   detachedDataNotices,
@@ -29,7 +30,7 @@ export function collectStorageNotices(
 ): string[] {
   const changed = new Set([...specs, ...removed].map(serviceKeyOf));
   const others = [...facts.state.services]
-    .filter(([key, { spec }]) => !changed.has(key) && (within?.includes(spec.namespace) ?? true))
+    .filter(([key, { spec }]) => !changed.has(key) && isInScope(within, spec.namespace))
     .map(([, { spec }]) => spec);
   return [
     ...abandonedDataNotices(facts.state, specs, removed),

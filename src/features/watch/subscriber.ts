@@ -1,6 +1,7 @@
 import type { Topic } from "../../api/contract/index.ts";
 import { isClusterWideEvent } from "../../api/contract/observability/events.ts";
 import { topics } from "../../api/contract/observability/watch.ts";
+import { isInScope } from "../../model/state/namespace-scope.ts";
 import type { AlertReason } from "../alerts/index.ts";
 import type { TopicRows } from "./tables.ts";
 
@@ -37,7 +38,7 @@ export function toSubscriber({ query, within }: WatchRequest): WatchSubscriber {
   return {
     topics: new Set(topics.filter((topic) => requested?.includes(topic) ?? true)),
     maySee: (namespace) =>
-      namespace === (query.namespace ?? namespace) && (within?.includes(namespace) ?? true),
+      namespace === (query.namespace ?? namespace) && isInScope(within, namespace),
     maySeeAll: within === undefined,
   };
 }

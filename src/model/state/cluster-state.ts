@@ -172,7 +172,10 @@ export type Token = {
   readonly role: "node" | "viewer" | "deploy" | "admin";
   /** Human-readable name of the holder. */
   readonly name?: string;
-  /** The namespaces that a `viewer` or `deploy` token is limited to. Absent means all. */
+  /**
+   * The namespaces that a `viewer` or `deploy` token is limited to. Absent means all. An entry may
+   * be a prefix pattern, so test them with `isInScope`.
+   */
   readonly namespaces?: readonly string[];
   /** SHA-256 of the secret, hex. */
   readonly secretHash: string;

@@ -23,6 +23,7 @@ async function create(
   const client = {
     call: async (route: string, { body }: { readonly body: object }) => {
       if (route === "status") return { version: "1.2.3+b4c2e398" };
+      if (route === "listNamespaces") return [{ namespace: "shop" }, { namespace: "shop-prod" }];
       result.request = body;
       return created;
     },
@@ -95,3 +96,20 @@ t.test("an API token is never wider than the selected namespace", async (t) => {
   });
   t.strictSame((await create({}, selected)).request, { role: "node", ttlMs });
 });
+
+t.test(
+  "a prefix limits a token, and the namespaces that it covers already are named",
+  async (t) => {
+    const script = { isTerminal: false, namespace: "blog" };
+    const result = await create({ role: "deploy", namespacePrefix: ["shop-"] }, script);
+    t.strictSame(result.request, { role: "deploy", ttlMs, namespaces: ["shop-*"] });
+    t.match(result.stderr, "exist already: shop-prod. If");
+    await t.rejects(create({ role: "deploy", namespacePrefix: ["shop"] }, script), /end with "-"/);
+    for (const role of ["admin", "node"])
+      await t.rejects(
+        create({ role, namespacePrefix: ["pr-"] }, script),
+        /the whole cluster/,
+        role,
+      );
+  },
+);

@@ -23,7 +23,7 @@ import { type NamespaceFixture, routeCases } from "./requests.ts";
 const address = "127.0.228.1";
 const { signal } = new AbortController();
 const unique = randomBytes(3).toString("hex");
-const [shop, zoo] = [`shop${unique}`, `zebra${unique}`];
+const [shop, zoo] = [`shop${unique}-1`, `zebra${unique}`];
 /** Occurs in every value. No viewer may see it. */
 const planted = /PLANTED/i;
 /** Occurs in every name of the other namespace. */
@@ -164,9 +164,10 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     },
   ] as const)
     await local.call("restoreAutomation", { body: { record }, signal });
-  const createHolder = async (role: string, isScoped: boolean) => {
-    const scopeFlags = isScoped ? ["-n", shop, "-n", `${shop}-empty`] : [];
-    const name = `${role}${isScoped ? "-kept" : ""}`;
+  const createHolder = async (role: string, isScoped: boolean, prefix?: string) => {
+    const limit = prefix ? ["--namespace-prefix", prefix] : ["-n", shop, "-n", `${shop}-empty`];
+    const scopeFlags = isScoped ? limit : [];
+    const name = `${role}${isScoped ? "-kept" : ""}${prefix ? "-prefix" : ""}`;
     const made = await node.json<CreatedToken>(
       "token",
       "create",
@@ -195,6 +196,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       createHolder(role, false),
     ]),
     createHolder("admin", false),
+    createHolder("deploy", true, `shop${unique}-`),
   ]);
   type Holder = (typeof holders)[number];
   const [viewer, , deployer, anyDeployer, admin] = holders;
@@ -283,7 +285,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       const actors = new Set(records.map(({ by }) => by?.tokenName ?? "local"));
       t.strictSame(
         [...actors].sort(),
-        ["admin", "deploy", "deploy-kept", "local"],
+        ["admin", "deploy", "deploy-kept", "deploy-kept-prefix", "local"],
         "no viewer changed anything",
       );
     },

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { committedSchema } from "../common/changes.ts";
-import { namespaceName } from "../common/names.ts";
+import { namespaceOrPattern } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const tokenViewSchema = z.object({
@@ -69,8 +69,8 @@ export const routes = {
           "must be at most 63 letters, digits and _ . @ + -, and start with a letter or a digit",
         )
         .optional(),
-      /** Restricts a `viewer` or `deploy` token. Default: all namespaces. */
-      namespaces: z.array(namespaceName).min(1).max(100).optional(),
+      /** Restricts a `viewer` or `deploy` token. `pr-*` stands for a prefix. Default: all namespaces. */
+      namespaces: z.array(namespaceOrPattern).min(1).max(100).optional(),
     }),
     response: createdTokenSchema,
   },

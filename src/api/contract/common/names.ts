@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { isPrefixPattern, validateNamespacePrefix } from "../../../model/state/namespace-scope.ts";
 import { validateNamespaceName, validateServiceName } from "../../../model/state/validate-names.ts";
 import { quotesInput } from "../validation-errors.ts";
 
@@ -7,6 +8,16 @@ import { quotesInput } from "../validation-errors.ts";
 export const namespaceName: z.ZodString = z
   .string()
   .superRefine(toRefinement(validateNamespaceName));
+/** A name, or a prefix pattern such as `pr-*`. */
+export const namespaceOrPattern: z.ZodString = z
+  .string()
+  .superRefine(
+    toRefinement((text) =>
+      isPrefixPattern(text)
+        ? validateNamespacePrefix(text.slice(0, -1))
+        : validateNamespaceName(text),
+    ),
+  );
 export const serviceName: z.ZodString = z.string().superRefine(toRefinement(validateServiceName));
 
 /** Also accepts names that earlier versions allowed, so that those namespaces can be removed. */

@@ -3,6 +3,7 @@
 import { stringify } from "yaml";
 import { isSigningSecret, signTokenProof } from "../../../api/client/io/token-proof.ts";
 import type { ApiEndpoints } from "../../../api/contract/cluster/tokens.ts";
+import { listNamedNamespaces } from "../../../model/state/namespace-scope.ts";
 import { decodeToken } from "../../../transport/token.ts";
 import { formatTimeLeft } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -34,7 +35,7 @@ export async function printKubeconfig(session: Session, options: Options): Promi
   const { token, role, namespaces, expiresAt } =
     (await findOwnToken(session, options)) ?? (await createToken(session, options));
   const credential = decodeToken(token);
-  const namespace = session.namespace ?? namespaces?.[0];
+  const namespace = session.namespace ?? listNamedNamespaces(namespaces ?? undefined)[0];
   const config = buildKubeconfig({ ...endpoints, nodes: contexts }, credential, namespace);
   show(session, config, () => stringify(config, { lineWidth: 0, version: "1.1" }));
   const scope = namespaces?.join(", ") ?? "all namespaces";

@@ -3,6 +3,11 @@
 import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { codeOf, pluralize } from "../../../lib/index.ts";
+import {
+  isInScope,
+  toPrefixPattern,
+  validateNamespacePrefix,
+} from "../../../model/state/namespace-scope.ts";
 import { type DetailRows, formatDetails, formatTable, formatTimeLeft } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -18,6 +23,7 @@ type TokenOptions = {
   /** Every `-n` value. `namespace` is the last one, or comes from `-p` or the project. */
   readonly namespaces?: readonly string[];
   readonly namespace?: string;
+  readonly namespacePrefix?: readonly string[];
   readonly allNamespaces?: boolean;
 };
 
@@ -58,6 +64,7 @@ export async function createToken(
     ...(name !== undefined && { name }),
     ...(namespaces && { namespaces }),
   };
+  const covered = await listCoveredNamespaces(session, options.namespacePrefix);
   const created = await session.client
     .call("createToken", { body, signal: session.signal })
     .catch((error: unknown) => {
@@ -67,6 +74,10 @@ export async function createToken(
       throw new CliError("conflict", `${message} Upgrade all nodes first.`, { cause: error });
     });
   show(session, created, formatToken);
+  if (covered.length > 0)
+    session.note(
+      `warning: the prefix also covers namespaces that exist already: ${covered.join(", ")}. If that is not intended, revoke the token ${created.id}.\n`,
+    );
   // A script's stderr usually ends up in a log, which must not contain the token.
   if (created.joinCommand === "" || !isInteractive) return;
   const nodes = uses === undefined ? "any number of nodes" : pluralize(uses, "node");
@@ -83,6 +94,23 @@ export async function createToken(
   session.note(`${lines.join("\n")}\n`);
 }
 
+/** A prefix that is too short, such as `shop-` beside `shop-prod`, would otherwise go unnoticed. */
+async function listCoveredNamespaces(
+  { client, signal }: Session,
+  prefixes: readonly string[] | undefined,
+): Promise<readonly string[]> {
+  if (prefixes === undefined) return [];
+  const patterns = prefixes.map(toPrefixPattern);
+  const existing = await client.call("listNamespaces", { signal });
+  return existing.map(({ namespace }) => namespace).filter((name) => isInScope(patterns, name));
+}
+
+function parsePrefix(text: string): string {
+  const problem = validateNamespacePrefix(text);
+  if (problem !== undefined) throw new CliError("usage", problem);
+  return toPrefixPattern(text);
+}
+
 export function parseTtl(text: string): number {
   const ttlMs = parseDurationFlag("--ttl", text);
   if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
@@ -96,7 +124,12 @@ export function parseTtl(text: string): number {
 export function resolveNamespaces(
   session: Session,
   role: (typeof roles)[number],
-  { namespaces = [], namespace, allNamespaces }: Omit<TokenOptions, "role" | "ttl">,
+  {
+    namespaces = [],
+    namespace,
+    namespacePrefix = [],
+    allNamespaces,
+  }: Omit<TokenOptions, "role" | "ttl">,
 ): string[] | undefined {
   const isLimitable = role === "viewer" || role === "deploy";
   const explicit = [...new Set([...namespaces, ...(namespace === undefined ? [] : [namespace])])];
@@ -105,6 +138,15 @@ export function resolveNamespaces(
       "usage",
       `A token with the role ${role} applies to the whole cluster, but ${source}. Use --role deploy for a namespace, or ${remedy}`,
     );
+  if (namespacePrefix.length > 0) {
+    if (!isLimitable) throw refuse("--namespace-prefix limits it", "leave out the prefix");
+    if (allNamespaces)
+      throw new CliError(
+        "usage",
+        "Give either --namespace-prefix or --all-namespaces, not both: they conflict",
+      );
+    return [...explicit.map(validateNamespace), ...namespacePrefix.map(parsePrefix)];
+  }
   if (explicit.length > 0) {
     if (allNamespaces)
       throw new CliError("usage", "Give either -n or --all-namespaces, not both: they conflict");

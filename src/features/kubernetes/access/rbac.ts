@@ -8,6 +8,7 @@ import { deriveUuid } from "../../../lib/text-hash.ts";
 import { userNameOf } from "../../../model/state/accounts/account-name.ts";
 import { findRoleRules } from "../../../model/state/accounts/accounts.ts";
 import { builtInRoles } from "../../../model/state/accounts/built-in-roles.ts";
+import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { type KubeObject, namespaceOf } from "../object.ts";
@@ -121,8 +122,8 @@ function warnOfSubject(
     .some(
       (token) =>
         token.role === "deploy" &&
-        token.namespaces?.includes(namespace) &&
-        !token.namespaces.includes(scope),
+        isInScope(token.namespaces, namespace) &&
+        !isInScope(token.namespaces, scope),
     );
   if (widensToken && caller.grant.role === "admin")
     findings.warn(

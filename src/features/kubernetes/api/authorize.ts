@@ -6,12 +6,13 @@ import { mask } from "../../../model/reasons/mask.ts";
 import { userNameOf } from "../../../model/state/accounts/account-name.ts";
 import { type AccessRequest, isReadAccess } from "../../../model/state/accounts/accounts.ts";
 import { parseSourceAuthor } from "../../../model/state/authority.ts";
-import { type Grant, roles } from "../../../model/state/index.ts";
+import { type ClusterState, type Grant, roles } from "../../../model/state/index.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
-import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
+import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import { hideTerminationMessages } from "../pods/hide-messages.ts";
 import type { Caller, Resource, View } from "../resource.ts";
 import { objectError } from "../status.ts";
+import { coversNamespace } from "./covers-namespace.ts";
 import type { Target, Verb } from "./request.ts";
 
 export const readVerbs: readonly Verb[] = ["get", "list", "watch"];
@@ -36,15 +37,19 @@ const publicAnnotation =
   /^(?:deployment\.kubernetes\.io\/|meta\.helm\.sh\/|kubectl\.kubernetes\.io\/default-container$|\w+\.kubernetes\.io\/is-default-class$)/;
 
 /** Returns why the caller may not do this, or undefined if it may. */
-export function authorize({ grant, pod, author }: Caller, target: Target): string | undefined {
+export function authorize(
+  { grant, pod, author }: Caller,
+  target: Target,
+  state: ClusterState,
+): string | undefined {
   return pod
-    ? checkPod(pod, target)
-    : checkGrant(grant, target, parseSourceAuthor(author) !== undefined);
+    ? checkPod(pod, target, state)
+    : checkGrant(grant, target, state, parseSourceAuthor(author) !== undefined);
 }
 
 /** @throws StatusError unless the caller may do this. */
-export function requireAccess(caller: Caller, target: Target): void {
-  const denial = authorize(caller, target);
+export function requireAccess(caller: Caller, target: Target, state: ClusterState): void {
+  const denial = authorize(caller, target, state);
   if (denial)
     throw objectError("Forbidden", target.resource, target.name, `is forbidden: ${denial}`);
 }
@@ -55,12 +60,12 @@ export function resolveCaller(caller: Caller, target: Target): Caller {
   return grant ? { ...caller, grant } : caller;
 }
 
-function checkPod(pod: PodCaller, target: Target): string | undefined {
+function checkPod(pod: PodCaller, target: Target, state: ClusterState): string | undefined {
   const request = toAccessRequest(target);
   const denial = isReadAccess(request) ? undefined : checkPodWrite(pod, target, request);
   if (denial !== undefined) return denial;
   const grant = pod.authorize(request);
-  if (grant !== undefined) return checkGrant(grant, target);
+  if (grant !== undefined) return checkGrant(grant, target, state);
   const scope = request.namespace ? `in the namespace ${request.namespace}` : "cluster-wide";
   return `no role lets ${userNameOf(pod.account)} ${request.verb} ${request.resource} ${scope}. Bind one to that service account`;
 }
@@ -93,7 +98,12 @@ function toAccessRequest({
 }
 
 /** Helm quotes the refusal of a Git source, which cannot take another token. */
-function checkGrant(grant: Grant, target: Target, isSource = false): string | undefined {
+function checkGrant(
+  grant: Grant,
+  target: Target,
+  state: ClusterState,
+  isSource = false,
+): string | undefined {
   const needed = requiredRole(target);
   if (roles.indexOf(grant.role) < roles.indexOf(needed))
     return isSource
@@ -105,7 +115,7 @@ function checkGrant(grant: Grant, target: Target, isSource = false): string | un
   // A list across namespaces is filtered instead.
   const isCovered =
     (resource.isNamespaced || sharedKinds.includes(resource.kind)) &&
-    (namespace === "" || coversNamespace(grant, namespace));
+    (namespace === "" || coversNamespace(grant, namespace, state));
   if (isCovered) return undefined;
   if (isSource) {
     const flag = namespace === "" ? "--allow-cluster" : `--allow-namespace ${namespace}`;
@@ -121,10 +131,6 @@ function requiredRole(target: Target): Grant["role"] {
   return resource.isNamespaced || resource.kind === "Namespace" ? "deploy" : "admin";
 }
 
-function coversNamespace({ namespaces }: Grant, name: string): boolean {
-  return namespaces?.some((each) => escapeName(each) === name) ?? true;
-}
-
 /** Returns the object as the caller may see it, or undefined if it is hidden. */
 export function visibleTo(
   { grant, pod }: Caller,
@@ -134,7 +140,7 @@ export function visibleTo(
 ): KubeObject | undefined {
   if (grant.role === "admin") return object;
   const namespace = resource.kind === "Namespace" ? nameOf(object) : namespaceOf(object);
-  if (namespace !== "" && !coversNamespace(grant, namespace)) return undefined;
+  if (namespace !== "" && !coversNamespace(grant, namespace, view.state)) return undefined;
   const visible = resource.redact ? resource.redact(object, grant, view) : object;
   if (pod && visible && resource.kind === "Pod") {
     const logs = { verb: "get", group: "", resource: "pods/log", namespace, name: nameOf(object) };

@@ -3,6 +3,7 @@
 import type { ISelfSubjectAccessReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectAccessReview";
 import type { ISelfSubjectRulesReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectRulesReview";
 import { groupsOf, userNameOf } from "../../../model/state/accounts/account-name.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import type { Caller, Resource } from "../resource.ts";
 import { authorize } from "./authorize.ts";
@@ -11,7 +12,12 @@ import { allVerbs, endpointsOf } from "./endpoints.ts";
 /** A kind that can only be created, and is never stored. */
 type Review = GroupVersionKind & {
   readonly plural: string;
-  status(review: KubeObject, caller: Caller, resources: readonly Resource[]): object;
+  status(
+    review: KubeObject,
+    caller: Caller,
+    resources: readonly Resource[],
+    state: ClusterState,
+  ): object;
 };
 
 const authorization = { group: "authorization.k8s.io", version: "v1" };
@@ -46,6 +52,7 @@ function reviewAccess(
   { spec }: ISelfSubjectAccessReview,
   caller: Caller,
   resources: readonly Resource[],
+  state: ClusterState,
 ) {
   if (spec?.nonResourceAttributes) return { allowed: spec.nonResourceAttributes.verb === "get" };
   const asked = spec?.resourceAttributes ?? {};
@@ -58,7 +65,7 @@ function reviewAccess(
       const namespace = (resource.isNamespaced && asked.namespace) || "";
       const verbs = allVerbs.filter((verb) => matches(asked.verb, verb));
       return verbs.map((verb) =>
-        authorize(caller, { verb, resource, namespace, name, subresource }),
+        authorize(caller, { verb, resource, namespace, name, subresource }, state),
       );
     });
   const reason =
@@ -70,12 +77,13 @@ function reviewRules(
   { spec }: ISelfSubjectRulesReview,
   caller: Caller,
   resources: readonly Resource[],
+  state: ClusterState,
 ) {
   const resourceRules = resources.flatMap((resource) =>
     endpointsOf(resource).flatMap(({ path, subresource, verbs: served }) => {
       const namespace = (resource.isNamespaced && spec?.namespace) || "";
       const target = { resource, namespace, name: "", subresource };
-      const verbs = served.filter((verb) => !authorize(caller, { ...target, verb }));
+      const verbs = served.filter((verb) => !authorize(caller, { ...target, verb }, state));
       return verbs.length === 0 ? [] : { verbs, apiGroups: [resource.group], resources: [path] };
     }),
   );

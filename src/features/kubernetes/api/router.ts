@@ -66,33 +66,35 @@ export function createRouter(
         "Forbidden",
         "Skein does not support --as. Use a token with the role that you want to try.",
       );
-    const reply = request.method === "GET" ? discover(request) : await review(request, resources);
+    const reply =
+      request.method === "GET" ? discover(request) : await review(request, resources, backend);
     if (reply !== undefined) return reply;
     const target = withSelectedName(parseTarget(request, byPath), request);
     const caller = resolveCaller(request.caller, target);
     const operation = { ...request, ...target, caller, backend, projection };
     const { subresource, verb } = operation;
-    requireAccess(caller, operation);
+    requireAccess(caller, operation, backend.view().state);
     checkServed(operation);
     const stream = streams.get(subresource);
     if (stream || readVerbs.includes(verb)) await catchUp(operation);
     else await requireQuorum(operation);
     // This node may only now have learned that a role was taken away.
-    if (caller.pod) requireAccess(caller, operation);
+    if (caller.pod) requireAccess(caller, operation, backend.view().state);
     if (stream) return await stream(operation);
     if (subresource === "scale") return await (verb === "get" ? getScale : updateScale)(operation);
     return (await runAction(operation)) ?? (await intercept(operation, runVerb));
   };
 }
 
-async function review(request: ApiRequest, resources: readonly Resource[]) {
+async function review(request: ApiRequest, resources: readonly Resource[], backend: Backend) {
   const type = reviews.find(
     (each) => `${apiPathOf(each)}/${each.plural}` === request.path.join("/"),
   );
   if (type === undefined || request.method !== "POST") return undefined;
   requirePlainJson(request);
   const body = decodeBody(type, mediaTypeOf(request), await request.body());
-  return jsonReply({ ...body, status: type.status(body, request.caller, resources) }, 201);
+  const status = type.status(body, request.caller, resources, backend.view().state);
+  return jsonReply({ ...body, status }, 201);
 }
 
 function parseTarget(request: ApiRequest, byPath: ReadonlyMap<string, Resource>): Target {

@@ -72,7 +72,8 @@ async function guardRefused(refused: Operation): Promise<void> {
   const { entry, view } = await findEntry(operation);
   const object = await applyBody(operation, resource, entry?.object);
   const name = identify(operation, object);
-  if (entry === undefined) requireAccess(caller, { ...operation, name, verb: "create" });
+  if (entry === undefined)
+    requireAccess(caller, { ...operation, name, verb: "create" }, view.state);
   checkNamespaceExists(view.state, namespace);
   const context = {
     ...guardContext(operation, new Transaction(operation, view)),
@@ -91,7 +92,7 @@ async function create(request: Operation): Promise<Reply> {
   const object = await applyBody(request, resource, undefined);
   const operation = { ...request, name: identify(request, object) };
   // The name of a new namespace is known only now, and so is whether an update creates its object.
-  requireAccess(caller, { ...operation, verb: "create" });
+  requireAccess(caller, { ...operation, verb: "create" }, request.backend.view().state);
   if (isPutOfLock(request) && object.metadata?.uid)
     throw objectError("Conflict", resource, operation.name, "was deleted. Create it again");
   const { entry, view } = await findEntry(operation);

@@ -16,6 +16,7 @@ import {
   affinityTimeoutMinVersion,
   clusterVersionOf,
 } from "../../../model/state/fsm/cluster-version.ts";
+import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
@@ -146,7 +147,7 @@ function checkPortsFree(
     name: nameOf(service),
   });
   const describe = ({ description, namespace }: PortHolder) =>
-    namespace !== null && caller.grant.namespaces?.includes(namespace) === false
+    namespace !== null && !isInScope(caller.grant.namespaces, namespace)
       ? "another namespace"
       : description;
   for (const [i, { port, protocol, nodePort, publication }] of ports.entries()) {

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { type Abortable, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { clusterVersionOf } from "../../../model/state/index.ts";
+import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { fanOut, NotServedError, serveStream, streamProtocol } from "../../../transport/index.ts";
@@ -46,7 +47,7 @@ export function serveSavedLogs(
   const callList = serveStream(deps, listProtocol, async function* (query) {
     yield* (await saver.list())
       .filter(({ removedAtMs }) => removedAtMs >= query.removedSinceMs)
-      .filter(({ namespace }) => query.namespaces?.includes(namespace.name) ?? true)
+      .filter(({ namespace }) => isInScope(query.namespaces, namespace.name))
       .filter(({ task }) => query.services?.includes(task.service) ?? true);
   });
   const isUp = (node: NodeId) => !isDownStatus(observations.get().members.get(node)?.status);

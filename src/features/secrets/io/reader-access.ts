@@ -1,6 +1,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { authorizeAccount } from "../../../model/state/accounts/accounts.ts";
 import { type ClusterState, grantOf } from "../../../model/state/index.ts";
+import { isInScope } from "../../../model/state/namespace-scope.ts";
 import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import { findTokenHolder, verifyPodToken } from "../../../node/pki/pod-tokens.ts";
 import { verifyApiToken } from "../../../node/pki/tokens.ts";
@@ -36,5 +37,5 @@ export function mayReadSecret(
   const [id = ""] = proof.split(".");
   const grant = grantOf(state.tokens.get(id));
   if (!grant || verifyApiToken(state, proof, { self: node, nowMs: now(id) })) return false;
-  return grant.role !== "viewer" && (grant.namespaces?.includes(namespace) ?? true);
+  return grant.role !== "viewer" && isInScope(grant.namespaces, namespace);
 }

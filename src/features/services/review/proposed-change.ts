@@ -16,6 +16,7 @@ import {
   type Observations,
   serviceKeyOf,
 } from "../../../model/state/index.ts";
+import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { serviceStorageMounts } from "../../../model/state/volumes/storage-mounts.ts";
 import { withPlaceholderSecrets } from "../service-state.ts";
@@ -72,7 +73,7 @@ export function isVisible(
   { within }: Pick<ProposedChange, "within">,
   { namespace }: { readonly namespace: string },
 ): boolean {
-  return within === undefined || within.includes(namespace);
+  return isInScope(within, namespace);
 }
 
 /** The specs that a client sent. Those of Kubernetes workloads are compiled by the daemon. */

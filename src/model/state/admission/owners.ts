@@ -10,6 +10,7 @@ import {
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { compareFrontends, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
+import { listNamedNamespaces } from "../namespace-scope.ts";
 import { noObjects, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
 import { byAge } from "../routes/active-rules.ts";
 import { tasksByService } from "../task-indexes.ts";
@@ -126,7 +127,7 @@ export function namespacesOf(
       .keys()
       .map((service) => splitServiceKey(service).namespace),
     ...quotas.keys(),
-    ...tokens.values().flatMap(({ namespaces = [] }) => namespaces),
+    ...tokens.values().flatMap(({ namespaces }) => listNamedNamespaces(namespaces)),
   ]);
 }
 

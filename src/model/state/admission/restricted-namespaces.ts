@@ -4,6 +4,7 @@
 import { findAutomation } from "../automation/records.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { clusterVersionOf, reservedPortsMinVersion } from "../fsm/cluster-version.ts";
+import { isInScope } from "../namespace-scope.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 
 export function isRestrictedNamespace(state: ClusterState, namespace: string): boolean {
@@ -12,7 +13,7 @@ export function isRestrictedNamespace(state: ClusterState, namespace: string): b
   // Earlier versions do not record who deployed, so it counts who could have.
   const hasDeployToken = state.tokens
     .values()
-    .some(({ role, namespaces }) => role === "deploy" && (namespaces?.includes(namespace) ?? true));
+    .some(({ role, namespaces }) => role === "deploy" && isInScope(namespaces, namespace));
   return hasDeployToken || findAutomation(state, "source", namespace) !== undefined;
 }
 

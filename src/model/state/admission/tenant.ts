@@ -6,6 +6,12 @@ import type { StoredValueName } from "../../spec/storage/stored-value-spec.ts";
 import type { Grant } from "../authority.ts";
 import { findSourceGrant } from "../automation/source-grant.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import {
+  isInScope,
+  isPrefixPattern,
+  listNamedNamespaces,
+  type NamespaceScope,
+} from "../namespace-scope.ts";
 import { activeRules, rulesByHost } from "../routes/active-rules.ts";
 import { listWebhookRules } from "../routes/webhook-rules.ts";
 import { literalPrefix, overlaps } from "./overlap.ts";
@@ -26,8 +32,7 @@ export type Ownable = Resource | StoredValueName;
 /** The resources that one token's namespaces own or borrow, in one cluster state. */
 export class Tenant {
   readonly state: ClusterState;
-  /** Undefined means all namespaces. */
-  readonly namespaces: readonly string[] | undefined;
+  readonly namespaces: NamespaceScope;
   #hasPresumed = false;
   readonly #discovered: readonly Ownership[];
   #owners: Owners | undefined;
@@ -64,7 +69,9 @@ export class Tenant {
   }
 
   get knownNamespaces(): ReadonlySet<string> {
-    this.#known ??= namespacesOf(this.state, this.owners).union(new Set(this.namespaces));
+    this.#known ??= namespacesOf(this.state, this.owners).union(
+      new Set(listNamedNamespaces(this.namespaces)),
+    );
     return this.#known;
   }
 
@@ -77,7 +84,7 @@ export class Tenant {
   }
 
   has(namespace: string | null): boolean {
-    return this.namespaces?.some((each) => each === namespace) ?? true;
+    return namespace === null ? this.isWholeCluster : isInScope(this.namespaces, namespace);
   }
 
   /** Whether a key such as `shop/web` starts with one of the tenant's namespaces. */
@@ -114,16 +121,18 @@ export class Tenant {
 
   /** Completes a sentence that says what the token is for. */
   describeLimit(rest: string): string {
-    const which = this.namespaces?.length === 1 ? "namespace" : "namespaces";
+    const isSingle = this.namespaces?.length === 1 && !this.namespaces.some(isPrefixPattern);
+    const which = isSingle ? "namespace" : "namespaces";
     return `This token is for the ${which} ${this.namespaces?.join(", ")}, ${rest}.`;
   }
 
   describeForeign({ kind, name }: Ownable, where = ""): string {
-    const [namespace] = this.namespaces ?? [];
+    const [namespace = "NAMESPACE"] = listNamedNamespaces(this.namespaces);
     const example =
       kind === "login" ? `must be stored with -n ${namespace}` : `must be named ${namespace}_NAME`;
     const remedy =
       name.startsWith(`${namespace}_`) ||
+      this.#findImpliedNamespace(name) !== undefined ||
       kind === "image" ||
       (kind !== "login" && isAddressResource({ kind, name }))
         ? "It has another owner. Choose another name, or ask an admin to assign it"
@@ -150,6 +159,16 @@ export class Tenant {
       .some(({ namespaces }) => !namespaces?.every((namespace) => this.has(namespace)));
   }
 
+  /**
+   * Returns `pr-7` for `pr-7_data`, if a prefix covers it. Such a namespace may be unknown so far,
+   * since a deploy stores its secrets before its services.
+   */
+  #findImpliedNamespace(name: string): string | undefined {
+    const [, namespace] = /^([a-z0-9-]+)_/.exec(name) ?? [];
+    const patterns = this.namespaces?.filter(isPrefixPattern) ?? [];
+    return namespace !== undefined && isInScope(patterns, namespace) ? namespace : undefined;
+  }
+
   #mayClaim(resource: Resource): boolean {
     const isPattern = resource.name.includes("{{");
     const conflicts = (held: Ownership) => !this.has(held.namespace) && overlaps(resource, held);
@@ -163,9 +182,9 @@ export class Tenant {
     const possible = isPattern
       ? known.filter((each) => each.startsWith(literalPrefix(resource.name)))
       : [];
-    const isOwn = [findNamespaceByPrefix(resource, known) ?? null, ...possible].every((each) =>
-      this.has(each),
-    );
+    const namedAfter =
+      findNamespaceByPrefix(resource, known) ?? this.#findImpliedNamespace(resource.name);
+    const isOwn = [namedAfter ?? null, ...possible].every((each) => this.has(each));
     const mayExist = resource.kind === "volume" || this.state.values?.has(resourceKey(resource));
     if (isOwn && mayExist) this.#hasPresumed = true;
     return isOwn;

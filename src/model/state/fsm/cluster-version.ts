@@ -101,6 +101,8 @@ export const dumpsMinVersion = 9;
 export const platformImagesMinVersion = 9;
 /** Daemon settings that belong to the cluster. */
 export const clusterSettingsMinVersion = 9;
+/** A token can be limited to the namespaces with a prefix. */
+export const prefixTokensMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

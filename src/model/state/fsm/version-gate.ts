@@ -6,6 +6,7 @@ import { containersOf, parseImageFingerprint, type ServiceSpec } from "../../spe
 import { findMisinterpretedSetting } from "../../spec/legacy-spec.ts";
 import { type FrozenRelease, frozenReleases } from "../../spec/releases/frozen-releases.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { isPrefixPattern } from "../namespace-scope.ts";
 import {
   clusterVersionOf,
   contentImagesMinVersion,
@@ -13,6 +14,7 @@ import {
   discoveryMinVersion,
   maxClusterVersion,
   podWritesMinVersion,
+  prefixTokensMinVersion,
   upgradeRemedy,
   type VersionInputs,
 } from "./cluster-version.ts";
@@ -51,6 +53,12 @@ const meaningGates: readonly (Requirement & {
     rules: podWritesMinVersion,
     name: "A Lease",
     appliesTo: (command) => command.kind === "put_object" && command.object.kind === "Lease",
+  },
+  {
+    rules: prefixTokensMinVersion,
+    name: "A token for a namespace prefix",
+    appliesTo: (command) =>
+      command.kind === "put_token" && (command.token.namespaces ?? []).some(isPrefixPattern),
   },
 ];
 

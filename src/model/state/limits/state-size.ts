@@ -6,6 +6,7 @@
 
 import { countIndex } from "../../../lib/map-index.ts";
 import type { ClusterState, Service, Token } from "../cluster-state.ts";
+import { listNamedNamespaces } from "../namespace-scope.ts";
 import type { StoredObject } from "../objects/stored-object.ts";
 import type { StoredValue, StoredValueName } from "../secrets/stored-values.ts";
 
@@ -64,7 +65,7 @@ const valueBytesByPrefix = countIndex(
   (value: StoredValue) => [...listPrefixes(value.name), wholeCluster],
   (value) => recordOverheadBytes + measure(value),
 );
-const tokensByNamespace = countIndex(({ namespaces = [] }: Token) => namespaces);
+const tokensByNamespace = countIndex(({ namespaces }: Token) => listNamedNamespaces(namespaces));
 
 /** The namespaces that `NAMESPACE_NAME` or `NAMESPACE@REGISTRY` may be named after, shortest first. */
 function listPrefixes(name: string): readonly string[] {

@@ -7,7 +7,7 @@ import type { MountSpec, PortSpec, ServiceSpec } from "../../../../src/model/spe
 import { ownersOf } from "../../../../src/model/state/admission/owners.ts";
 import { applyAuthorized } from "../../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { type Command, noObservations } from "../../../../src/model/state/index.ts";
+import { type Command, type Grant, noObservations } from "../../../../src/model/state/index.ts";
 import { clusterOf } from "../../../builders.ts";
 import { reportEntry } from "../../../model/state/reports.ts";
 import { declaredHandlers } from "../../handlers.ts";
@@ -41,16 +41,17 @@ export const putSecret = (name: string): Command => ({
   nowMs: 1,
 });
 
-const grant = { role: "deploy", namespaces: ["shop"] } as const;
-
-/** A cluster with a deploy token for `shop`. A verdict is empty if the token is admitted. */
+/** A cluster with a deploy token for `shop`, by default. A verdict is empty if the token is admitted. */
 export class AdmissionFixture {
   state = clusterOf("n1");
   discover: DiscoverOwners | undefined;
   readonly observations = { ...noObservations, reports: new Map([reportEntry("n1")]) };
 
-  constructor(clusterVersion = 7) {
-    const token = { ...grant, id: "ci", secretHash: "", expiresAtMs: 9, createdAtMs: 0 };
+  readonly #grant: Grant;
+
+  constructor(clusterVersion = 7, namespaces: readonly string[] = ["shop"]) {
+    this.#grant = { role: "deploy", namespaces };
+    const token = { ...this.#grant, id: "ci", secretHash: "", expiresAtMs: 9, createdAtMs: 0 };
     this.admin({ kind: "raise_rules", rules: clusterVersion }, { kind: "put_token", token });
   }
 
@@ -84,7 +85,7 @@ export class AdmissionFixture {
   /** The verdict of the API, before the route's handler runs. */
   async request(route: RouteName, request: object): Promise<string> {
     const facts = { self: nodeId("n1"), state: this.state, observations: this.observations };
-    const guard = new Guard(grant, () => facts as unknown as ClusterFacts, this.discover);
+    const guard = new Guard(this.#grant, () => facts as unknown as ClusterFacts, this.discover);
     const permission = { ...(handlers[route] as AnyHandler).permission, filter: () => ({}) };
     return await guard
       .call({ permission, handle: async () => ({}) }, request as CallerContext)

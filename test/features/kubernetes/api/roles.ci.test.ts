@@ -3,7 +3,7 @@
 
 import t, { type Test } from "tap";
 import { endpointsOf } from "../../../../src/features/kubernetes/api/endpoints.ts";
-import { apiVersionOf } from "../../../../src/features/kubernetes/object.ts";
+import { apiVersionOf, escapeName } from "../../../../src/features/kubernetes/object.ts";
 import type { Grant } from "../../../../src/model/state/index.ts";
 import { template as taskTemplate } from "../../../builders.ts";
 import { type Document, KubeHarness } from "../harness.ts";
@@ -15,6 +15,9 @@ const timeout = 240_000;
 t.setTimeout(timeout);
 
 const hidden = "hunter2hunter2";
+/** The prefix `pr-` covers only the first, although both begin with `pr`. */
+const own = "pr-own";
+const foreign = "prforeign";
 const container = {
   env: [{ name: "KEY", value: hidden }],
   args: [hidden],
@@ -117,7 +120,7 @@ function sample(
 }
 
 async function populate(kube: KubeHarness): Promise<void> {
-  for (const name of ["own", "foreign"]) {
+  for (const name of [own, foreign]) {
     await kube.apply(namespace(name));
     for (const resource of kube.resources)
       if (resource.stored) await kube.apply(sample(resource, name));
@@ -134,8 +137,9 @@ const grants: readonly Grant[] = [
   { role: "admin" },
   { role: "deploy" },
   { role: "viewer" },
-  { role: "deploy", namespaces: ["own"] },
-  { role: "viewer", namespaces: ["own"] },
+  { role: "deploy", namespaces: [own] },
+  { role: "viewer", namespaces: [own] },
+  { role: "deploy", namespaces: ["pr-*"] },
 ];
 
 /** The rules as the manual states them. */
@@ -146,7 +150,7 @@ function isAllowed(
   scope: string,
 ): boolean {
   if (role === "admin") return true;
-  if (namespaces && (scope === "foreign" || /^(clusterrole|persistentvolumes)/.test(path)))
+  if (namespaces && (scope === foreign || /^(clusterrole|persistentvolumes)/.test(path)))
     return false;
   if (/get|list|watch/.test(verb) && !/exec|attach|portforward|proxy/.test(path))
     return path !== "secrets" || role === "deploy";
@@ -177,7 +181,7 @@ function createTokenClient(kube: KubeHarness, grant: Grant): Client {
   };
 }
 
-const ownDeploy: Grant = { role: "deploy", namespaces: ["own"] };
+const ownDeploy: Grant = { role: "deploy", namespaces: [own] };
 const isRead = (verb: string, path: string) =>
   /get|list|watch/.test(verb) && !/exec|attach|portforward|proxy/.test(path);
 /** Creating a namespace is a request outside any namespace. */
@@ -191,26 +195,26 @@ type PodCase = Pick<Client, "name" | "isAllowed"> & {
   readonly verbs: readonly string[];
 };
 
-/** All of these pods run in the namespace `own`. */
+/** All of these pods run in the own namespace. */
 const podCases: readonly PodCase[] = [
-  { name: "no-rights", boundIn: "own", verbs: ["use"], isAllowed: () => false },
+  { name: "no-rights", boundIn: own, verbs: ["use"], isAllowed: () => false },
   {
     name: "reads-own",
-    boundIn: "own",
+    boundIn: own,
     verbs: ["get", "list", "watch"],
-    isAllowed: (verb, path, scope) => scope === "own" && isRead(verb, path),
+    isAllowed: (verb, path, scope) => scope === own && isRead(verb, path),
   },
   {
     name: "all-own",
-    boundIn: "own",
+    boundIn: own,
     verbs: ["*"],
-    isAllowed: (verb, path, scope) => scope === "own" && mayWrite(verb, path, scope),
+    isAllowed: (verb, path, scope) => scope === own && mayWrite(verb, path, scope),
   },
   {
     name: "all-foreign",
-    boundIn: "foreign",
+    boundIn: foreign,
     verbs: ["*"],
-    isAllowed: (verb, path, scope) => scope === "foreign" && isRead(verb, path),
+    isAllowed: (verb, path, scope) => scope === foreign && isRead(verb, path),
   },
   {
     name: "all-cluster",
@@ -222,7 +226,7 @@ const podCases: readonly PodCase[] = [
 
 async function createPodClient(t: Test, kube: KubeHarness, podCase: PodCase): Promise<Client> {
   const { name, boundIn, verbs } = podCase;
-  const metadata = { name, namespace: "own" };
+  const metadata = { name, namespace: own };
   const apiVersion = "rbac.authorization.k8s.io/v1";
   await kube.apply(
     { apiVersion: "v1", kind: "ServiceAccount", metadata },
@@ -280,7 +284,7 @@ t.test(
     for (const resource of kube.resources) {
       const { kind, group, plural } = resource;
       for (const scope of resource.isNamespaced || kind === "Namespace"
-        ? ["own", "foreign"]
+        ? [own, foreign]
         : ["cluster"]) {
         const object = sample(resource, scope, { Namespace: scope, Node: "n1" }[kind]);
         const { name } = object.metadata;
@@ -290,7 +294,7 @@ t.test(
           const live = (await kube.request("GET", url)).body;
           for (const verb of verbs) {
             const isNamed = subresource !== "" || !/list|watch|create|collection/.test(verb);
-            if (kind === "Namespace" && /list|watch/.test(verb) && scope === "foreign") continue;
+            if (kind === "Namespace" && /list|watch/.test(verb) && scope === foreign) continue;
             const created = subresource
               ? { apiVersion: apiVersionOf(type), kind: type.kind, metadata: { name } }
               : kind === "Namespace"
@@ -301,7 +305,7 @@ t.test(
               update: live,
               patch: subresource
                 ? { spec: { replicas: 2 } }
-                : { metadata: { labels: { name: "own" } } },
+                : { metadata: { labels: { name: own } } },
             };
             const contentType =
               verb === "patch" ? "application/merge-patch+json" : "application/json";
@@ -354,7 +358,7 @@ t.test(
       const token = kube.createToken(grant);
       const leaks = { values: new Set<string>(), foreign: new Set<string>() };
       for (const resource of kube.resources) {
-        const path = kube.pathOf(sample(resource, "own", "")).replace("/namespaces/own/", "/");
+        const path = kube.pathOf(sample(resource, own, "")).replace(`/namespaces/${own}/`, "/");
         for (const as of ["", ";as=Table;v=v1", ";as=PartialObjectMetadataList;v=v1"]) {
           const text = await (
             await kube.open("GET", `${path}?includeObject=Object`, {
@@ -382,10 +386,10 @@ t.test(
 
 t.test("a watch of all namespaces is filtered and masked like a list", async (t) => {
   await using kube = await KubeHarness.start();
-  await kube.apply(namespace("own"), namespace("foreign"));
-  const token = kube.createToken({ role: "viewer", namespaces: ["own"] });
+  await kube.apply(namespace(own), namespace(foreign));
+  const token = kube.createToken({ role: "viewer", namespaces: [own] });
   const next = await openWatch(kube, "/apis/apps/v1/deployments", { token });
-  for (const name of ["foreign", "own"])
+  for (const name of [foreign, own])
     await kube.apply({
       apiVersion: "apps/v1",
       kind: "Deployment",
@@ -393,7 +397,7 @@ t.test("a watch of all namespaces is filtered and masked like a list", async (t)
       ...workload,
     });
   const { object } = await next();
-  t.equal(object.metadata.name, "own");
+  t.equal(object.metadata.name, own);
   t.notMatch(JSON.stringify(object), hidden);
 });
 
@@ -416,4 +420,21 @@ t.test("a deploy token can neither create nor enter a privileged pod", async (t)
       403,
       session,
     );
+});
+
+t.test("a prefix does not cover a project whose escaped name begins with it", async (t) => {
+  await using kube = await KubeHarness.start();
+  for (const name of ["pr_1", "pr-1_a"])
+    kube.cluster.put({ namespace: name, name: "web", template: taskTemplate() });
+  kube.run();
+  const token = kube.createToken({ role: "deploy", namespaces: ["pr-*"] });
+  const listPods = (name: string) =>
+    kube.request("GET", `/api/v1/namespaces/${escapeName(name)}/pods`, { token });
+  t.match(escapeName("pr_1"), /^pr-1-/);
+  t.equal((await listPods("pr_1")).status, 403);
+  t.equal((await listPods("pr-1_a")).status, 200);
+  t.equal((await listPods("pr-0a1b2c3d")).status, 200, "a name may end like an escaped one");
+  const all = JSON.stringify((await kube.request("GET", "/api/v1/pods", { token })).body);
+  t.notMatch(all, escapeName("pr_1"));
+  t.match(all, escapeName("pr-1_a"));
 });

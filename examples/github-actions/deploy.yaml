@@ -1,0 +1,51 @@
+name: deploy
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+    types: [opened, reopened, synchronize, closed]
+
+permissions:
+  contents: read
+
+# One run at a time for each namespace, so that a removal never overtakes a deploy.
+concurrency:
+  group: deploy-${{ github.event.number || 'main' }}
+
+jobs:
+  deploy:
+    # A pull request from a fork gets no secrets.
+    if: github.event_name == 'push' || github.event.pull_request.head.repo.full_name == github.repository
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      SKEIN_HOST: ${{ vars.SKEIN_HOST }}
+      PREVIEW: shop-pr-${{ github.event.number }}
+    steps:
+      - uses: actions/checkout@v5
+
+      - name: Install Skein
+        env:
+          PACKAGE_URL: ${{ vars.SKEIN_PACKAGE_URL }}
+        run: npm install -g "$PACKAGE_URL"
+
+      - name: Deploy production
+        if: github.event_name == 'push'
+        env:
+          SKEIN_TOKEN: ${{ secrets.SKEIN_TOKEN }}
+          SITE_HOST: ${{ vars.DOMAIN }}
+        run: skein up -n shop --build --remove-orphans --wait-timeout 10m
+
+      - name: Deploy the preview
+        if: github.event_name == 'pull_request' && github.event.action != 'closed'
+        env:
+          SKEIN_TOKEN: ${{ secrets.SKEIN_TOKEN }}
+          SITE_HOST: pr-${{ github.event.number }}.${{ vars.DOMAIN }}
+        run: skein up -n "$PREVIEW" --build --remove-orphans --wait-timeout 10m
+
+      - name: Remove the preview
+        if: github.event.action == 'closed'
+        env:
+          SKEIN_TOKEN: ${{ secrets.SKEIN_TOKEN }}
+        run: skein down -n "$PREVIEW" --volumes --if-deployed
