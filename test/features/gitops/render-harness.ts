@@ -7,7 +7,10 @@ import type { Test } from "tap";
 import { deliveryToolsPath } from "../../../scripts/delivery-tools.ts";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import { createChartDownloader } from "../../../src/features/gitops/charts/io/download-charts.ts";
-import { generateAgeKey } from "../../../src/features/gitops/render/io/age-key.ts";
+import {
+  type ClusterAgeKeys,
+  generateAgeKey,
+} from "../../../src/features/gitops/render/io/age-key.ts";
 import { renderCommit } from "../../../src/features/gitops/render/io/render-commit.ts";
 import type {
   Rendered,
@@ -64,11 +67,15 @@ export async function startRendering(t: Test) {
     openLogins: async () => [],
   });
   /** Commits the changes, and renders `app`. */
-  const open = async (files: Files, given: Partial<RenderSettings> = {}) => {
+  const open = async (
+    files: Files,
+    given: Partial<RenderSettings> = {},
+    keys: ClusterAgeKeys = { ageKey },
+  ) => {
     const commit = await repository.commit(files);
     const settings = { namespace: "shop", path: "app", allowsBuilds: true, ...given };
     return await renderCommit(
-      { remote: repository.https, commit, settings, ageKey, directory, downloadCharts },
+      { remote: repository.https, commit, settings, ...keys, directory, downloadCharts },
       { signal },
     );
   };

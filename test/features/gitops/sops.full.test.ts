@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import t from "tap";
 import {
   ageRecipients,
+  digestKeyOf,
   generateAgeKey,
   parseAgeKeys,
   toRecipient,
@@ -217,4 +218,29 @@ t.test("a decrypted value is also refused where a template has encoded it", opti
     };
     t.match(await failureOf(render(files, sealing)), "has a decrypted value", encode);
   }
+});
+
+t.test("a replaced key still decrypts, with a warning and the same digests", options, async (t) => {
+  const path = "rotated";
+  const files = { "rotated/a.json": encrypt(namespace, "a.json", secret("a")) };
+  const before = await render(files, { path });
+  const keys = {
+    ageKey: generateAgeKey(),
+    oldAgeKeys: [ageKey],
+    digestKey: digestKeyOf({ ageKey }),
+  };
+  const after = await render({}, { path }, keys);
+  t.strictSame(after.oldKeyFiles, ["rotated/a.json"]);
+  t.match(after.warnings.join(), "rotated/a.json is encrypted to a replaced age key");
+  t.strictSame(after.digests, before.digests);
+  const retired = { ...keys, oldAgeKeys: [] };
+  t.match(await failureOf(render({}, { path }, retired)), "encrypted neither for this cluster");
+  const recipient = ageRecipients(keys.ageKey, "shop").namespace;
+  const renewed = await render(
+    { "rotated/a.json": encrypt(recipient, "a.json", secret("a")) },
+    { path },
+    keys,
+  );
+  t.strictSame(renewed.oldKeyFiles, []);
+  t.strictSame(renewed.digests, before.digests);
 });
