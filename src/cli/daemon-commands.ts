@@ -133,6 +133,7 @@ function addSettingsCommands(node: Command, { options }: RunningPackage): void {
     options.filter((option) => shared.test(option.name())),
   );
   set.option("--outbound-proxy-file <FILE>", "a file with the proxy's URL, if it has a password");
+  set.option(...yesFlag);
   clientAction(set, async (session, _, flags) => (await load()).setSettings(session, flags));
   clientAction(
     settings.command("show").description("show the settings, and the flags that override them"),

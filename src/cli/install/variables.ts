@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Option } from "commander";
 import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
-import { repeatedFlag, type Setting } from "../session/confirm-dropped.ts";
+import { listFlag, type Setting } from "../session/confirm-dropped.ts";
 
 /** The environment file of the installed daemon, with one variable per flag. */
 export type DaemonVariables = Readonly<Record<string, string>>;
@@ -46,20 +46,15 @@ export function flagsToVariables(
 
 /** The entries of the lists that one flag replaces as a whole. */
 export function listRepeatedSettings(variables: DaemonVariables): readonly Setting[] {
-  const split = (name: string) =>
-    (variables[name] ?? "")
-      .split(",")
-      .map((entry) => entry.trim())
-      .filter(Boolean);
   // Another value for a label's name changes that label.
-  const labels = split("SKEIN_LABELS").map((label) => ({
-    key: `--label ${label.split("=", 1)[0]}`,
-    text: `--label ${label}`,
+  const labels = listFlag("--label", variables["SKEIN_LABELS"]).map(({ text }) => ({
+    key: text.replace(/=.*/, ""),
+    text,
   }));
   return [
     ...labels,
-    ...repeatedFlag("--trusted-proxy", split("SKEIN_TRUSTED_PROXY")),
-    ...repeatedFlag("--proxy-protocol", split("SKEIN_PROXY_PROTOCOL")),
+    ...listFlag("--trusted-proxy", variables["SKEIN_TRUSTED_PROXY"]),
+    ...listFlag("--proxy-protocol", variables["SKEIN_PROXY_PROTOCOL"]),
   ];
 }
 

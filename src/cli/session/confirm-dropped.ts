@@ -17,6 +17,15 @@ export function repeatedFlag(flag: string, values: readonly string[] = []): Sett
   return values.map((value) => ({ key: `${flag} ${value}`, text: `${flag} ${value}` }));
 }
 
+/** A flag whose values are joined with commas. */
+export function listFlag(flag: string, list = ""): Setting[] {
+  const values = list.split(",").map((value) => value.trim());
+  return repeatedFlag(
+    flag,
+    values.filter((value) => value !== ""),
+  );
+}
+
 type Replacement = {
   /** For example `the quota of shop`. */
   readonly subject: string;

@@ -3,6 +3,7 @@
 import t from "tap";
 import { namespaceQuota } from "../../../src/cli/commands/cluster/namespace.ts";
 import { setAddress } from "../../../src/cli/commands/cluster/node-address.ts";
+import { setSettings } from "../../../src/cli/commands/cluster/node-settings.ts";
 import { setPolicy } from "../../../src/cli/commands/cluster/policy.ts";
 import { enableFirewall } from "../../../src/cli/commands/network/firewall.ts";
 import { setRouteClass } from "../../../src/cli/commands/network/route-class.ts";
@@ -19,6 +20,10 @@ const policy = { mode: "warn", registries: ["a.test", "b.test"], deniesPrivilege
 const stored: Record<string, unknown> = {
   listNamespaces: [{ namespace: "shop", quota: { cpuMillis: 500, tasks: 20 } }],
   listPolicies: [{ name: "base", spec: policy }],
+  listSettings: [
+    { name: "trusted-proxy", value: "10.0.0.0/8,private" },
+    { name: "proxy-protocol", value: "443" },
+  ],
   listRouteClasses: [{ name: "internal", allow: ["10.0.0.0/8"] }],
   getPublicAddress: {
     address: "192.0.2.100",
@@ -87,6 +92,11 @@ const commands: Record<string, { omits: Run; dropped: string[]; repeats: Run }> 
     omits: installLabels("zone=b"),
     dropped: ["--label disk=ssd"],
     repeats: installLabels("disk=ssd,zone=b"),
+  },
+  "node settings set": {
+    omits: (session, flags) => setSettings(session, { ...flags, trustedProxy: ["private"] }),
+    dropped: ["--trusted-proxy 10.0.0.0/8"],
+    repeats: (session) => setSettings(session, { trustedProxy: ["private", "10.0.0.0/8"] }),
   },
   "route class set": {
     omits: (session, flags) =>

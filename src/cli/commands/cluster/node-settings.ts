@@ -6,15 +6,26 @@ import { messageOf } from "../../../lib/index.ts";
 import {
   flagOf,
   type SettingName,
+  type SettingValues,
   settingNames,
 } from "../../../model/state/automation/setting-names.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDropped, listFlag } from "../../session/confirm-dropped.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type SetFlags = { readonly [Name in SettingName]?: string | readonly string[] } & {
   readonly outboundProxyFile?: string;
-};
+} & YesFlag;
+
+/** The settings whose value is a list, which a new value replaces as a whole. */
+const listNames: readonly SettingName[] = [
+  "trustedProxy",
+  "proxyProtocol",
+  "dnsHookZone",
+  "outboundNoProxy",
+];
 
 export async function setSettings(session: Session, flags: SetFlags): Promise<void> {
   const values: { [Name in SettingName]?: string } = {};
@@ -31,11 +42,25 @@ export async function setSettings(session: Session, flags: SetFlags): Promise<vo
   if (changed.length === 0)
     throw new CliError("usage", "Give a setting to change. See: skein node settings set --help");
   const { client, signal } = session;
+  await confirmDroppedEntries(session, flags, values);
   const result = await client.call("changeSettings", { body: { values }, signal });
   const describe = (name: SettingName) =>
     `${values[name] === "" ? "Removed" : "Set"} ${flagOf(name)} for the cluster.\n`;
   show(session, result, () => changed.map(describe).join(""));
   for (const warning of result.warnings) session.note(`warning: ${warning}\n`);
+}
+
+async function confirmDroppedEntries(session: Session, flags: YesFlag, values: SettingValues) {
+  // An empty value asks for the removal of the whole list.
+  const replaced = listNames.filter((name) => values[name] !== undefined && values[name] !== "");
+  if (replaced.length === 0) return;
+  const views = await session.client.call("listSettings", { signal: session.signal });
+  const findStored = (name: SettingName) => views.find((view) => view.name === flagOf(name))?.value;
+  await confirmDropped(session, flags, {
+    subject: "a list in the cluster's settings",
+    before: replaced.flatMap((name) => listFlag(`--${flagOf(name)}`, findStored(name) ?? "")),
+    after: replaced.flatMap((name) => listFlag(`--${flagOf(name)}`, values[name])),
+  });
 }
 
 async function readProxyFile(path: string): Promise<string> {
