@@ -1,7 +1,13 @@
 // Replication's part in the planned shutdown of this node.
 
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
-import { memberStatus, statusOf, tasksWithVolumes } from "../../model/state/index.ts";
+import {
+  isServing,
+  memberStatus,
+  statusOf,
+  type TaskStatus,
+  tasksWithVolumes,
+} from "../../model/state/index.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
 import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
 import { updateGroup } from "../../model/state/replication/group-commands.ts";
@@ -21,6 +27,10 @@ const pollMs = 200;
 const standbyWaitMs = 5_000;
 /** How long moved tasks get to start, for which they may need this node's vote and images. */
 const startWaitMs = 20_000;
+/** How long they get to become ready before only the daemon stops. It fits the step's time limit. */
+const readyWaitMs = 60_000;
+/** The time in which a change of a task reaches this node's proxy. */
+const routesMs = 1_000;
 
 export function createShutdownSteps(
   context: Context,
@@ -48,7 +58,10 @@ export function createShutdownSteps(
   ];
 }
 
-/** A stopped daemon renews no lease, so the tasks of its fenced volumes would be killed. */
+/**
+ * A stopped daemon renews no lease, so the tasks of its fenced volumes would be killed. Its proxy
+ * keeps serving with the last routes, which must therefore lead to the moved tasks.
+ */
 async function moveIfFenced(context: Context, id: string, options: Abortable): Promise<void> {
   const { self, state, observations, submit, clock, logger } = context;
   const readCluster = () => ({ state: state.get(), observations: observations.get() });
@@ -76,8 +89,11 @@ async function moveIfFenced(context: Context, id: string, options: Abortable): P
       { group: describeGroup(after) },
       "no standby took over; its tasks stop with their lease unless this daemon starts again",
     );
-  const deadlineMs = clock.monotonic() + startWaitMs;
-  await waitFor((group) => hasResumed(readCluster(), group) || clock.monotonic() > deadlineMs);
+  const deadlineMs = clock.monotonic() + readyWaitMs;
+  await waitFor(
+    (group) => hasResumed(readCluster(), group, isServing) || clock.monotonic() > deadlineMs,
+  );
+  await clock.sleep(routesMs, options);
 }
 
 /** The leader's planner begins the moves. This only keeps the node up for them. */
@@ -98,7 +114,8 @@ async function awaitHandovers(context: Context, options: Abortable): Promise<voi
     if (isBusy) busyAtMs = clock.monotonic();
     const idleMs = clock.monotonic() - busyAtMs;
     const awaitsStandby = staying.length > 0 && idleMs < standbyWaitMs;
-    const awaitsStart = moved.some((group) => !hasResumed(cluster, group)) && idleMs < startWaitMs;
+    const awaitsStart =
+      moved.some((group) => !hasResumed(cluster, group, isRunning)) && idleMs < startWaitMs;
     if (!isBusy && !awaitsStandby && !awaitsStart) return;
     await clock.sleep(pollMs, options);
   }
@@ -112,12 +129,21 @@ function isInOperation(group: VolumeGroup, node: NodeId): boolean {
   return group.operation !== undefined && (group.primary === node || isCandidate(group, node));
 }
 
-function hasResumed({ state, observations }: Cluster, group: VolumeGroup): boolean {
+function isRunning({ phase }: TaskStatus): boolean {
+  return phase === "running";
+}
+
+function hasResumed(
+  { state, observations }: Cluster,
+  group: VolumeGroup,
+  isUp: (status: TaskStatus) => boolean,
+): boolean {
   const { isActive, volumes, primary } = group;
   if (!isActive || mountsWithoutTask(state, group).length > 0) return false;
   return tasksWithVolumes(state, { volumes, nodes: [primary] })
     .filter(({ desired, result }) => desired === "running" && result === undefined)
-    .every((task) => statusOf(observations, task)?.phase === "running");
+    .map((task) => statusOf(observations, task))
+    .every((status) => status !== undefined && isUp(status));
 }
 
 /** Lets a failover lose nothing, should this node not return. It needs no quorum. */
