@@ -16,8 +16,8 @@ export const plantedFailoverBugs: readonly PlantedStorageBug[] = [
     section: "one writer",
     seeds: 30,
     file: "features/replication/planner/plan-failover.ts",
-    find: "is fencing`, fence.leaseMs +",
-    replace: "is fencing`, fence.leaseMs / 10 +",
+    find: "waitMs = fence.leaseMs +",
+    replace: "waitMs = fence.leaseMs / 10 +",
   },
   {
     name: "lets the primary write while its daemon hangs or is dead",

@@ -8,7 +8,7 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     section: "one writer",
     seeds: 100,
     file: "features/replication/planner/plan-failover.ts",
-    find: "is fencing`, fence.leaseMs +",
+    find: "waitMs = fence.leaseMs +",
     replace: "is fencing`,",
   },
   {

@@ -1,5 +1,6 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
+import { extensionTimeoutMs } from "../features/shutdown/io/leave.ts";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
 import { execProgram } from "../features/upgrade/io/select-version.ts";
@@ -37,12 +38,14 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   const stopping = new AbortController();
   let signalled: NodeJS.Signals | undefined;
   let isHostShuttingDown = () => false;
+  let extendsLeases = () => false;
+  const stopLimitMs = () => stopTimeoutMs + (extendsLeases() ? extensionTimeoutMs : 0);
   const stop = (signal: NodeJS.Signals) => {
     // A second signal forces an immediate exit.
     if (signalled !== undefined) process.exit(1);
     signalled = signal;
     stopping.abort(new Error(`stopped by ${signal}`));
-    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : stopTimeoutMs;
+    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : stopLimitMs();
     setTimeout(() => process.exit(0), timeoutMs).unref();
   };
   // A stop signal takes precedence over the relaunch.
@@ -55,7 +58,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   };
   const relaunch = () => {
     stopping.abort(new Error("stopped for an upgrade"));
-    setTimeout(launchUnlessSignalled, stopTimeoutMs);
+    setTimeout(launchUnlessSignalled, stopLimitMs());
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
@@ -80,6 +83,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     });
     hasStarted = true;
     isHostShuttingDown = daemon.isHostShuttingDown;
+    extendsLeases = daemon.extendsLeases;
     releaseStartupMemory();
     using running = new DisposableStack();
     const { signal } = running.adopt(new AbortController(), (each) => each.abort());

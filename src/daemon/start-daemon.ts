@@ -2,7 +2,11 @@
 
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
-import { leaveGossip, waitForProxyExit } from "../features/shutdown/io/leave.ts";
+import {
+  extendLeasesForStop,
+  leaveGossip,
+  waitForProxyExit,
+} from "../features/shutdown/io/leave.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
 import { openRaftLog } from "../node/consensus/start-raft.ts";
 import type { DaemonOptions } from "../node/context.ts";
@@ -20,6 +24,8 @@ export type Daemon = AsyncDisposable & {
    */
   stop(options: { readonly keepProxy: boolean }): Promise<void>;
   readonly isHostShuttingDown: () => boolean;
+  /** Whether a stop that keeps the proxy first extends the leases of this node's volumes. */
+  readonly extendsLeases: () => boolean;
 };
 
 /** If a component fails to start, those already started are stopped. */
@@ -40,9 +46,13 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
 
   context.hasStarted.set(true);
   onFailure.move();
+  const extendsLeases = () =>
+    !context.shutdown.isActive.get() && features.fence.canExtendGroupLeases();
   return {
     isHostShuttingDown: () => context.shutdown.isActive.get(),
+    extendsLeases,
     stop: async ({ keepProxy }) => {
+      if (keepProxy && extendsLeases()) await extendLeasesForStop(context, features.fence);
       await resignLeadership(context);
       await leaveGossip(context);
       const isHostShuttingDown = context.shutdown.isActive.get();

@@ -145,6 +145,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     componentWarnings: report.componentWarnings,
     pending,
     podRefusals,
+    fence,
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,

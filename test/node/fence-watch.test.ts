@@ -3,10 +3,12 @@ import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs, type ServiceSpec } from "../../src/model/spec/index.ts";
 import { defaultReplication } from "../../src/model/spec/storage/protection-spec.ts";
 import {
+  groupLeaseExtensionMinVersion,
   leaseExtensionMinVersion,
   storageMinVersion,
 } from "../../src/model/state/fsm/cluster-version.ts";
 import { apply, type ClusterState } from "../../src/model/state/index.ts";
+import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
 import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
 import { leaseExtensionMs, upgradeGraceMs } from "../../src/model/state/task-lease.ts";
 import { settleTimeoutMs, watchSettled } from "../../src/node/consensus/settled.ts";
@@ -392,5 +394,68 @@ t.test("The watchdog", async (t) => {
     running.add(t1);
     await clock.advance(500);
     t.strictSame([...running], [t2]);
+  });
+});
+
+t.test("An extension of a volume group's lease", async (t) => {
+  const rules = groupLeaseExtensionMinVersion;
+  const { signal } = new AbortController();
+  const plain = serviceSpec();
+  const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
+  const spec = { ...plain, template: { ...plain.template, mounts } };
+  const leaseExtension = { id: 1, durationMs: plannedStopMs };
+  const found = new Map([[task().id, plannedStopMs]]);
+  const recordedIn = ({ state }: FenceHarness) =>
+    state.get().volumeGroups?.get("g")?.leaseExtension;
+
+  /** Returns how long the watchdog then lets the task run. */
+  async function extend(harness: FenceHarness): Promise<number> {
+    harness.setGroup(lease);
+    await Promise.all([harness.watch.extendGroupLeases({ signal }), harness.clock.advance(2_000)]);
+    return (harness.held.get(task().id) ?? Infinity) - harness.clock.monotonic();
+  }
+
+  t.test("lasts as long as the leader waits, and renewals do not move its end", async (t) => {
+    await using harness = new FenceHarness({ rules, spec });
+    const leftMs = await extend(harness);
+    t.ok(leftMs > plannedStopMs && leftMs < plannedStopMs + lease, `${leftMs} ms`);
+    const before = harness.held;
+    await harness.clock.advance(10_000);
+    t.strictSame(harness.held, before);
+  });
+
+  t.test("is not used while a leader of 0.4 could ignore it", async (t) => {
+    await using harness = new FenceHarness({ rules: leaseExtensionMinVersion, spec });
+    const leftMs = await extend(harness);
+    t.ok(leftMs < lease, `${leftMs} ms`);
+    t.equal(recordedIn(harness), undefined);
+  });
+
+  t.test("leaves out a task whose service is fenced by itself", async (t) => {
+    await using harness = new FenceHarness({ rules, spec: { ...spec, failover } });
+    const leftMs = await extend(harness);
+    t.ok(leftMs < lease, `${leftMs} ms`);
+  });
+
+  t.test("is ended by the next daemon once the watchdog has shorter deadlines", async (t) => {
+    await using harness = new FenceHarness({ rules, spec, found });
+    harness.isWatchdogDown = true;
+    harness.setGroup(lease, { leaseExtension });
+    await harness.clock.advance(20_000);
+    t.strictSame(recordedIn(harness), leaseExtension);
+    harness.isWatchdogDown = false;
+    await harness.clock.advance(10_000);
+    t.equal(recordedIn(harness), undefined);
+  });
+
+  t.test("ends within a lease if its task was stopped during the restart", async (t) => {
+    await using harness = new FenceHarness({ rules, spec, found });
+    const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
+    harness.state.set({ ...harness.state.get(), tasks: new Map([[stopped.id, stopped]]) });
+    harness.setGroup(lease, { leaseExtension });
+    await harness.clock.advance(lease - 1_000);
+    t.strictSame(recordedIn(harness), leaseExtension);
+    await harness.clock.advance(5_000);
+    t.equal(recordedIn(harness), undefined);
   });
 });

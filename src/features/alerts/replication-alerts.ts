@@ -14,6 +14,8 @@ import {
   daemonRestartMs,
   expectedReturnMs,
   isPrimaryLost,
+  plannedStopMs,
+  remainingExtensionMs,
 } from "../../model/state/replication/failover-rules.ts";
 import { groupForVolume, groupOfVolume } from "../../model/state/replication/groups.ts";
 import { poolStatusOf } from "../../model/state/replication/standby-rules.ts";
@@ -98,10 +100,12 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
   const sinceMs = downSinceMs(context, group.primary);
   const isCertain = view.state === "failing_over" || isPrimaryLost(context.state, group);
   if (sinceMs === undefined && !isCertain) return [];
-  const fault = findPrimaryFault(context, group) ?? "its primary has failed";
-  const { outlook, remedy, actions = [] } = adviseFailover(context, subject);
   const mayBeRestarting =
     availabilityOf(context.observations.members.get(group.primary)) === "ended";
+  const isExtended = remainingExtensionMs(context.observations, group, context.nowMs) > 0;
+  if (mayBeRestarting && isExtended && !isCertain) return [stoppedPrimaryAlert(subject, sinceMs)];
+  const fault = findPrimaryFault(context, group) ?? "its primary has failed";
+  const { outlook, remedy, actions = [] } = adviseFailover(context, subject);
   const alert = {
     ...volumeWarning(view, "primary_down"),
     delayMs: mayBeRestarting && !isCertain ? daemonRestartMs : 0,
@@ -118,6 +122,21 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
     severity: "broken",
     tasks: 1,
   }));
+}
+
+/** The data is still served, so this is no `primary_down` yet. */
+function stoppedPrimaryAlert(
+  { view, names }: Subject,
+  sinceMs: number | undefined,
+): AlertCandidate {
+  return {
+    ...volumeWarning(view, "volume_degraded"),
+    delayMs: daemonRestartMs,
+    sinceMs,
+    cause: `New writes to ${names} reach no standby, because the daemon on its primary ${view.primary} was stopped. Its tasks keep running for ${formatDuration(plannedStopMs)} from that stop.`,
+    remedy: `Start the daemon on ${view.primary}. A failover would lose the writes since it stopped.`,
+    actions: [inspectVolumeAction(view.name)],
+  };
 }
 
 function adviseFailover(context: AlertContext, { view, group }: Subject) {

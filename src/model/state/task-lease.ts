@@ -20,6 +20,15 @@ export function leaseOfTask(state: ClusterState, task: Task): number | undefined
   return leases.length === 0 ? undefined : Math.min(...leases);
 }
 
+/**
+ * Whether a task needs a lease for other reasons than its volume groups. The scheduler waits for
+ * that lease, and knows nothing of a group's extension.
+ */
+export function hasOwnLease(state: ClusterState, task: Task): boolean {
+  const spec = state.services.get(task.service)?.spec;
+  return task.claimLeaseMs !== undefined || (spec !== undefined && leaseMs(spec) !== undefined);
+}
+
 /** A daemon that exits for an upgrade is back within this time, in either version. */
 export const upgradeGraceMs = 60_000;
 

@@ -12,14 +12,15 @@ import {
   type TaskId,
   whenCell,
 } from "../../lib/index.ts";
-import { fencedStopMs, fenceMarginMs } from "../../model/spec/fencing-lease.ts";
+import { fencedStopMs, fenceMarginMs, minFenceAfterMs } from "../../model/spec/fencing-lease.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import { type Task, tasksOnNode, templateOf } from "../../model/state/index.ts";
 import { groupsOfTask } from "../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
-import { leaseOfTask, mayRenewLease } from "../../model/state/task-lease.ts";
+import { hasOwnLease, leaseOfTask, mayRenewLease } from "../../model/state/task-lease.ts";
 import { settleTimeoutMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
+import { startGroupLeaseExtension } from "./group-lease-extension.ts";
 import { startLeaseExtension } from "./lease-extension.ts";
 import type { Deadlines, WatchdogClient } from "./watchdog.ts";
 
@@ -46,6 +47,13 @@ export type FenceWatch = AsyncDisposable & {
    * has them, or at once if the cluster version allows no extension.
    */
   extendLeases(options: Abortable): Promise<void>;
+  /** Whether {@link extendGroupLeases} has anything to do. */
+  canExtendGroupLeases(): boolean;
+  /**
+   * Lets the tasks of this node's volume groups run for as long as the leader waits for a stopped
+   * daemon. Resolves once the watchdog has their deadlines.
+   */
+  extendGroupLeases(options: Abortable): Promise<void>;
 };
 
 /** A granted lease. A change of the duration takes effect with the next renewal. */
@@ -85,6 +93,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   let hasRenewed = false;
   let renewalError: string | undefined;
   const extension = startLeaseExtension({ ...options, isInUse: holdsInheritedDeadline });
+  const groupExtension = startGroupLeaseExtension({ ...options, isInUse: holdsInheritedDeadline });
   // Below this cluster version, the node may roll back to a daemon that does not renew the
   // deadlines.
   const usesWatchdog = () => clusterVersionOf(state.get()) >= storageMinVersion;
@@ -115,7 +124,8 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       task.id,
       started.has(task.id) ? clock.monotonic() : startedAtMs,
     );
-    const inheritedMs = watchdog.found.get(task.id) ?? -Infinity;
+    const foundMs = watchdog.found.get(task.id) ?? -Infinity;
+    const inheritedMs = Math.min(foundMs, deadlines.get().get(task.id) ?? Infinity);
     return Math.max(sinceMs + firstLeaseTimeoutMs, inheritedMs - stopMs);
   }
 
@@ -134,7 +144,20 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       else if (desired === "stopped")
         next.getOrInsert(id, clock.monotonic() + durationMs - fenceMarginMs);
     }
+    for (const [id, foundMs] of watchdog.found)
+      if (next.get(id) === foundMs) next.set(id, Math.min(foundMs, inheritedLimitMs(id)));
     deadlines.set(next);
+  }
+
+  /**
+   * The latest deadline of a task that was stopped while the daemon was away, and so gets no renewal.
+   * Its extended deadline would keep the extension recorded, and delay a failover, for minutes.
+   */
+  function inheritedLimitMs(id: TaskId): number {
+    const task = state.get().tasks.get(id);
+    const hasEnded = task === undefined || task.result !== undefined;
+    const durationMs = hasEnded ? minFenceAfterMs : (durationOf(task) ?? Infinity);
+    return clock.monotonic() + durationMs - fenceMarginMs;
   }
 
   function enforcesLease({ id }: Pick<VolumeGroup, "id">, leaseMs: number): boolean {
@@ -165,6 +188,23 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       renewable().every(
         ({ id, durationMs }) => (known.get(id) ?? -Infinity) > clock.monotonic() + durationMs,
       );
+    await whenCell(held, areExtended, { signal });
+  }
+
+  /** The time until which a task's lease counts as renewed, because its groups have an extension. */
+  function extendedUntilMs(task: Task): number {
+    const groups = groupsOfTask(state.get(), task).filter(({ fence }) => fence !== undefined);
+    if (groups.length === 0 || hasOwnLease(state.get(), task)) return -Infinity;
+    return Math.min(...groups.map((group) => groupExtension.grantedUntilMs(group)));
+  }
+
+  async function extendGroupLeases({ signal }: Abortable): Promise<void> {
+    await groupExtension.request({ signal });
+    controller.wake();
+    const areExtended = (known: Deadlines) =>
+      fencedTasks()
+        .filter((task) => mayRenewLease(state.get(), task))
+        .every((task) => (known.get(task.id) ?? -Infinity) >= extendedUntilMs(task));
     await whenCell(held, areExtended, { signal });
   }
 
@@ -220,11 +260,9 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       renewalError = undefined;
       for (const task of fencedTasks()) {
         const { id, durationMs } = task;
-        if (mayRenewLease(state.get(), task))
-          leases.set(id, {
-            durationMs,
-            killAtMs: before + durationMs + extensionMs - fenceMarginMs,
-          });
+        if (!mayRenewLease(state.get(), task)) continue;
+        const renewedAtMs = Math.max(before + extensionMs, extendedUntilMs(task));
+        leases.set(id, { durationMs, killAtMs: renewedAtMs + durationMs - fenceMarginMs });
       }
     } catch (error) {
       // The leases are not renewed, and keep running out.
@@ -278,8 +316,11 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     confirmLease,
     enforcesLease,
     extendLeases,
+    canExtendGroupLeases: () => groupExtension.listExtendable().length > 0,
+    extendGroupLeases,
     [Symbol.asyncDispose]: async () => {
-      await Promise.all([controller, sender, extension].map((each) => each[Symbol.asyncDispose]()));
+      const loops = [controller, sender, extension, groupExtension];
+      await Promise.all(loops.map((loop) => loop[Symbol.asyncDispose]()));
     },
   };
 }

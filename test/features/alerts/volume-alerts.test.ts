@@ -218,6 +218,16 @@ t.test("the data does not count as unavailable while its primary's daemon restar
   t.strictSame(reasonsOf(cluster, { nowMs: 20_000 }), ["node_lost", "primary_down"]);
 });
 
+t.test("a primary under an extended lease is degraded, and down only after it", async (t) => {
+  const cluster = new OperatedCluster().protect();
+  cluster.change({ kind: "extend_lease", durationMs: 300_000 });
+  cluster.setStatus(n1, "left");
+  t.strictSame(reasonsOf(cluster, { nowMs: 5_000 }), ["node_lost"]);
+  t.strictSame(reasonsOf(cluster, { nowMs: 200_000 }), ["node_lost", "volume_degraded"]);
+  t.match(textOf(cluster), "A failover would lose the writes since it stopped");
+  t.strictSame(reasonsOf(cluster, { nowMs: 301_000 }), ["node_lost", "primary_down"]);
+});
+
 t.test("a sharp drop in a backup's size is an alert that names the backup before it", async (t) => {
   const cluster = backedUpCluster({ drop: { atMs: 1_000, id: "full", bytes: 2 ** 20 } });
   t.match(textOf(cluster), /shrunk from 1 MiB to 1 B.*restore backup full/);

@@ -76,6 +76,22 @@ t.test("failover needs a failed primary, a flag for each risk, and consent", asy
   t.match(cluster.events.at(-1), /failed over from n1 to n2.* 1-1 of 1970-01-01T/);
 });
 
+t.test(
+  "failover is refused while a stopped daemon's tasks run, unless its host is off",
+  async (t) => {
+    const cluster = new OperatedCluster().protect();
+    const failOver = (flags: object) =>
+      failOverVolume(cluster.session(), "data", { detach, yes: true, ...flags });
+    cluster.change({ kind: "extend_lease", durationMs: 300_000 });
+    cluster.observations.members.set(n1, { status: "left", sinceMs: Date.now() });
+    await t.rejects(failOver({}), /may write to data for another .* add --primary-is-off/);
+    t.equal(cluster.group.operation, undefined);
+    await failOver({ primaryIsOff: true });
+    t.equal(cluster.group.primary, n2);
+    t.equal(cluster.group.leaseExtension, undefined, "the new primary does not inherit it");
+  },
+);
+
 t.test("restore names the other volumes and the snapshot that undoes it", async (t) => {
   const volumes = ["data", "wal"];
   const cluster = new OperatedCluster(database({}, volumes)).protect(volumes);

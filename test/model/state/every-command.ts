@@ -471,6 +471,7 @@ const script: Script = {
       { group, epoch: 1, change: { kind: "configure", ...configuration } },
       { group, epoch: 1, change: { kind: "confirm_fence", leaseMs: 25_000 } },
       { group, epoch: 1, change: { kind: "set_in_sync", before: [], nodes: [first] } },
+      { group, epoch: 1, change: { kind: "extend_lease", durationMs: 300_000 } },
       {
         group,
         epoch: 1,

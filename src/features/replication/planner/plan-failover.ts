@@ -26,13 +26,23 @@ type Failover = GroupOperation & {
 
 export function planFailover(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
   const { operation } = group;
+  // Asked in every plan, so that the extension runs out while the failover waits for the primary.
+  const isExtended = isLeaseExtended(input, group);
   if (operation?.request.kind !== "failover" || operation.phase === "promoting")
     return planBegin(input, group);
   const failover = { ...operation, request: operation.request };
   if (operation.isAutomatic && hasReturned(input, group))
     return { kind: "abort", operation: operation.id, error: "The primary came back in time." };
   if (operation.phase === "choosing") return choose(input, group, failover);
-  return isFenced(input, group, failover) ? { kind: "fenced", operation: operation.id } : undefined;
+  if (!isFenced(input, group, failover, isExtended)) return undefined;
+  return { kind: "fenced", operation: operation.id };
+}
+
+/** Whether the primary may still run its tasks under an extension that it got before it stopped. */
+function isLeaseExtended({ hasLasted }: PlanInput, { id, fence, leaseExtension }: VolumeGroup) {
+  if (fence === undefined || leaseExtension === undefined) return false;
+  const condition = `${id} has the lease extension ${leaseExtension.id}`;
+  return !hasLasted(condition, leaseExtension.durationMs + fence.leaseMs);
 }
 
 function planBegin(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
@@ -63,7 +73,12 @@ function hasReturned({ state, observations }: PlanInput, group: VolumeGroup): bo
  * Whether the primary counts as fenced without acknowledging it: it was declared off, its lease
  * expired, or it was removed and had no lease.
  */
-function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, request }: Failover) {
+function isFenced(
+  input: PlanInput,
+  { primary, fence }: VolumeGroup,
+  { id, request }: Failover,
+  isExtended: boolean,
+) {
   const { state, observations, hasLasted } = input;
   const isMember = state.nodes.has(primary);
   const isAlive = isMember && memberStatus(observations, primary) === "alive";
@@ -72,7 +87,9 @@ function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, reque
   if (!fence?.isConfirmed) return !isMember;
   // The watchdog needs the engine to end the containers.
   if (isAlive && observations.reports.get(primary)?.isEngineSilent) return false;
-  return hasLasted(`operation ${id} is fencing`, fence.leaseMs + leaseExtensionMs(state, primary));
+  const waitMs = fence.leaseMs + leaseExtensionMs(state, primary);
+  const hasExpired = hasLasted(`operation ${id} is fencing`, waitMs);
+  return hasExpired && !isExtended;
 }
 
 function choose(

@@ -13,6 +13,7 @@ import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { type ClusterState, memberStatus, nodeName } from "../../../model/state/index.ts";
+import { remainingExtensionMs } from "../../../model/state/replication/failover-rules.ts";
 import { updateGroup } from "../../../model/state/replication/group-commands.ts";
 import { groupOfVolume, isPromotable } from "../../../model/state/replication/groups.ts";
 import { findUnpoolProblem } from "../../../model/state/replication/unpool.ts";
@@ -93,6 +94,9 @@ export async function beginFailover(deps: RequestDeps, request: RouteRequest<"fa
   // A live primary confirms the end of its tasks itself, whatever the operator declares.
   const isSilent =
     state.nodes.has(group.primary) && memberStatus(observations, group.primary) !== "alive";
+  const isRemoved = !state.nodes.has(group.primary);
+  // A failover would take those tasks' traffic away at once, and then have to wait for their lease.
+  const extendedMs = remainingExtensionMs(observations, group, deps.clock.now());
   const refusals = [
     !group.inSync.includes(node) &&
       !acceptLoss &&
@@ -102,6 +106,12 @@ export async function beginFailover(deps: RequestDeps, request: RouteRequest<"fa
       !group.fence?.isConfirmed &&
       !primaryIsOff &&
       `${from} is not fenced, so its tasks may still be writing to ${volume}. Power that host off, then add --primary-is-off.`,
+    isSilent &&
+      group.isActive &&
+      group.fence?.isConfirmed === true &&
+      extendedMs > 0 &&
+      !primaryIsOff &&
+      `The daemon on ${from} was stopped, but its tasks may write to ${volume} for another ${formatDuration(extendedMs)}. Start that daemon, which loses nothing. Or power that host off, then add --primary-is-off.`,
   ].filter(Boolean);
   if (refusals.length > 0) throw conflict(refusals.join(" "));
   if (dryRun) return plan;
@@ -109,7 +119,7 @@ export async function beginFailover(deps: RequestDeps, request: RouteRequest<"fa
     kind: "failover",
     candidates: [node],
     ...(acceptLoss && { acceptsLoss: true }),
-    ...(primaryIsOff && isSilent && { isPrimaryOff: true }),
+    ...(primaryIsOff && (isSilent || isRemoved) && { isPrimaryOff: true }),
   };
   return { ...plan, ...(await begin(deps, group, failover, request)) };
 }

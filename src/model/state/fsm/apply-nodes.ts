@@ -18,6 +18,8 @@ import {
   maxTokens,
   type Token,
 } from "../cluster-state.ts";
+import { withGroup, withLeaseExtension } from "../replication/group-changes.ts";
+import { groupsOf } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
 import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
@@ -25,7 +27,11 @@ import { recordEligibility, recordJoin, recordRelease } from "./apply-added-node
 import { recordPlainHosts } from "./apply-https.ts";
 import { countInterruptions } from "./apply-jobs.ts";
 import { withoutKeyHolders } from "./apply-keys.ts";
-import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
+import {
+  clusterVersionOf,
+  groupLeaseExtensionMinVersion,
+  httpsMinVersion,
+} from "./cluster-version.ts";
 
 export function bootstrap(
   state: ClusterState,
@@ -252,7 +258,19 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
   }
   const recorded = command.releasesHost ? recordRelease(state, node) : accepted(state);
   if (recorded.outcome.kind === "rejected") return recorded;
-  return accepted(withoutNodes(recorded.state, [nodeId]));
+  return accepted(withoutNodes(passLeaseExtensionToGroups(recorded.state, node), [nodeId]));
+}
+
+/** A node that is removed during an upgrade may still run its tasks under the longer lease. */
+function passLeaseExtensionToGroups(state: ClusterState, node: ClusterNode): ClusterState {
+  if (node.leaseExtension === undefined) return state;
+  if (clusterVersionOf(state) < groupLeaseExtensionMinVersion) return state;
+  let next = state;
+  for (const group of groupsOf(state).values()) {
+    if (group.primary !== node.id || group.fence === undefined) continue;
+    next = withGroup(next, withLeaseExtension(state, group, node.leaseExtension.durationMs));
+  }
+  return next;
 }
 
 export function recover(state: ClusterState, { lost }: CommandOf<"recover">): ApplyResult {

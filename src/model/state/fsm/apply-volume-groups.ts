@@ -8,6 +8,7 @@ import {
   endOperation,
   markDeleted,
   withGroup,
+  withLeaseExtension,
   withoutEmptyLocations,
 } from "../replication/group-changes.ts";
 import type { GroupChange } from "../replication/group-commands.ts";
@@ -68,6 +69,13 @@ function changeGroup(
       // A failover counts the lease from its beginning, so the lease must have held by then.
       if (fence?.leaseMs !== change.leaseMs || operation?.phase === "fencing") return undefined;
       return { ...group, fence: { ...fence, isConfirmed: true } };
+    case "extend_lease":
+      if (fence === undefined || operation?.request.kind === "failover") return undefined;
+      return withLeaseExtension(state, group, change.durationMs);
+    case "end_lease_extension": {
+      const { leaseExtension, ...rest } = group;
+      return leaseExtension?.id === change.id ? rest : undefined;
+    }
     case "set_in_sync":
       if (operation?.phase === "choosing" || !sameValue(change.before, group.inSync))
         return undefined;

@@ -133,7 +133,7 @@ function startEpoch(
 ): ClusterState {
   const { offers = [], ...operation } = group.operation;
   const { kind } = operation.request;
-  const { mayBeOutdated: _outdated, ...kept } = group;
+  const { mayBeOutdated: _outdated, leaseExtension, ...kept } = group;
   const epoch = nextEpoch(group, snapshot);
   const volumes = affectedVolumes(group);
   const standbys = [...group.standbys, group.primary].filter(
@@ -149,6 +149,7 @@ function startEpoch(
     node.id === group.primary ? [] : usersOfGroup(state, group).mounts.map(({ name }) => name);
   return withGroup(withoutEmptyLocations(moved, left, group.primary), {
     ...kept,
+    ...(leaseExtension && node.id === group.primary && { leaseExtension }),
     volumes,
     epoch,
     origins: [...group.origins, { epoch, snapshot }].slice(-maxOrigins),

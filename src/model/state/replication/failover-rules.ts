@@ -32,6 +32,20 @@ export function expectedReturnMs(
   return report.isUpgrading ? upgradeGraceMs : 0;
 }
 
+/**
+ * For how long the tasks of a primary whose daemon was stopped may still run. 0 if its lease is not
+ * extended. This is an estimate from gossip, for messages: fencing does not depend on it.
+ */
+export function remainingExtensionMs(
+  observations: Observations,
+  { primary, leaseExtension }: VolumeGroup,
+  nowMs: number,
+): number {
+  const member = observations.members.get(primary);
+  if (leaseExtension === undefined || member === undefined || member.status === "alive") return 0;
+  return Math.max(0, member.sinceMs + leaseExtension.durationMs - nowMs);
+}
+
 /** With fewer voters, a lease would stop the tasks whenever one other node is down. */
 export const minFencedVoters = 3;
 
@@ -58,7 +72,7 @@ export function isPrimaryLost(state: ClusterState, { volumes, primary }: VolumeG
 /** Says how much a failover can lose, and what it costs `users` if it is automatic. */
 export function describeFailover(policy: ReplicationSpec, voters: number, users: string): string {
   const { intervalMs, maxLossMs, failover } = policy.copies;
-  const loss = `A failover loses the last writes: normally up to ${formatSeconds(intervalMs)} plus one transfer, at worst ${formatSeconds(maxLossMs)} plus what a partitioned primary still accepts.`;
+  const loss = `A failover loses the last writes: normally up to ${formatSeconds(intervalMs)} plus one transfer, at worst ${formatSeconds(maxLossMs)} plus what a primary still accepts while it is partitioned or its daemon is down.`;
   return groupLeaseMs(policy, [], voters) === undefined
     ? `${loss} It is manual${failover === "auto" ? " until the cluster has three voters" : ""}.`
     : `${loss} It is automatic, so ${users} will stop while there is no quorum.`;

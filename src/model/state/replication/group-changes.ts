@@ -36,6 +36,19 @@ export function endOperation(group: VolumeGroup, error?: string): VolumeGroup {
   return { ...rest, outcome: { ...ended, ...result } };
 }
 
+/**
+ * Records an extension that counts from the current entry, and covers any earlier one. Its new id
+ * restarts the leader's wait, and makes a delayed end of the earlier one stale.
+ */
+export function withLeaseExtension(
+  { index }: ClusterState,
+  group: VolumeGroup,
+  requestedMs: number,
+): VolumeGroup {
+  const durationMs = Math.max(requestedMs, group.leaseExtension?.durationMs ?? 0);
+  return { ...group, leaseExtension: { id: index, durationMs } };
+}
+
 /** Empties a group, and has every member with a copy delete it. */
 export function markDeleted({ nodes }: ClusterState, group: VolumeGroup): VolumeGroup {
   const { primary, standbys, retired } = group;

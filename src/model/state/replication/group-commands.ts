@@ -27,6 +27,10 @@ const changeSchema = z.discriminatedUnion("kind", [
   }),
   /** From the primary, once its watchdog enforces this lease for the group's tasks. */
   z.object({ kind: z.literal("confirm_fence"), leaseMs: z.int().positive() }),
+  /** From a primary whose daemon is about to exit, before it lengthens the lease. */
+  z.object({ kind: z.literal("extend_lease"), durationMs: z.int().positive() }),
+  /** From the primary's next daemon, once its watchdog enforces the ordinary lease again. */
+  z.object({ kind: z.literal("end_lease_extension"), id: z.int() }),
   /** From the primary. It is rejected unless the group still has the set `before`. */
   z.object({ kind: z.literal("set_in_sync"), before: nodeListSchema, nodes: nodeListSchema }),
   /** From a retired node, once it has deleted its pool. */

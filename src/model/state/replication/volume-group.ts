@@ -84,6 +84,11 @@ export const volumeGroupSchema = z.object({
   retired: nodeListSchema,
   /** The lease under which its tasks run. The leader relies on it once the primary has confirmed it. */
   fence: z.object({ leaseMs: z.int().positive(), isConfirmed: z.boolean() }).optional(),
+  /**
+   * Its tasks may run without a renewal for this long after the log entry `id`, and then for one
+   * more lease. It is part of the group, so that it outlives a primary that is removed.
+   */
+  leaseExtension: z.object({ id: z.int(), durationMs: z.int().positive() }).optional(),
   operation: operationSchema.optional(),
   /** The last operation that ended. `failures` counts those that failed in a row. */
   outcome: operationSchema
