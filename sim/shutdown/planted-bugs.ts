@@ -67,4 +67,28 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
     find: " + leaseExtensionMs(state, primary)",
     replace: "",
   },
+  {
+    name: "restarts after SIGTERM under the ordinary lease",
+    section: "undisturbed restart",
+    seeds: 50,
+    file: "node/fencing/fence-watch.ts",
+    find: "await groupExtension.request({ signal });",
+    replace: "",
+  },
+  {
+    name: "promotes a standby while a stopped daemon's database may run",
+    section: "one writer",
+    seeds: 50,
+    file: "features/replication/planner/plan-failover.ts",
+    find: "return hasExpired && !isExtended;",
+    replace: "return hasExpired;",
+  },
+  {
+    name: "forgets the extended lease of a node that is removed during an upgrade",
+    section: "one writer",
+    seeds: 100,
+    file: "model/state/fsm/apply-nodes.ts",
+    find: "passLeaseExtensionToGroups(recorded.state, node)",
+    replace: "recorded.state",
+  },
 ];

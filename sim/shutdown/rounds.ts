@@ -3,6 +3,7 @@
 import { shutdownLimitMs } from "../../src/features/shutdown/sequence.ts";
 import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
 import { isShuttingDown } from "../../src/model/state/scheduling/shutdown.ts";
+import { failOver } from "../replication/actions.ts";
 import type { StorageHost } from "../storage/cluster.ts";
 import type { ShutdownScenario } from "./scenario.ts";
 
@@ -43,6 +44,12 @@ function injectFault(scenario: ShutdownScenario, host: StorageHost): void {
     cluster.partition(host, true);
     scenario.later(ms, () => cluster.partition(host, false));
   }
+}
+
+/** The leader's successor knows nothing of how long an extension has lasted. */
+function replaceLeader(scenario: ShutdownScenario): void {
+  scenario.cluster.leader?.isLeader.set(false);
+  scenario.context.count("new leader");
 }
 
 /** Each begins with a healthy cluster. */
@@ -108,6 +115,7 @@ export const rounds = {
     if (scenario.primary === primary) throw new Error("liveness: the failover waits without end");
   },
 
+  /** The lease is not extended, as on a node of 0.4. */
   async "SIGTERM, then power-off"(scenario) {
     const { primary } = scenario;
     scenario.cluster.terminate(primary);
@@ -135,5 +143,67 @@ export const rounds = {
     scenario.failed.add(primary);
     cluster.partition(primary, true);
     scenario.later(130_000, () => cluster.partition(primary, false));
+  },
+
+  async "slow restart"(scenario) {
+    const { context, primary } = scenario;
+    const [before] = scenario.running;
+    // Sometimes the next daemon is stopped too, while it gives up the first extension.
+    for (let left = context.pickOne([1, 1, 2]); left > 0; left -= 1) {
+      scenario.restart(primary, 1_000 + scenario.randomMs(context.pickOne([60_000, 280_000])));
+      await awaitExit(scenario, primary);
+      if (context.chance(0.3)) replaceLeader(scenario);
+      await awaitBoot(scenario);
+      await context.advance(scenario.randomMs(3_000));
+    }
+    await context.advance(20_000);
+    if (scenario.running[0]?.startedAtMs !== before?.startedAtMs)
+      throw new Error("undisturbed restart: the database's container was restarted");
+  },
+
+  /** The database runs on without its daemon, and has to stop before any failover ends. */
+  async "daemon that stays away"(scenario) {
+    const { context, primary } = scenario;
+    scenario.failed.add(primary);
+    const event = context.pickOne(["nothing", "new leader", "failover"]);
+    const eventAtMs = scenario.randomMs(plannedStopMs);
+    const failedOverMs = (event === "new leader" ? eventAtMs : 0) + plannedStopMs + 60_000;
+    // A copy that stays away this long may be replaced by a full one.
+    scenario.isSeeded = false;
+    scenario.restart(primary, failedOverMs + 5_000);
+    await awaitExit(scenario, primary);
+    await context.advance(eventAtMs);
+    if (event === "new leader") replaceLeader(scenario);
+    if (event === "failover") failOver(scenario, false);
+    await context.advance(failedOverMs - eventAtMs);
+    if (scenario.primary === primary) throw new Error("prompt failover: it waits twice");
+  },
+
+  /** The primary is cut off while it asks for the extension, holds it, or gives it up. */
+  async "partitioned restart"(scenario) {
+    const { cluster, context, primary } = scenario;
+    scenario.failed.add(primary);
+    scenario.restart(primary, 1_000 + scenario.randomMs(3_000));
+    await context.advance(scenario.randomMs(context.pickOne([100, 8_000])));
+    cluster.partition(primary, true);
+    if (context.chance(0.3))
+      scenario.later(scenario.randomMs(plannedStopMs), () => replaceLeader(scenario));
+    scenario.later(longAbsenceMs, () => cluster.partition(primary, false));
+  },
+
+  /** The operator removes a primary whose host still runs the database. */
+  async "removal during a restart"(scenario) {
+    const { cluster, context, primary } = scenario;
+    scenario.failed.add(primary);
+    // The node returns as a new member, and needs a full copy.
+    scenario.isSeeded = false;
+    if (context.chance(0.5)) scenario.restart(primary, longAbsenceMs);
+    else scenario.upgrade(primary, longAbsenceMs);
+    await awaitExit(scenario, primary);
+    await context.advance(scenario.randomMs(30_000));
+    cluster.commit({ kind: "remove_node", nodeId: primary.id });
+    await awaitBoot(scenario);
+    scenario.powerOff(primary);
+    cluster.join(primary);
   },
 } satisfies Record<string, (scenario: ShutdownScenario) => Promise<void>>;

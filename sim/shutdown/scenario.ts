@@ -55,6 +55,19 @@ export class ShutdownScenario extends ReplicationScenario {
     });
   }
 
+  /** Stops the daemon as SIGTERM does, and starts it again. */
+  restart(host: StorageHost, restartMs: number): void {
+    const fence = host.daemon?.fence;
+    assert(fence !== undefined, "the daemon has started");
+    // The daemon also exits if the extension fails or takes too long.
+    const extended = fence.extendGroupLeases({ signal }).catch(() => undefined);
+    const timedOut = new Promise<void>((resolve) => this.later(5_000, resolve));
+    this.#whenDone(host, Promise.race([extended, timedOut]), () => {
+      this.cluster.terminate(host);
+      this.later(restartMs, () => this.cluster.start(host));
+    });
+  }
+
   powerCycle(host: StorageHost, offMs: number): void {
     this.powerOff(host);
     this.later(offMs, () => this.cluster.start(host));
@@ -68,7 +81,9 @@ export class ShutdownScenario extends ReplicationScenario {
 
   protected override allowedLossMs(group: VolumeGroup): number {
     if (!this.failed.has(this.hostOf(group.primary))) return 0;
-    return super.allowedLossMs(group) + leaseExtensionMs(this.state, group.primary);
+    const extendedMs =
+      leaseExtensionMs(this.state, group.primary) + (group.leaseExtension?.durationMs ?? 0);
+    return super.allowedLossMs(group) + extendedMs;
   }
 
   override replicationFor(host: StorageHost, daemon: SimProcess) {

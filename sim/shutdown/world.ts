@@ -34,6 +34,7 @@ export async function runShutdownWorld(
     await run(scenario);
     await awaitRecovery(scenario);
     scenario.failed.clear();
+    scenario.isSeeded = true;
   }
   await context.advance(10_000);
   scenario.checkDiverged();
@@ -52,6 +53,7 @@ async function awaitRecovery(scenario: ShutdownScenario): Promise<void> {
     () =>
       context.now > scenario.faultsEndAtMs &&
       cluster.hosts.every(({ daemon }) => daemon?.shutdown.isActive.get() === false) &&
+      scenario.group?.leaseExtension === undefined &&
       cluster.state.nodes.values().every((node) => !node.shutdown && !node.leaseExtension),
   );
   // A container that has lost its lease may still be stopping.
