@@ -152,6 +152,8 @@ class Drill {
         return await this.#nodes.drainWithKubectl(step, operation.node);
       case "daemon restart":
         return await this.#nodes.restartDaemon(step, operation.node);
+      case "slow daemon restart":
+        return await this.#nodes.restartPrimariesSlowly(step);
       case "reboot":
         return await this.#nodes.reboot(step, operation.node);
       case "power loss":

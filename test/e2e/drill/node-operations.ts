@@ -1,11 +1,14 @@
 // The operations on nodes: drains, restarts, reboots, power losses and upgrades.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DrillCluster } from "./cluster.ts";
 import { type Cost, costs } from "./costs.ts";
 import type { Observer } from "./observer.ts";
 import { type Format, formats, hasRows, maxLossMs } from "./release.ts";
 
 const drainTimeout = "5m";
+/** Longer than the ordinary lease of either database, and than `primary_down` waits for a restart. */
+const slowRestartMs = 50_000;
 
 /** Each `step` is disposed when the cluster has settled. */
 export class NodeOperations {
@@ -35,12 +38,20 @@ export class NodeOperations {
   }
 
   async restartDaemon(step: DisposableStack, node: number): Promise<void> {
-    const { storage } = this.#cluster;
     this.#allow(step, costs["restarting a daemon"], []);
-    this.#observer.restarting.add(node);
-    await storage.hosts.signalDaemon(node, "SIGTERM");
-    await storage.startDaemon(node);
-    this.#observer.restarting.delete(node);
+    await this.#restartAfter(node, 0);
+  }
+
+  /** Restarts each daemon that has a database. It may cost no more than a quick restart. */
+  async restartPrimariesSlowly(step: DisposableStack): Promise<void> {
+    this.#allow(step, costs["restarting a daemon"], []);
+    const primaries = new Set((await this.#listVolumes()).map(({ primary }) => primary));
+    const nodes = [...this.#cluster.storage.running].filter((node) => primaries.has(`m${node}`));
+    if (nodes.length === 0) throw new Error("no node has a database");
+    for (const node of nodes) {
+      await this.#restartAfter(node, slowRestartMs);
+      await this.#whenAllServe();
+    }
   }
 
   /** The test hosts have no systemd, so this runs what Skein's units would. */
@@ -103,6 +114,15 @@ export class NodeOperations {
     await this.#whenAllServe();
     const replaced = before.difference(this.#listWebReplicas());
     if (replaced.size > 0) throw new Error(`the upgrade has replaced ${[...replaced].join(", ")}`);
+  }
+
+  async #restartAfter(node: number, downMs: number): Promise<void> {
+    const { storage } = this.#cluster;
+    this.#observer.restarting.add(node);
+    await storage.hosts.signalDaemon(node, "SIGTERM");
+    await sleep(downMs, undefined, { signal: this.#observer.signal });
+    await storage.startDaemon(node);
+    this.#observer.restarting.delete(node);
   }
 
   /** Everything must serve without the node, and through it as soon as it says that it is ready. */

@@ -25,7 +25,7 @@ export type Operation =
   | { kind: "rollback" | "down and up" | "namespace restore"; format: Format }
   | { kind: "scale"; format: Format; replicas: number }
   | { kind: (typeof nodeOperations)[number]; node: number }
-  | { kind: "upgrade" | "key rotation" };
+  | { kind: "upgrade" | "key rotation" | "slow daemon restart" };
 
 /** The operations of a step overlap. Each starts `delayMs` after the step. */
 export type Step = readonly (Operation & { delayMs?: number })[];
@@ -41,8 +41,8 @@ export type Plan = {
 
 /** The runs of each tier. */
 export const standardRuns = {
-  full: { seeds: [4186], operations: 10 },
-  long: { seeds: [1, 2, 3, 4, 4186], operations: 25 },
+  full: { seeds: [263], operations: 10 },
+  long: { seeds: [1, 2, 3, 4, 263], operations: 25 },
 };
 
 const overlapChance = 0.5;
@@ -50,7 +50,11 @@ const maxDelayMs = 4_000;
 
 /** A plan draws from these without replacement, so that a few seeds cover all of them. */
 export function listOperations(): Operation[] {
-  const operations: Operation[] = [{ kind: "upgrade" }, { kind: "key rotation" }];
+  const operations: Operation[] = [
+    { kind: "upgrade" },
+    { kind: "key rotation" },
+    { kind: "slow daemon restart" },
+  ];
   for (const format of formats) {
     for (const component of ["web", "db"] as const) {
       operations.push({ kind: "update", format, component });
@@ -83,6 +87,8 @@ function mayOverlap(a: Operation, b: Operation): boolean {
   if (kinds.has("power loss") || kinds.has("upgrade")) return false;
   // The other operation might wait for a task that only this node can run.
   if (kinds.has("full engine disk")) return false;
+  // A proxy without its daemon does not learn where the other operation has moved a database.
+  if (kinds.has("slow daemon restart")) return false;
   if (kinds.has("namespace restore") && ("node" in a || "node" in b)) return false;
   // Two of three daemons would be down.
   if (kinds.has("reboot") && kinds.has("daemon restart")) return false;
@@ -141,6 +147,7 @@ export function describeOperation(operation: Operation): string {
       return `scale ${operation.format}/web to ${operation.replicas}`;
     case "upgrade":
     case "key rotation":
+    case "slow daemon restart":
       return operation.kind;
     default:
       return `${operation.kind} m${operation.node}`;
