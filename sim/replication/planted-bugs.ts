@@ -9,7 +9,7 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     seeds: 100,
     file: "features/replication/planner/plan-failover.ts",
     find: "waitMs = fence.leaseMs +",
-    replace: "is fencing`,",
+    replace: "waitMs =",
   },
   {
     name: "takes an abandoned snapshot for an ancestor",
