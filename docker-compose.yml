@@ -8,6 +8,9 @@
 #
 # Each daemon touches only containers that carry its own node's label. Configs and secrets
 # are in /dev/shm, which the engine and the daemons must share.
+#
+# This file is for Docker Compose, so `skein` commands in this folder are not limited to it:
+# skein: not-a-project
 version: "3.8"
 
 x-node: &node

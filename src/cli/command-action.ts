@@ -6,6 +6,7 @@ import { codeOf } from "../lib/index.ts";
 import { fitTables, type GlobalOptions, makeSession } from "./project/process-session.ts";
 import { CliError } from "./session/cli-error.ts";
 import { toProjectArguments } from "./session/qualify-commands.ts";
+import { isReadOnlyCommand } from "./session/read-only-commands.ts";
 import type { Session } from "./session/session.ts";
 
 type Action = (
@@ -79,7 +80,7 @@ export function withSession(
       const warn = createTokenWarner();
       const createSessionWith = (given: GlobalOptions) =>
         makeSession(
-          given,
+          { ...given, staysInProject: !isReadOnlyCommand(command) && !given.allNamespaces },
           () => connect(given, process.env, context, warn),
           interrupted.signal,
           context,

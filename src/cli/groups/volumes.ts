@@ -57,8 +57,9 @@ export function addVolumeCommands(program: Command): void {
   clientAction(
     volume
       .command("prune")
-      .description("delete the cluster's unused volumes; without a terminal or -y, only list them")
+      .description("delete unused volumes; without a terminal or -y, only list them")
       .option("-y, --yes", "do not ask for confirmation")
+      .option("-A, --all-namespaces", "include all namespaces, even beside a Compose file")
       .option(...onNode),
     async (session, _, options) => (await load.volume()).pruneVolumes(session, options),
   );

@@ -18,6 +18,8 @@ export type GlobalOptions = ManifestFlags &
     readonly allNamespaces?: boolean;
     /** Set by a compatibility alias, not by a flag. */
     readonly workloadKind?: string;
+    /** Set for a command that changes something, not by a flag. */
+    readonly staysInProject?: boolean;
   };
 
 export function makeSession(
@@ -57,6 +59,10 @@ export function makeSession(
     },
     projectWith: async (service, besides) =>
       (await import("./project.ts")).findProjectWith(session, options, { service, besides }),
+    ...(options.staysInProject && {
+      projectToChange: async (besides?: string) =>
+        (await import("./project.ts")).findProjectToChange(session, options, besides),
+    }),
     print: (text, { verbatim } = { verbatim: false }) =>
       process.stdout.write(verbatim ? passThrough(text) : sanitize(text)),
     note: (text) => process.stderr.write(escapeControls(qualifyCommands(text, options))),

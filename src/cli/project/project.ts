@@ -4,6 +4,7 @@ import { checkTargetCluster } from "../../api/client/check-cluster.ts";
 import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
+import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 
@@ -39,6 +40,47 @@ export async function findProjectWith(
       (await readProjectOutline(toProjectContext(session), flags)) ?? {};
     return namespace !== besides && services.includes(service) ? namespace : undefined;
   });
+}
+
+/**
+ * See `Session.projectToChange`.
+ *
+ * @throws CliError `usage` if there is a Compose file, but its project cannot be read
+ */
+export async function findProjectToChange(
+  session: Session,
+  flags: ManifestFlags,
+  besides?: string,
+): Promise<string | undefined> {
+  if (!mayHaveProject(session, flags)) return undefined;
+  const file = defaultFiles.map((name) => join(session.workingDirectory, name)).find(existsSync);
+  if (!isExplicit(session, flags)) {
+    // A `.env` alone does not make the selected namespace a project.
+    if (file === undefined && session.namespace !== undefined) return undefined;
+    if (file !== undefined && isMarkedNotAProject(file)) return undefined;
+  }
+  const isSniffable = besides !== undefined && session.namespace === undefined;
+  if (isSniffable && sniffProjectName(session, flags) === besides) return undefined;
+  const project = await session.project?.();
+  if (project === undefined && file !== undefined) {
+    throw new CliError(
+      "usage",
+      "Cannot read the project's name from the Compose file in this folder. Correct the file, or name the namespace with -n.",
+    );
+  }
+  return project === besides ? undefined : project;
+}
+
+/** Marks a Compose file that is only for Docker Compose, such as one for local development. */
+const notAProjectComment = /^# skein: not-a-project\s*$/m;
+
+function isMarkedNotAProject(path: string): boolean {
+  try {
+    return statSync(path).isFile() && notAProjectComment.test(readFileBounded(path).toString());
+  } catch {
+    // Leave unreadable files to the parser.
+    return false;
+  }
 }
 
 /** Enforces the project's `x-context` for a command that does not read the manifest itself. */

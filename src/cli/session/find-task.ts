@@ -5,7 +5,7 @@ import { codeOf } from "../../lib/errors.ts";
 import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
 import { kindPrefixPattern } from "./kind-prefix.ts";
-import { matchServices, resolveService, type Session } from "./session.ts";
+import { matchServices, outsideProjectError, resolveService, type Session } from "./session.ts";
 import { findSidecar, serviceNamesOf } from "./sidecars.ts";
 
 /** A service with the task and sidecar that an argument selects. */
@@ -120,7 +120,14 @@ export async function resolvePod(
     query: { namespace },
     signal: session.signal,
   });
-  const found = tasks.filter(({ pod }) => pod === name);
+  const named = tasks.filter(({ pod }) => pod === name);
+  const isBare = namespace === undefined && named.length > 0;
+  const project = isBare ? await session.projectToChange?.() : undefined;
+  const found = named.filter((task) => project === undefined || task.namespace === project);
+  if (project !== undefined && found.length === 0) {
+    const others = named.map((task) => ({ namespace: task.namespace, name }));
+    throw outsideProjectError(`pod "${name}"`, project, others);
+  }
   const namespaces = [...new Set(found.map((each) => each.namespace))];
   if (namespaces.length > 1)
     throw new CliError(

@@ -1,6 +1,7 @@
 // Qualifies short object names with the project in the current folder.
 
 import { resolve } from "node:path";
+import { CliError } from "./cli-error.ts";
 import { askYesNo, type YesFlag } from "./confirm.ts";
 import { resolvePod, selectTask } from "./find-task.ts";
 import { findDefiningProject, matchServices, resolveService, type Session } from "./session.ts";
@@ -32,7 +33,40 @@ export async function qualifyEventObject(session: Session, text: string): Promis
   return isOwn ? `${project}/${text}` : text;
 }
 
-type Named = readonly { readonly name: string }[];
+/** A volume, secret or config, with whatever its view says about its users. */
+type Resource = {
+  readonly name: string;
+  readonly namespace?: string | null | undefined;
+  /** Service keys, such as `shop/web`. */
+  readonly services?: readonly string[];
+  readonly usedBy?: readonly string[];
+  readonly labels?: Readonly<Record<string, string>>;
+};
+type Named = readonly Resource[];
+
+/**
+ * Refuses a bare name, such as that of an external volume, if only other projects use the object.
+ * A name like `shop_data` says whose it is, as `shop/web` does.
+ */
+async function assertStaysInProject(session: Session, name: string, known: Named): Promise<void> {
+  const namespaces = new Set(known.filter((each) => each.name === name).flatMap(listNamespaces));
+  const isQualified = namespaces.values().some((namespace) => name.startsWith(`${namespace}_`));
+  if (namespaces.size === 0 || isQualified) return;
+  const project = await session.projectToChange?.();
+  if (project === undefined || namespaces.has(project) || name.startsWith(`${project}_`)) return;
+  const [other] = namespaces;
+  throw new CliError(
+    "usage",
+    `"${name}" is used by ${[...namespaces].join(" and ")}, and not by the project ${project}. To change it all the same, add -n ${other} to this command.`,
+  );
+}
+
+function listNamespaces({ namespace, services = [], usedBy = [], labels }: Resource): string[] {
+  const ofUsers = [...services, ...usedBy].map((key) => key.split("/")[0]);
+  return [...ofUsers, namespace, labels?.["skein.namespace"]].filter(
+    (each) => typeof each === "string",
+  );
+}
 
 /**
  * Resolves a volume, secret or config `data` to the project's `shop_data`, unless `data` exists.
@@ -42,6 +76,7 @@ export async function qualifyResourceName(
   text: string,
   known: Named,
 ): Promise<string> {
+  await assertStaysInProject(session, text, known);
   const candidates = known.map(({ name }) => name).filter((name) => name.endsWith(text));
   if (candidates.every((name) => name === text)) return text;
   const namespace = await session.project?.();

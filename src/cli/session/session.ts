@@ -23,6 +23,11 @@ export type Session = {
    */
   readonly projectWith?: (service: string, besides?: string) => Promise<string | undefined>;
   /**
+   * Returns the project that this command must stay in, unless that is `besides`. Set only for
+   * commands that change something, and resolves to undefined away from a Compose file.
+   */
+  readonly projectToChange?: (besides?: string) => Promise<string | undefined>;
+  /**
    * Prints results, with control characters escaped. With `verbatim`, a pipe gets every byte and a
    * terminal also gets colours.
    */
@@ -61,8 +66,9 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
 
 /**
  * Resolves `NAMESPACE/NAME` or a short name. A short name is looked up in the selected namespace,
- * else in this folder's project, else in the only namespace that has it. On a terminal, a name that
- * the project defines never resolves elsewhere. A container's name selects its pod.
+ * else in this folder's project, else in the only namespace that has it. A command that changes
+ * something never leaves the project. On a terminal, neither does a name that the project defines.
+ * A container's name selects its pod.
  */
 export async function resolveService(session: Session, text: string): Promise<ServiceView> {
   const service = await resolveName(session, text);
@@ -89,6 +95,15 @@ async function resolveName(session: Session, text: string): Promise<ServiceView>
     if (own !== undefined) return own;
     const definingProject = await findDefiningProject(session, name, first?.namespace);
     if (definingProject !== undefined) throw notDeployedError(name, definingProject, found);
+    // Swarm's `shop_web` names its project.
+    const isBare = first !== undefined && name !== `${first.namespace}_${first.name}`;
+    const required = isBare ? await session.projectToChange?.(first.namespace) : undefined;
+    if (required !== undefined) {
+      const inProject = services.filter((service) => service.namespace === required);
+      const [byAlias] = matchServices(inProject, name);
+      if (byAlias !== undefined) return byAlias;
+      throw outsideProjectError(`service "${name}"`, required, found);
+    }
     if (first !== undefined && others.length === 0) await noteOtherProject(session, first);
   }
   if (first === undefined) {
@@ -117,7 +132,7 @@ export async function findDefiningProject(
   return session.ask && (await session.projectWith?.(service, besides));
 }
 
-/** In a script, prints a notice where an interactive user would get an error. */
+/** In a script that only reads, prints a notice where an interactive user would get an error. */
 async function noteOtherProject(session: Session, { namespace, name }: ServiceView): Promise<void> {
   const project = session.ask ? undefined : await session.projectWith?.(name, namespace);
   if (project === undefined) return;
@@ -136,6 +151,19 @@ export function matchServices(all: readonly ServiceView[], text: string): readon
     all.filter(({ spec }) => spec.network?.aliases?.includes(text)),
   ];
   return tiers.find((found) => found.length > 0) ?? [];
+}
+
+/** The error for a short name that only other projects have. `what` is like `service "web"`. */
+export function outsideProjectError(
+  what: string,
+  project: string,
+  others: readonly { readonly namespace: string; readonly name: string }[],
+): CliError {
+  const keys = new Set(others.map(({ namespace, name }) => `${namespace}/${name}`));
+  return new CliError(
+    "not_found",
+    `There is no ${what} in namespace "${project}", this folder's project. For that of another project, write ${[...keys].join(" or ")}.`,
+  );
 }
 
 function notDeployedError(name: string, project: string, others: readonly ServiceView[]): CliError {

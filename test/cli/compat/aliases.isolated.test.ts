@@ -305,10 +305,7 @@ t.test("a suggestion for another project's service names that project", async (t
   t.match(await outcome("expose deploy api -n st"), /equivalent: skein up -n st -f FILE$/);
   t.match(await outcome("compose -p st up --watch"), /equivalent: skein -p st up --build -f FILE$/);
   t.match(await outcome("job run -namespace=st x.nomad"), /equivalent: skein up \S+ st -f FILE$/);
-  t.match(
-    await outcome("stop -t 1 api"),
-    /api belongs to st, not to this .*\n.*equivalent: skein stop api$/,
-  );
+  t.match(await outcome("stop -t 1 api"), /no service "api" in namespace "shop".* write st\/api/);
   t.match(await outcome("set env deploy/web A=1 -n shop"), /equivalent: skein up -n shop$/);
 });
 

@@ -112,7 +112,7 @@ t.test("a service in the folder's file is not looked up in other projects", asyn
   t.equal(await qualifyEventObject(at("staging"), "db.1"), "staging/db.1");
   const notes: string[] = [];
   const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
-  t.match(await resolveService(script, "db"), { namespace: "blog" }, "except in scripts");
+  t.match(await resolveService(script, "db"), { namespace: "blog" }, "except in scripts that read");
   t.match(notes.join(""), "using blog/db, because this folder's project staging");
   t.equal(await qualifyEventObject(script, "db.1"), "db.1");
 });

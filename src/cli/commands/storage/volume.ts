@@ -116,8 +116,13 @@ export async function pruneVolumes(session: Session, flags: NodeFlag & YesFlag):
   const all = await fetchVolumes(session, {});
   const node = await resolveNodeName(session, flags);
   const isInteractive = session.ask !== undefined && session.output === "table";
+  const namespace = session.namespace ?? (await session.projectToChange?.());
+  if (namespace !== session.namespace)
+    session.note(
+      `notice: only the volumes of this folder's project ${namespace} count. For all, add --all-namespaces.\n`,
+    );
   const isChosen = (view: VolumeView) =>
-    view.node === (node ?? view.node) && isInNamespace(session, view);
+    view.node === (node ?? view.node) && isInNamespace({ namespace }, view);
   const plan = planPrune(all, { isUnattended: flags.yes === true });
   const views = plan.deleted.filter(isChosen);
   const spared = plan.spared.filter(({ volume }) => isChosen(volume));
@@ -172,13 +177,27 @@ async function remove(
 }
 
 /**
- * Lists the volumes that a short name may resolve to. Empty if a node is unreachable, since it may
- * have a volume with exactly that name.
+ * Lists the volumes that a short name may resolve to. If a node is unreachable, it may have a
+ * volume with exactly that name, so the project's prefixed volumes are left out.
  */
 export async function listKnownVolumes(session: Session): Promise<readonly VolumeView[]> {
-  if ((await session.project?.()) === undefined) return [];
+  const project = await session.project?.();
+  if (project === undefined && !(await hasUnreadableProject(session))) return [];
   const list = await session.client.call("listVolumes", { signal: session.signal });
-  return list.unanswered.length === 0 ? withLost(list) : [];
+  if (list.unanswered.length === 0) return withLost(list);
+  const all = [...withLost(list), ...(list.unreachable ?? [])];
+  return all.filter(({ name }) => !name.startsWith(`${project}_`));
+}
+
+/** Such a folder has no project, but the volumes of others must still be recognised and refused. */
+async function hasUnreadableProject(session: Session): Promise<boolean> {
+  try {
+    await session.projectToChange?.();
+    return false;
+  } catch (error) {
+    if (codeOf(error) === "usage") return true;
+    throw error;
+  }
 }
 
 async function fetchVolumes(session: Session, nodeFlag: NodeFlag): Promise<readonly VolumeView[]> {
@@ -216,7 +235,10 @@ function withLost({ volumes, lost = [] }: VolumeList): readonly VolumeView[] {
 }
 
 /** Decides by label, not by name: `shop_old_data` may belong to `shop` or to `shop_old`. */
-function isInNamespace({ namespace }: Session, { services, labels }: VolumeView): boolean {
+function isInNamespace(
+  { namespace }: Pick<Session, "namespace">,
+  { services, labels }: VolumeView,
+): boolean {
   if (namespace === undefined || labels["skein.namespace"] === namespace) return true;
   return [...services, labels["skein.service"]].some((key) => key?.startsWith(`${namespace}/`));
 }

@@ -20,7 +20,7 @@ export async function run(
   const { detach = false, tty = false, interactive = false, rm = false } = options;
   if (tty && interactive && !detach) requireTerminal(process);
   if (!interactive && !detach) noteUnreadInput(session);
-  const namespace = session.namespace ?? defaultNamespace;
+  const namespace = session.namespace ?? (await session.projectToChange?.()) ?? defaultNamespace;
   const name = options.name ?? `${deriveServiceName(image)}-${randomBytes(3).toString("hex")}`;
   const spec = await buildRunSpec(session, { image, command, name, namespace }, options);
   const submit = async () => {
