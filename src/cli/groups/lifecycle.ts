@@ -64,6 +64,7 @@ function addUp(program: Command): void {
       .option(...yesFlag)
       .option("--build", "build all images, not only those that are missing")
       .option("--no-build", "do not build images")
+      .option("--revert-secrets", "also deploy a secret's value that was rotated away")
       .addOption(
         new Option("--pull <WHEN>", "when to resolve tags against their registry").choices([
           "always",

@@ -16,6 +16,7 @@ import {
   storedValueUsers,
 } from "../../model/state/secrets/stored-value-references.ts";
 import { storedValueKey } from "../../model/state/secrets/stored-values.ts";
+import { findSecretObject } from "../secrets/find-envelopes.ts";
 
 export function rotationView(facts: RotationFacts): KeyRotationView {
   const { state, nowMs } = facts;
@@ -41,33 +42,48 @@ function findPhase(keyring: Keyring | undefined): KeyRotationView["phase"] {
   return keyring.rotation.needsKey ? "trust" : "reseal";
 }
 
-/** A new value gets a new data key, so it leaves this list. */
+type Exposed = KeyRotationView["exposed"][number];
+
+/**
+ * Every write gets a new data key, which no earlier cluster key opens. So a write that keeps or
+ * restores an exposed value records that, and only a new value leaves this list.
+ */
 function listExposed(state: ClusterState): KeyRotationView["exposed"] {
   const backupSecret = state.clusterBackup?.spec?.secret;
   const users = storedValueUsers(state);
-  const exposed = new Map<string, KeyRotationView["exposed"][number]>();
+  const exposed = new Map<string, Exposed>();
   for (const entry of listSealedKeys(state)) {
-    if (!parseSealedKey(entry.key).wasResealed || isUnusedVersion(state, entry, users)) continue;
+    const found = findExposure(state, entry, users);
+    if (found === undefined) continue;
     const { kind, name } = entry;
     const opensBackups = kind === "secret" && name === backupSecret;
-    exposed.set(`${kind} ${name}`, { kind, name, opensBackups });
+    exposed.set(`${kind} ${name}`, { kind, name, opensBackups, ...found });
   }
   return [...exposed].sort(([a], [b]) => compareText(a, b)).map(([, entry]) => entry);
 }
 
-/** An earlier version still counts while a service uses it, as after a rollback. */
-function isUnusedVersion(
+/** Returns undefined unless the entry is exposed. */
+function findExposure(
   state: ClusterState,
-  { kind, name, key }: SealedEntry,
+  entry: SealedEntry,
   users: ReadonlyMap<string, readonly StoredValueUser[]>,
-): boolean {
-  if (kind !== "secret" && kind !== "login") return false;
-  const current = findValueVersion(state, { kind, name });
-  const used = (users.get(storedValueKey({ kind, name })) ?? []).map(({ version }) =>
-    findValueVersion(state, { kind, name, version }),
-  );
-  const hasKey = [current, ...used].some(
-    (each) => each?.body?.kind === "sealed" && each.body.key === key,
-  );
-  return current?.body !== undefined && !hasKey;
+): Pick<Exposed, "keys"> | undefined {
+  const { kind, name, key } = entry;
+  const { wasResealed } = parseSealedKey(key);
+  if (kind === "secret" || kind === "login") {
+    const current = findValueVersion(state, { kind, name });
+    // An earlier version still counts while a service uses it, as after a rollback.
+    const used = (users.get(storedValueKey({ kind, name })) ?? []).map(({ version }) =>
+      findValueVersion(state, { kind, name, version }),
+    );
+    const version = [current, ...used].find(
+      (each) => each?.body?.kind === "sealed" && each.body.key === key,
+    );
+    if (version?.fingerprint?.isExposed) return {};
+    const isOnlyStaged = current?.body === undefined;
+    if (version === undefined && !isOnlyStaged) return undefined;
+  }
+  if (wasResealed) return {};
+  const keys = findSecretObject(state, entry)?.record.exposedKeys;
+  return keys && { keys };
 }

@@ -37,5 +37,7 @@ export function findShareableEnvelopes(
     return held === undefined ? [] : [held.key];
   }
   const versions = findStoredValue(state, { kind, name })?.versions ?? [];
-  return versions.flatMap(({ body }) => (body?.kind === "sealed" ? body : []));
+  const bodies = versions.flatMap(({ body }) => (body?.kind === "sealed" ? body : []));
+  // No task needs a fingerprint, so another node can only have it compared.
+  return [...bodies, ...versions.flatMap(({ fingerprint }) => fingerprint ?? [])];
 }

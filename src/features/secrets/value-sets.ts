@@ -3,6 +3,13 @@ import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import type { ValueSetRecord } from "../../model/state/secrets/value-set-record.ts";
 import type { ValueSet } from "../../model/state/secrets/value-sets.ts";
 
+export type WriteOptions = Abortable & {
+  readonly isDryRun: boolean;
+  /** The set that this one replaces, and the bearer token of the client, which may read it. */
+  readonly replaces?: ValueSet | undefined;
+  readonly proof?: string | undefined;
+};
+
 export type ValueSetContent = {
   readonly values: ReadonlyMap<string, Uint8Array>;
   /** The keys of a ConfigMap that were not given as text. */
@@ -14,11 +21,7 @@ export type ValueSetContent = {
 /** One node's access to the content of ConfigMaps and Secrets. */
 export interface ValueSets {
   /** Returns the record to commit. Its blob, if any, is by then stored on a quorum. */
-  write(
-    name: ObjectName,
-    content: ValueSetContent,
-    options: Abortable & { readonly isDryRun: boolean },
-  ): Promise<ValueSetRecord>;
+  write(name: ObjectName, content: ValueSetContent, options: WriteOptions): Promise<ValueSetRecord>;
   /** For this node's tasks and proxy. A Secret's key is cached for as long as they need it. */
   open(set: ValueSet, options: Abortable): Promise<ValueSetContent["values"]>;
   /** For an authorized API client, with its bearer token. No key is cached. */

@@ -126,7 +126,7 @@ const retired = after(resealed, { kind: "retire", ...at(resealed) });
 
 t.test("after a rotation, every sealed field opens with the new key and not the old", async (t) => {
   const snapshot = Buffer.from(encodeState(retired));
-  t.equal(envelopes.length, 10);
+  t.equal(envelopes.length, 11);
   for (const before of envelopes) {
     const { key = "" } =
       listSealedKeys(retired).find((entry) => dataKeyId(entry.key) === dataKeyId(before.key)) ?? {};

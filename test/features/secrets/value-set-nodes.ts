@@ -56,6 +56,7 @@ export function createValueSetNodes(
       sets: new ValueSetStore(
         keys,
         new ContentService({ ...shared, store, nameOf: String, signal }),
+        state,
       ),
     };
   };

@@ -16,13 +16,15 @@ const keyRotationSchema = z.object({
   /** Valid tokens that pin the old key. A rotation waits for their end, or for consent. */
   tokens: z.array(tokenViewSchema),
   keysToReseal: z.int(),
-  /** What an earlier key could decrypt, and has not been set since. */
+  /** What an earlier key could decrypt, and still has the same value. */
   exposed: z.array(
     z.object({
       kind: z.string(),
       name: z.string(),
       /** It unlocks the cluster's off-site backups, which contain all secrets. */
       opensBackups: z.boolean(),
+      /** For a Kubernetes Secret that was changed since: the keys that have an exposed value. */
+      keys: z.array(z.string()).optional(),
     }),
   ),
 });

@@ -36,6 +36,8 @@ export const putValueResultSchema = appliedSchema.extend({
   version: z.number(),
   /** Whether this request created the version. */
   isNew: z.boolean(),
+  /** Set if a secret had this content in an earlier version. Services use `deployedVersion`. */
+  superseded: z.object({ version: z.number(), deployedVersion: z.number() }).optional(),
   /** The previous metadata. Absent if the request created the object. */
   before: storedValueViewSchema.optional(),
 });

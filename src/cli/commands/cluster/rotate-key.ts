@@ -143,8 +143,11 @@ const kindLabels: Readonly<Record<string, string>> = {
 
 function formatExposed({ exposed }: KeyRotationView): string {
   if (exposed.length === 0) return "";
-  const rows = exposed.map(({ kind, name }) => [kindLabels[kind] ?? kind, name]);
-  const table = `\nAn old key and a copy of the old state still reveal these values. If those may have leaked, change them:\n${formatTable(["KIND", "NAME"], rows)}A write takes an entry off this list, even if it keeps or restores an old value.\n`;
+  const rows = exposed.map(({ kind, name, keys }) => [
+    kindLabels[kind] ?? kind,
+    keys === undefined ? name : `${name} (${keys.join(", ")})`,
+  ]);
+  const table = `\nAn old key and a copy of the old state still reveal these values. If those may have leaked, change them:\n${formatTable(["KIND", "NAME"], rows)}`;
   const backup = exposed.find(({ opensBackups }) => opensBackups);
   if (backup === undefined) return table;
   return `${table}\nBegin with the secret ${backup.name}: it opens the off-site backups, which also get every new value. Use a new repository, password and credentials.\n`;

@@ -31,7 +31,7 @@ import { parseScaleArgument } from "./lifecycle.ts";
 
 type UpOptions = ManifestFlags &
   Pick<DeployOptions, "onConflict" | "registryAuth" | "removeOrphans" | "build" | "pull"> &
-  Pick<DeployOptions, "takeOver" | "shareStorage" | "inPlace" | "sync"> &
+  Pick<DeployOptions, "takeOver" | "shareStorage" | "inPlace" | "sync" | "revertSecrets"> &
   YesFlag &
   QueueFlags & {
     readonly detach?: boolean;
@@ -81,6 +81,7 @@ export async function up(
     files,
     build: options.build,
     pull: options.pull,
+    revertSecrets: options.revertSecrets,
     only: names.length === 0 ? undefined : chosen,
     queue: options.queue,
     recreate: options.forceRecreate ? named.map(({ name }) => name) : [],

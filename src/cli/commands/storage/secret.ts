@@ -85,9 +85,12 @@ export async function setStoredValue(
   );
   if (stored.isNew && stored.before?.goesWithUsers) {
     const remedy = "change its source as well, or write `external: true`";
-    session.note(
-      `notice: the next \`skein up\` of its manifest sets the ${subject} again; ${remedy}\n`,
-    );
+    // `up` recognises the replaced value of a secret, but not of a config.
+    const effect =
+      kind === "secret"
+        ? `the manifest of the ${subject} still has the old value, which a deploy after \`skein down\` would use`
+        : `the next \`skein up\` of its manifest sets the ${subject} again`;
+    session.note(`notice: ${effect}; ${remedy}\n`);
   }
   if (kind === "secret" && stored.isNew && stored.before?.usedBy.length && !dryRun)
     await noteCertificate(session, value.name);

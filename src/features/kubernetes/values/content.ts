@@ -67,7 +67,7 @@ export function storeContent<T extends WithContent>(
   valueSets: ValueSets,
 ): Required<Pick<StoredKind<T>, "compile" | "load">> {
   return {
-    async compile(object, { previous, stored, caller: { signal }, isDryRun }) {
+    async compile(object, { previous, stored, caller: { signal, proof }, isDryRun }) {
       const { content, document } = splitContent(object);
       if (previous && stored?.record && sameValue(splitContent(previous).content, content))
         return { document, record: stored.record };
@@ -80,10 +80,9 @@ export function storeContent<T extends WithContent>(
         binaryKeys: Object.keys(object.binaryData ?? {}),
         annotations: object.metadata?.annotations ?? {},
       };
-      return {
-        document,
-        record: await valueSets.write(name, { values, ...rest }, { signal, isDryRun }),
-      };
+      const replaces = previous && hasRecord(stored, "values") ? stored : undefined;
+      const options = { signal, proof, isDryRun, replaces };
+      return { document, record: await valueSets.write(name, { values, ...rest }, options) };
     },
     async load(object, stored, caller) {
       if (!hasRecord(stored, "values")) return object;

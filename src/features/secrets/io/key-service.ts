@@ -120,6 +120,17 @@ export class KeyService {
     return this.#options.grants.get(key) !== undefined;
   }
 
+  /** Whether {@link openAsVoter} can open the envelope on this node. */
+  holdsKeyOf({ key }: Envelope): boolean {
+    return this.#findSeed(key) !== undefined;
+  }
+
+  /** Whether a cluster key from before a rotation can open this data key, or once could. */
+  opensWithEarlierKey(key: string): boolean {
+    const { wasResealed, generation } = parseSealedKey(key);
+    return wasResealed || generation < this.#options.activeRoot().generation;
+  }
+
   /** Call after opening a batch with `isSavedLater`. */
   saveGrants(): void {
     this.#options.grants.save();

@@ -25,6 +25,11 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
+import {
+  createFingerprints,
+  describeSuperseded,
+  findVersionsWithContent,
+} from "./earlier-versions.ts";
 import type { KeyService } from "./key-service.ts";
 
 export type SecretsDeps = Pick<NodeContext, "state" | "submit"> & {
@@ -52,16 +57,27 @@ export async function putStoredValue(
   // Stored even if the version exists, which repairs a lost blob.
   const isBlob = value.kind === "config" && !input.dryRun;
   const blob = isBlob ? await deps.content.put([plain], { signal }) : undefined;
+  const { sameContent, superseded } = await compareWithHistory(deps, request, { plain, same });
   const before = deps.state.get();
   const isNew = same === undefined;
   const version = same ?? input.version ?? lastVersion(findStoredValue(before, value)) + 1;
-  const result = { index: before.index, version, isNew, changes: [] };
+  const result = {
+    index: before.index,
+    version,
+    isNew,
+    changes: [],
+    ...(superseded && { superseded }),
+  };
   if (input.version !== undefined) {
     if (!isNew) return result;
     checkRestoreConflict(before, request);
   }
+  const draft = { state: before, keyService: deps.keyService, name: value, plain };
+  const fingerprints =
+    isNew && value.kind === "secret" ? createFingerprints(draft, version, sameContent) : [];
   const command = buildCommand(request, {
     version,
+    ...(fingerprints.length > 0 && { fingerprints }),
     ...(isNew && { body: encodeBody(deps, value, plain) }),
     ...(isTemplate && { isTemplate }),
     nowMs: deps.now(),
@@ -126,6 +142,20 @@ async function findEqualVersion(
     if (isSame) return version;
   }
   return undefined;
+}
+
+/** Finds the versions of a secret that had this content. `same` is the result of `findEqualVersion`. */
+async function compareWithHistory(
+  { state, keyService }: SecretsDeps,
+  { params, body, signal }: Request,
+  { plain, same }: { readonly plain: Uint8Array; readonly same: number | undefined },
+) {
+  const isUnchanged = same !== undefined && same === findStoredValue(state.get(), params)?.current;
+  const isRestore = body.version !== undefined;
+  if (params.kind !== "secret" || isUnchanged || isRestore) return { sameContent: [] };
+  const draft = { state: state.get(), keyService, name: params, plain };
+  const sameContent = await findVersionsWithContent(draft, { signal });
+  return { sameContent, superseded: describeSuperseded(draft, sameContent) };
 }
 
 /** A restore may only create a missing object, or add a missing earlier version to one. */

@@ -4,15 +4,23 @@ import { hash } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { pack, unpack } from "msgpackr";
 import { z } from "zod";
-import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { type Abortable, messageOf, type ReadableCell } from "../../../lib/index.ts";
+import { fingerprintsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
+import { type ClusterState, clusterVersionOf } from "../../../model/state/index.ts";
 import { secretObjectKey } from "../../../model/state/keys/sealed-name.ts";
 import { describeObject, type ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { ValueSetRecord } from "../../../model/state/secrets/value-set-record.ts";
 import type { ValueSet } from "../../../model/state/secrets/value-sets.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { SecretsError } from "../errors.ts";
-import type { ValueSetContent, ValueSets } from "../value-sets.ts";
+import type { ValueSetContent, ValueSets, WriteOptions } from "../value-sets.ts";
 import type { KeyService } from "./key-service.ts";
+import {
+  extendHistory,
+  listExposedKeys,
+  type ValueHistory,
+  valueHistorySchema,
+} from "./value-history.ts";
 
 /** Every node holds inline content in memory. Larger content becomes a blob. */
 const maxInlineBytes = 16 * 1024;
@@ -23,6 +31,8 @@ const encodedSchema = z.object({
   values: z.array(z.tuple([text, z.instanceof(Uint8Array)])),
   binaryKeys: z.array(text),
   annotations: z.array(z.tuple([text, text])),
+  /** Only for a Secret that has been changed. */
+  history: valueHistorySchema.optional(),
 });
 
 type Blobs = Pick<ContentService, "put" | "storeOnQuorum" | "fetch" | "read">;
@@ -30,8 +40,10 @@ type Blobs = Pick<ContentService, "put" | "storeOnQuorum" | "fetch" | "read">;
 export class ValueSetStore implements ValueSets {
   readonly #keys: KeyService;
   readonly #blobs: Blobs;
+  readonly #state: ReadableCell<ClusterState>;
 
-  constructor(keys: KeyService, blobs: Blobs) {
+  constructor(keys: KeyService, blobs: Blobs, state: ReadableCell<ClusterState>) {
+    this.#state = state;
     this.#keys = keys;
     this.#blobs = blobs;
   }
@@ -39,12 +51,16 @@ export class ValueSetStore implements ValueSets {
   async write(
     name: ObjectName,
     { values, binaryKeys, annotations }: ValueSetContent,
-    options: Abortable & { readonly isDryRun: boolean },
+    options: WriteOptions,
   ): Promise<ValueSetRecord> {
+    const history = await this.#extendHistory(values, options);
+    const mayRecord = clusterVersionOf(this.#state.get()) >= fingerprintsMinVersion;
+    const exposedKeys = history && mayRecord ? listExposedKeys(values, history) : [];
     const plain = pack({
       values: [...values],
       binaryKeys,
       annotations: Object.entries(annotations),
+      ...(history && { history }),
     });
     const envelope =
       name.kind === "Secret" ? this.#keys.seal(secretObjectKey(name), plain) : undefined;
@@ -53,6 +69,7 @@ export class ValueSetStore implements ValueSets {
       type: "values" as const,
       keys: [...values.keys()].sort(),
       ...(envelope && { sealedKey: envelope.key }),
+      ...(exposedKeys.length > 0 && { exposedKeys }),
     };
     if (bytes.length <= maxInlineBytes) return { ...record, content: bytes.toString("base64") };
     if (options.isDryRun)
@@ -69,15 +86,27 @@ export class ValueSetStore implements ValueSets {
     return (await this.#decode(set, "open", options)).values;
   }
 
-  read(set: ValueSet, client: Abortable & { readonly proof?: string | undefined }) {
-    return this.#decode(set, "openForClient", client);
+  async read(set: ValueSet, client: Abortable & { readonly proof?: string | undefined }) {
+    const { history: _history, ...content } = await this.#decode(set, "openForClient", client);
+    return content;
+  }
+
+  async #extendHistory(
+    values: ValueSetContent["values"],
+    { replaces, ...client }: WriteOptions,
+  ): Promise<ValueHistory | undefined> {
+    const key = replaces?.record.sealedKey;
+    if (replaces === undefined || key === undefined) return undefined;
+    const previous = await this.#decode(replaces, "openForClient", client);
+    const opensWithEarlierKey = this.#keys.opensWithEarlierKey(key);
+    return extendHistory({ ...previous, opensWithEarlierKey }, values);
   }
 
   async #decode(
     set: ValueSet,
     unseal: "open" | "openForClient",
     options: Abortable,
-  ): Promise<ValueSetContent> {
+  ): Promise<ValueSetContent & { readonly history: ValueHistory | undefined }> {
     const bytes = await this.#fetch(set, options);
     const key = set.record.sealedKey;
     const plain =
@@ -88,8 +117,13 @@ export class ValueSetStore implements ValueSets {
             { key, box: bytes.toString("base64") },
             options,
           );
-    const { values, binaryKeys, annotations } = encodedSchema.parse(unpack(plain));
-    return { values: new Map(values), binaryKeys, annotations: Object.fromEntries(annotations) };
+    const { values, binaryKeys, annotations, history } = encodedSchema.parse(unpack(plain));
+    return {
+      values: new Map(values),
+      binaryKeys,
+      annotations: Object.fromEntries(annotations),
+      history,
+    };
   }
 
   async #fetch(set: ValueSet, { signal }: Abortable): Promise<Buffer> {

@@ -18,6 +18,7 @@ import {
   type StoredValue,
   type StoredValueName,
   storedValueKey,
+  type ValueVersion,
 } from "../secrets/stored-values.ts";
 import { applySpec } from "./apply-services.ts";
 import { clusterVersionOf, limitsMinVersion } from "./cluster-version.ts";
@@ -58,12 +59,13 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
     );
   }
   const added = body && { version, atMs: nowMs, ...(isTemplate && { isTemplate }), body };
+  const all =
+    added === undefined ? versions : [...versions, added].sort((a, b) => a.version - b.version);
   const stored = withValue(state, {
     ...name,
     labels: command.labels ?? labels,
     current,
-    versions:
-      added === undefined ? versions : [...versions, added].sort((a, b) => a.version - b.version),
+    versions: all.map((each) => withFingerprint(each, command)),
     ...(goesWithUsers && (before ?? command).goesWithUsers && { goesWithUsers }),
   });
   const hasFixedLimits = clusterVersionOf(state) < limitsMinVersion;
@@ -73,6 +75,16 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
     return rejected(state, "invalid", message);
   }
   return accepted(isStaged ? stored : setCurrentVersion(stored, { ...name, version }, { nowMs }));
+}
+
+function withFingerprint(
+  stored: ValueVersion,
+  { fingerprints = [] }: CommandOf<"put_value">,
+): ValueVersion {
+  const found = fingerprints.find(({ version }) => version === stored.version);
+  if (found === undefined || stored.fingerprint !== undefined) return stored;
+  const { version: _version, ...fingerprint } = found;
+  return { ...stored, fingerprint };
 }
 
 /** Checks that no version number is reused and that the current version never decreases. */

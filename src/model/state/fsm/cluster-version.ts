@@ -105,6 +105,8 @@ export const platformImagesMinVersion = 9;
 export const clusterSettingsMinVersion = 9;
 /** A token can be limited to the namespaces with a prefix. */
 export const prefixTokensMinVersion = 9;
+/** Secrets record which of their values they have had before. */
+export const fingerprintsMinVersion = 9;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

@@ -22,7 +22,7 @@ import type { LimitChanges } from "../limits/limits.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
-import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
+import type { StoredValueName, ValueBody, VersionFingerprint } from "../secrets/stored-values.ts";
 import type { Task, TaskStop } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";
@@ -149,6 +149,8 @@ export type Command =
       readonly version: number;
       /** Absent if the version is already stored. */
       readonly body?: ValueBody;
+      /** For this version, and for earlier ones that have none. */
+      readonly fingerprints?: readonly VersionFingerprint[];
       readonly isTemplate?: true;
       /** Absent leaves the labels unchanged. */
       readonly labels?: Readonly<Record<string, string>>;

@@ -19,6 +19,17 @@ export const valueCommandSchemas = [
         z.object({ kind: z.literal("sealed"), key: z.string().max(256), box: z.string() }),
       ])
       .optional(),
+    fingerprints: z
+      .array(
+        z.object({
+          version: z.int().positive(),
+          key: z.string().max(256),
+          box: z.string().max(256),
+          isExposed: optionalTrue,
+        }),
+      )
+      .max(2)
+      .optional(),
     isTemplate: optionalTrue,
     labels: z.record(z.string(), z.string()).optional(),
     isStaged: optionalTrue,

@@ -31,6 +31,8 @@ export function listSealedKeysOfCommand(command: Command): readonly SealedEntry[
   return collect((visit) => {
     if (command.kind === "put_value" && command.body?.kind === "sealed")
       visit(command.value, command.body.key);
+    if (command.kind === "put_value")
+      for (const { key } of command.fingerprints ?? []) visit(command.value, key);
     if (command.kind === "put_object")
       inObject({ ...command.object, record: command.record }, visit);
     if (command.kind === "put_automation") inAutomation(command.record, visit);
@@ -65,11 +67,12 @@ function collect(traverse: (visit: Replace) => unknown): readonly SealedEntry[] 
 }
 
 function inValue(value: StoredValue, replace: Replace): StoredValue {
-  const versions = value.versions.map((version) =>
-    update(version, "body", (body) =>
+  const versions = value.versions.map((version) => {
+    const next = update(version, "body", (body) =>
       body.kind === "sealed" ? inEnvelope(value, body, replace) : body,
-    ),
-  );
+    );
+    return update(next, "fingerprint", (fingerprint) => inEnvelope(value, fingerprint, replace));
+  });
   const isSame = versions.every((version, at) => version === value.versions[at]);
   return isSame ? value : { ...value, versions };
 }

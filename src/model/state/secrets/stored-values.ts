@@ -21,6 +21,14 @@ export type ValueBody =
   | { readonly kind: "piece"; readonly digest: string; readonly size: number }
   | ({ readonly kind: "sealed" } & Envelope);
 
+/** The sealed digest of a secret's content. Unsealed, it would allow offline guessing. */
+type Fingerprint = Envelope & {
+  /** An earlier cluster key could read the same content in another version. */
+  readonly isExposed?: true;
+};
+
+export type VersionFingerprint = Fingerprint & { readonly version: number };
+
 export type ValueVersion = {
   readonly version: number;
   /** The proposer's wall-clock time. */
@@ -29,6 +37,8 @@ export type ValueVersion = {
   readonly isTemplate?: true;
   /** Dropped once nothing can need it. */
   readonly body?: ValueBody;
+  /** Outlasts the body, so that a deploy can recognise a value that was rotated away. */
+  readonly fingerprint?: Fingerprint;
 };
 
 /** Without a version, refers to the current one. */

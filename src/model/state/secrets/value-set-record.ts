@@ -9,6 +9,8 @@ export const valueSetRecordSchema = z.object({
   content: z.union([z.string(), blobRefSchema]),
   /** For a Secret, whose content is the box of an envelope with this key. */
   sealedKey: z.string().max(256).optional(),
+  /** The keys of a Secret with values that an earlier cluster key could read in an earlier record. */
+  exposedKeys: z.array(z.string()).optional(),
 });
 
 export type ValueSetRecord = z.infer<typeof valueSetRecordSchema>;

@@ -24,6 +24,7 @@ export function sealedWrites(
   seal: (name: SealedName) => Envelope,
 ): readonly Command[] {
   const value = { kind: "secret", name } as const;
+  const version = lastVersion(findStoredValue(state, value)) + 1;
   const object = { kind: "Secret", namespace: "default", name };
   const secret = seal(secretObjectKey(object));
   const hook = { kind: "nodeHook", name: "default" } as const;
@@ -33,7 +34,8 @@ export function sealedWrites(
     {
       kind: "put_value",
       value,
-      version: lastVersion(findStoredValue(state, value)) + 1,
+      version,
+      fingerprints: [{ version, ...seal(value) }],
       body: { kind: "sealed", ...seal(value) },
       nowMs: 1,
     },

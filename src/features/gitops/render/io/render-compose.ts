@@ -78,6 +78,8 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
         digests,
         registryAuth: false,
         onConflict: "keep",
+        // A source follows one branch, so an earlier value in it is a deliberate revert.
+        revertSecrets: true,
       } as const;
       await checkTargetCluster(deploy, manifest.context);
       const built = await buildChangedImages(deploy, sealed, options);

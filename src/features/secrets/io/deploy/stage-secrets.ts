@@ -20,6 +20,7 @@ import {
 } from "../../../../model/spec/storage/stored-value-spec.ts";
 import { refuseBlankSecrets } from "./blank-secrets.ts";
 import { createContentBudget } from "./content-budget.ts";
+import { findSecretVersionToKeep } from "./keep-newer-secret.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
 export type StageSecretsOptions = {
@@ -27,6 +28,8 @@ export type StageSecretsOptions = {
   readonly isDryRun: boolean;
   /** Leaves configs and secrets that are in use unchanged, since a change would start a rollout. */
   readonly keepsValuesInUse?: boolean | undefined;
+  /** Also stores the value of a secret that has been rotated away. */
+  readonly revertSecrets?: boolean | undefined;
 };
 
 type Declared = FileSpec & Pick<ValueMount, "kind">;
@@ -85,6 +88,14 @@ export async function stageSecrets(
           `notice: using the deployed ${storedValueKey(file)}, which differs from the local one. To deploy that: skein up\n`,
         );
       continue;
+    }
+    if (kind === "secret" && !options.revertSecrets) {
+      const local = { name, data, source: describeSource(file) };
+      const kept = await findSecretVersionToKeep(context, local);
+      if (kept !== undefined) {
+        versions.set(storedValueKey(file), kept);
+        continue;
+      }
     }
     const { version, before } = await put(isDryRun);
     versions.set(storedValueKey(file), version);
