@@ -91,6 +91,7 @@ const others = [
   "source resume staging",
   "source rm staging",
   "source key staging",
+  "source rotate-age-key",
   "queue cancel 1",
   "queue apply 1",
   "certificate renew a.test",
