@@ -255,6 +255,20 @@ t.test(
   },
 );
 
+t.test("a start does not depend on the variant of another service with that image", async (t) => {
+  const { a, clock, submit, signal } = await twoEngines(t);
+  const [shared, lost, own] = [built("1"), built("2"), built("3")];
+  const specWith = (name: string, variant: string) => {
+    const platformImages = { "linux/amd64": variant, "linux/arm64": shared };
+    return serviceSpec({ name, template: template({ image: shared, platformImages }) });
+  };
+  const specs = [specWith("other", lost), specWith("web", own)];
+  await submit({ kind: "put_services", specs, nowMs: clock.now() });
+  a.names.set(toEngineTag(own), "3");
+  await t.resolves(Promise.all([shared, own].map((image) => a.ensure(image, { signal }))));
+  await t.rejects(a.ensure(lost, { signal }), { code: "image_not_found" });
+});
+
 t.test("the periodic cleanup removes only the images of a removed service", async (t) => {
   const { a, run, clock, submit, signal } = await twoEngines(t);
   for (const [id, name] of Object.entries({ 1: "web", 2: "web", 3: "old" })) {

@@ -62,8 +62,8 @@ export class ImageFetcher {
     const [first] = limited;
     if (first === undefined) return image;
     const platform = await this.#deps.platform(options);
-    const [variant] = limited.flatMap((each) => imageForPlatform(each, platform) ?? []);
-    if (variant !== undefined) return variant;
+    const variants = limited.flatMap((each) => imageForPlatform(each, platform) ?? []);
+    if (variants.length > 0) return variants.find((variant) => variant !== image) ?? image;
     if (limited.length < containers.length) return image;
     throw platformMismatchError(image, formatPlatforms(first), platform);
   }

@@ -58,7 +58,10 @@ export function startImages(context: NodeContext, registries: Registries) {
   const ensure = async (image: string, options: Abortable) => {
     if (!hasImages) return await registries.pull(image, options);
     const containers = findContainersWith(deps.state.get(), image);
-    await fetcher.ensure(await fetcher.selectVariant(image, containers, options), options);
+    // The agent asks for every variant of a container, so those for other platforms need nothing.
+    // Their substitute may be that of another revision or service, and may no longer exist.
+    const isForThisNode = (await fetcher.selectVariant(image, containers, options)) === image;
+    if (isForThisNode) await fetcher.ensure(image, options);
   };
   const exportImage = async (image: string, options: Abortable) =>
     await (await import("./export-image.ts")).exportImage(deps, image, options);
