@@ -1,5 +1,8 @@
 import t from "tap";
-import { assert } from "../../../src/lib/index.ts";
+import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
+import { keepUnknownProtection } from "../../../src/features/services/legacy-protection.ts";
+import { assert, serviceKey } from "../../../src/lib/index.ts";
+import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import {
   backupCommandOf,
   findCommandSite,
@@ -8,6 +11,7 @@ import {
 import { sharedLocation } from "../../../src/model/state/backups/shared-volumes.ts";
 import { backupSpecOf } from "../../../src/model/state/backups/volume-backups.ts";
 import { allStorageMounts, type ClusterState } from "../../../src/model/state/index.ts";
+import { withUndeclaredProtection } from "../../../src/model/state/volumes/recorded-settings.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { toObjects } from "../../parity/workload.ts";
@@ -65,6 +69,51 @@ t.test("the command of a confined revision does not run in a privileged one", as
   assert(container, "the service can run it");
   const earlier = { ...container.spec.template, engine: { privileged: true as const } };
   t.match(findPrivilegeProblem(container, earlier, command), /earlier revision.*privileged/);
+});
+
+const db = serviceKey("shop", "db");
+const privilegedWriter = { ...writer, privileged: true };
+const withCommand = { "x-backup": { before: "d" } };
+
+function serviceOf({ state }: FakeCluster, key = db) {
+  const service = state.services.get(key);
+  assert(service, "the service is deployed");
+  return service;
+}
+
+t.test("a rollback to a privileged revision drops the command of a confined one", async (t) => {
+  const rollBack = (current: object) => {
+    const cluster = deploy({ db: privilegedWriter }, {});
+    deploy({ db: { ...current, image: "db:2" } }, withCommand, cluster);
+    cluster.submit({ kind: "roll_back_service", service: db, nowMs: cluster.now });
+    t.equal(serviceOf(cluster).spec.template.engine?.privileged, true);
+    return backupCommandOf(cluster.state, "shop_data")?.command;
+  };
+  t.equal(rollBack(writer), undefined);
+  t.equal(rollBack(privilegedWriter), "d", "an admin's command stays");
+});
+
+t.test("so does the automatic rollback of a failed update", async (t) => {
+  const cluster = new FakeCluster(["a"], {
+    behaviourOf: (_image, { revision }) => (revision === 2 ? "crashes" : "serves"),
+  });
+  deploy({ db: privilegedWriter }, {}, cluster);
+  deploy({ db: writer }, withCommand, cluster);
+  cluster.run(120_000);
+  t.equal(serviceOf(cluster).rollout, "rolled_back");
+  t.equal(serviceOf(cluster).spec.volumes, undefined);
+  t.equal(backupCommandOf(cluster.state, "shop_data"), undefined);
+});
+
+t.test("so do a promotion, and a deploy by a CLI that cannot read the command", async (t) => {
+  const cluster = deploy({ db: writer }, withCommand);
+  deploy({ db: privilegedWriter }, {}, cluster, "staging");
+  const source = serviceOf(cluster, serviceKey("staging", "db"));
+  const options = { namespace: "shop", isWhole: true };
+  const promoted = buildPromotedSpec(source, serviceOf(cluster), options);
+  t.equal(promoted.volumes, undefined);
+  t.equal(withUndeclaredProtection(cluster.state, promoted).volumes, undefined);
+  t.equal(keepUnknownProtection(cluster.state, promoted, frozenRelease("0.4")).volumes, undefined);
 });
 
 t.test("a shared volume is read on the node that can run its command", async (t) => {

@@ -2,6 +2,7 @@
 
 import { mountsOf } from "../pod.ts";
 import type { ServiceSpec } from "../service-spec.ts";
+import { withoutInheritedCommands } from "./inherited-commands.ts";
 
 /** Whether a service has `x-copies`, `x-snapshots` or `x-backup` on one of its volumes. */
 export function hasProtectedVolume({ volumes = {} }: ServiceSpec): boolean {
@@ -31,7 +32,8 @@ export function withProtectionOf(source: ServiceSpec | undefined, spec: ServiceS
     };
     return Object.keys(settings).length === 0 ? [] : [[name, settings] as const];
   });
-  return volumes.length === 0 ? rest : { ...rest, volumes: Object.fromEntries(volumes) };
+  if (volumes.length === 0) return rest;
+  return withoutInheritedCommands({ ...rest, volumes: Object.fromEntries(volumes) }, source);
 }
 
 /** Whether a path is absolute, and has no empty part, `.` or `..` that would hide where it leads. */

@@ -9,7 +9,8 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../../spec/index.ts";
-import type { BackupCommand, Protection } from "../../spec/storage/protection-spec.ts";
+import { commandIn } from "../../spec/storage/inherited-commands.ts";
+import type { BackupCommand } from "../../spec/storage/protection-spec.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
 import { declaredProtection, isOneOff } from "../volumes/declared-protection.ts";
@@ -129,7 +130,7 @@ export function findPrivilegeProblem(
   const access = `${service} has access outside its containers through ${privileges.join(", ")}`;
   const binding = storage[0]?.binding;
   if (binding === undefined) {
-    // Only an admin can have submitted a spec with privileges.
+    // Only an admin can have submitted a spec with privileges, and it inherits no other command.
     const isFromAdmin = findPrivilegedSettings(spec).length > 0;
     return isFromAdmin ? undefined : `An earlier revision of ${access}. Finish its update.`;
   }
@@ -146,10 +147,6 @@ function declares({ spec, storage }: MountingContainer, command: BackupCommand):
       : [spec.volumes?.[mount.spec?.source ?? ""]],
   );
   return declarations.some((declaration) => sameValue(commandIn(declaration), command));
-}
-
-function commandIn(protection: Protection | undefined): BackupCommand | undefined {
-  return protection?.coverage?.before ?? protection?.backup?.before;
 }
 
 /** A dump outside the volume would be missing from the backup. */

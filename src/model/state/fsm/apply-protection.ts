@@ -3,6 +3,7 @@
 
 import { diffMaps, withEntry } from "../../../lib/persistent-map.ts";
 import { isSharedVolume, type ServiceSpec } from "../../spec/index.ts";
+import { commandIn, withoutCommand } from "../../spec/storage/inherited-commands.ts";
 import { mergeProtection, pickProtection } from "../../spec/storage/merge-protection.ts";
 import type { Protection } from "../../spec/storage/protection-spec.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
@@ -62,7 +63,9 @@ export function reconcileProtection(
     : [...findNewRecords(before, state), ...findDeclaredMounts(before, state)];
   state = applyEdits(state, [
     ...touched.map((name) => ({ name })),
-    ...(isDeploy ? findDeployEdits(before, command, state) : []),
+    ...(isDeploy
+      ? findDeployEdits(before, command, state)
+      : findDroppedCommands(applied.state, state)),
     ...findPersistentVolumeEdits(before, state),
     ...findClaimEdits(before, state),
     ...findDeletedData(before, command, state).map((name) => ({
@@ -143,6 +146,24 @@ function followRollbacks(previous: ClusterState, state: ClusterState): ClusterSt
     if (spec !== after.spec) services = withEntry(services, key, { ...after, spec });
   }
   return services === state.services ? state : { ...state, services };
+}
+
+/**
+ * A rollback may leave out a backup command. The record must forget it too, unless another service
+ * declares it, or each backup would fail for want of a container to run it in.
+ */
+function findDroppedCommands(rolledBack: ClusterState, state: ClusterState): readonly Edit[] {
+  return diffMaps(rolledBack.services, state.services).flatMap(({ after }) => {
+    if (after === undefined) return [];
+    const { spec } = after;
+    return [...mountedSources(spec).keys()]
+      .filter((source) => commandIn(spec.volumes?.[source]) === undefined)
+      .flatMap((source) => recordsOfSource(state, spec, source))
+      .flatMap((name) => {
+        const from = state.storage?.get(name)?.protection;
+        return from && commandIn(from) ? { name, from, to: withoutCommand(from) } : [];
+      });
+  });
 }
 
 /** An external volume, or that of a later slot, gets its record only with its first task. */

@@ -1,6 +1,7 @@
 // Writes the protection of storage records into specs that did not come from the user's file.
 
 import type { ServiceSpec, VolumeSettings } from "../../spec/service-spec.ts";
+import { withoutInheritedCommands } from "../../spec/storage/inherited-commands.ts";
 import { pickProtection, protectionParts } from "../../spec/storage/merge-protection.ts";
 import type { Protection } from "../../spec/storage/protection-spec.ts";
 import { isNamedAfter } from "../admission/resource.ts";
@@ -32,7 +33,7 @@ export function withUndeclaredProtection(state: ClusterState, spec: ServiceSpec)
     if (kept && definesVolume(state, spec, name))
       result = withVolumeProtection(result, source, { ...kept, ...spec.volumes?.[source] });
   }
-  return result;
+  return withoutInheritedCommands(result, spec);
 }
 
 /** A rollback restores only the template. This makes the volume settings fit its mounts. */
@@ -52,7 +53,7 @@ export function withProtectionAfterRollback(
     if (recorded && !before.has(source) && definesVolume(state, spec, name))
       result = withVolumeProtection(result, source, recorded);
   }
-  return result;
+  return withoutInheritedCommands(result, previous);
 }
 
 function withVolumeProtection(
