@@ -225,7 +225,8 @@ export async function runRestore(session: Session, plan: Plan) {
 /** Names the dumps in the data that this run has restored. A rebuilt cluster is paused. */
 function noteDumps({ note }: Session, { volumes, namespace }: Plan, left: readonly PlannedData[]) {
   for (const { name, location, backup, target } of volumes.data) {
-    const isRestored = target === "vacant" && !left.some((data) => data.backup === backup);
+    const wasNeeded = target === "vacant" || target === "missing";
+    const isRestored = wasNeeded && !left.some((data) => data.backup === backup);
     if (backup?.command && isRestored)
       note(describeDump(backup, location.source ?? name, { isPaused: namespace === undefined }));
   }

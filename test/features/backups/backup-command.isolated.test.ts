@@ -5,6 +5,7 @@ import { pack } from "tar-stream";
 import type { ContainerPathStat } from "../../../src/agent/runtime/container-files.ts";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
+import { backUpAllData } from "../../../src/features/backups/io/back-up-all.ts";
 import { findDatabase, watchForDatabases } from "../../../src/features/backups/io/find-database.ts";
 import { assert } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
@@ -136,7 +137,8 @@ t.test("a backup is discarded if its service starts after the command was skippe
 });
 
 t.test("after a restore, only a requested backup replaces the dump within a day", async (t) => {
-  const { backups, restic, engine, backup, spec, time, deploy, statusOf } = await arrange(t);
+  const { backups, restic, engine, backup, spec, time, deploy, statusOf, deps, row } =
+    await arrange(t);
   deploy({ volumes: { data: { coverage: { before, cron: "@hourly" } } } });
   const command = { task: "shop/web", dump: before.dump };
   restic.on("restore", 'mkdir -p "$target/_data"; echo 1 >"$target/_data/dump.sql"');
@@ -149,6 +151,11 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
     return engine.commands.length;
   };
   await restore();
+  t.match(row()?.note, /waits until its restored dump is loaded/);
+  const context = { ...deps, backups: { backUp: () => assert(false, "no node is asked") } };
+  const steps = await Array.fromAsync(backUpAllData(context as never, options));
+  const failure = steps.find(({ step }) => step === "failed");
+  t.match(failure?.warning, /data was not backed up.*skein volume backup data/);
   t.equal(await countCommandsAfter(dayMs / 2), 0, "the schedule waits");
   await backups.backUp("data", options);
   t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");

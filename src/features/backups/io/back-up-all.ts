@@ -5,6 +5,7 @@ import type { BackupStep } from "../../../api/contract/storage/volume-backups.ts
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { pausedMessage } from "../../../model/state/backups/cluster-backup.ts";
+import { findUnloadedDump } from "../../../model/state/backups/restored-dump.ts";
 import { type VolumeBackup, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import { describeLoss, locationNodeName } from "../../../model/state/index.ts";
 import { batchesOn } from "../batches.ts";
@@ -37,13 +38,19 @@ export async function* backUpAllData(
 }
 
 async function backUp(
-  { state, backups }: BackupContext,
+  { state, backups, clock }: BackupContext,
   { volume, location }: VolumeBackup,
   { signal, report }: Reporting,
 ): Promise<void> {
   const node = locationNodeName(state.get(), location);
   const fail = (warning: string) => report({ step: "failed", volume, node, warning });
   if (location.lost) return fail(describeLoss(state.get(), volume, location));
+  const batch = batchesOn(state.get(), location.nodeId).find(({ members }) =>
+    members.some((member) => member.volume === volume),
+  );
+  // Only a request that names the volume says that its dump has been loaded.
+  const unloaded = findUnloadedDump(batch?.members ?? [], clock.now());
+  if (unloaded !== undefined) return fail(`${volume} was not backed up. ${unloaded}`);
   try {
     for await (const step of backups.backUp(location.nodeId, { volume, init: false }, { signal }))
       if (step.step !== "working") report(step);

@@ -3,7 +3,7 @@
 import { rm } from "node:fs/promises";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
-import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
+import { findUnloadedDump } from "../../../model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import { groupForVolume } from "../../../model/state/replication/groups.ts";
 import { type CronJob, CronRunner } from "../../volumes/cron-runner.ts";
@@ -24,9 +24,6 @@ import { stagingPath } from "./snapshot-layout.ts";
 
 /** Lets an application initialize new data before its first backup. */
 const firstBackupDelayMs = 60_000;
-
-/** The time to load a restored dump. It is limited, so that no oversight ends the backups. */
-const dumpLoadMs = 86_400_000;
 
 export type ListRequest = {
   readonly volume: string;
@@ -152,20 +149,6 @@ export class NodeBackups {
       .find(Boolean);
   }
 
-  /** The command would replace a restored dump with one of the files that it is meant to repair. */
-  #findUnloadedDump({ members }: Batch): string | undefined {
-    const nowMs = this.#deps.clock.now();
-    const restored = members.find(
-      ({ spec, status }) =>
-        spec.before &&
-        status?.dumpRestoredAtMs !== undefined &&
-        Math.abs(nowMs - status.dumpRestoredAtMs) < dumpLoadMs,
-    );
-    if (restored === undefined) return undefined;
-    const { volume } = restored;
-    return `It would replace the dump that was restored to ${volume}, so it waits for up to a day. Load that dump, and then run: skein volume backup ${shellQuoteIfNeeded(volume)}`;
-  }
-
   #backupJob(batch: Batch): readonly [string, CronJob] {
     const { members, cron, timezone } = batch;
     const volumes = members.map(({ volume }) => volume).sort();
@@ -177,7 +160,8 @@ export class NodeBackups {
         Math.min(
           ...members.map(({ status }) => status?.success?.atMs ?? status?.sinceMs ?? Infinity),
         ),
-      findBlocker: () => this.#findBlocker(batch) ?? this.#findUnloadedDump(batch),
+      findBlocker: () =>
+        this.#findBlocker(batch) ?? findUnloadedDump(members, this.#deps.clock.now()),
       run: async ({ signal }) => {
         hasRun = true;
         // The jobs before it may have taken hours.

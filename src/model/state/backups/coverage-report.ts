@@ -11,6 +11,7 @@ import { locationNodeName } from "../volumes/storage.ts";
 import type { DataCoverage, VolumeBackup } from "./coverage.ts";
 import type { CoverageRow } from "./coverage-row.ts";
 import { databaseNames, describeDatabaseRemedy, findUnsafeDatabase } from "./live-database.ts";
+import { findUnloadedDump } from "./restored-dump.ts";
 import { recentDrop } from "./size-drop.ts";
 import { dataCoverage, isOverdue, volumeBackups } from "./volume-backups.ts";
 
@@ -114,9 +115,11 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
   const problem = isPaused ? undefined : findProblem(state, backup, nowMs);
   const method = findMethod(state, backup);
   const database = findUnsafeDatabase(backup);
+  const unloaded = findUnloadedDump([backup], nowMs);
   const notes = [
     location.lost && "the data is lost",
     problem,
+    unloaded && "waits until its restored dump is loaded",
     recentDrop(status, nowMs) && "has shrunk sharply",
     method === "live" &&
       `${database ? `${databaseNames[database.type]} was ` : ""}read while in use`,
@@ -132,6 +135,7 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
   };
   if (isPaused) return { ...verdict, state: "paused" };
   if (problem) return { ...verdict, state: "failing", remedy: "For the cause: skein status" };
+  if (unloaded) return { ...verdict, remedy: unloaded };
   if (database === undefined) return verdict;
   return { ...verdict, state: "unsafe", remedy: describeDatabaseRemedy(state, backup, database) };
 }

@@ -1,0 +1,26 @@
+// Holds the backups of a volume while its restored dump has yet to be loaded.
+
+import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
+import type { VolumeBackup } from "./coverage.ts";
+
+/** The time to load a restored dump. It is limited, so that no oversight ends the backups. */
+const dumpLoadMs = 86_400_000;
+
+/**
+ * Why a backup of these volumes waits, with the remedy and without a final full stop. Its command
+ * would replace a restored dump with one of the files that the dump is meant to repair.
+ */
+export function findUnloadedDump(
+  backups: readonly VolumeBackup[],
+  nowMs: number,
+): string | undefined {
+  const restored = backups.find(
+    ({ spec, status }) =>
+      spec.before &&
+      status?.dumpRestoredAtMs !== undefined &&
+      Math.abs(nowMs - status.dumpRestoredAtMs) < dumpLoadMs,
+  );
+  if (restored === undefined) return undefined;
+  const { volume } = restored;
+  return `A backup would replace the dump that was restored to ${volume}, so it waits for up to a day. Load that dump, and then run: skein volume backup ${shellQuoteIfNeeded(volume)}`;
+}
