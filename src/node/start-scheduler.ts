@@ -24,6 +24,7 @@ export async function startScheduler(context: NodeContext): Promise<Scheduling> 
         return outcome;
       },
       clock,
+      expiryClock: context.expiryClock,
       random,
       logger: logger.child({ part: "scheduler" }),
     }),

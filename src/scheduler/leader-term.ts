@@ -16,6 +16,8 @@ export class LeaderTerm {
   readonly #outages = new OutageTracker();
   readonly #stops = new FencedStopTracker();
   #planner: IncrementalPlanner | undefined;
+  /** Set while the clock is in doubt: when that began, or the clock was last stepped. */
+  #steadySinceMs: number | undefined;
 
   constructor(sinceMs: number, settings: SchedulerSettings) {
     this.sinceMs = sinceMs;
@@ -25,13 +27,18 @@ export class LeaderTerm {
   /** Builds the input of a pass: the cluster, and how long this leader has seen it so. */
   *observe(
     { state, observations }: Pick<SchedulerViewInput, "state" | "observations">,
-    now: Now,
+    now: Now & { readonly isDoubted?: boolean },
   ): Steps<SchedulerViewInput> {
     const offsetBeforeMs = this.#corrector.offsetMs;
     yield* this.#corrector.observe({ state, observations }, now);
     const { offsetMs } = this.#corrector;
-    // A step of the wall clock moves every deadline.
-    if (offsetMs !== offsetBeforeMs) this.#planner = undefined;
+    const wasStepped = offsetMs !== offsetBeforeMs;
+    const wasDoubted = this.#steadySinceMs !== undefined;
+    // A step of the wall clock moves every deadline, and a doubt about it moves every expiry.
+    if (wasStepped || wasDoubted !== Boolean(now.isDoubted)) {
+      this.#planner = undefined;
+      this.#steadySinceMs = now.isDoubted ? now.wallMs : undefined;
+    }
     return {
       state,
       observations,
@@ -39,6 +46,7 @@ export class LeaderTerm {
       settings: this.#settings,
       corrections: this.#corrector,
       leaderSinceMs: this.sinceMs + offsetMs,
+      ...(this.#steadySinceMs !== undefined && { steadySinceMs: this.#steadySinceMs }),
       // With a fixed offset, an outage has the same wall-clock start in every pass.
       silentForMs: this.#outages.ages(observations, now.wallMs - offsetMs),
       stoppedForMs: this.#stops.ages(state, now.monotonicMs),

@@ -45,6 +45,8 @@ export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
   readonly settings?: SchedulerSettings;
   /** The wall-clock time at which this node became leader. Defaults to the infinite past. */
   readonly leaderSinceMs?: number;
+  /** Set while the clock is in doubt: the time since which this leader has measured it steadily. */
+  readonly steadySinceMs?: number;
   /** How long this leader has seen each node as suspect, failed, or with an unresponsive engine. */
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
   /** How long this leader has seen each task as stopped, by its monotonic clock. */

@@ -1,5 +1,6 @@
 // Runs the scheduler on the leader: plans after each relevant change and submits the result.
 
+import type { ExpiryClock } from "../lib/expiry-clock.ts";
 import {
   type Abortable,
   Cell,
@@ -43,6 +44,8 @@ export type SchedulerLoopOptions = {
   /** Resolves once this node has applied the command. */
   readonly submit: (command: Command, options: Abortable) => Promise<Outcome>;
   readonly clock: Clock;
+  /** Without it, the clock is never in doubt. */
+  readonly expiryClock?: Pick<ExpiryClock, "findDoubt">;
   readonly random: Random;
   readonly logger: Logger;
   readonly settings?: SchedulerSettings;
@@ -147,8 +150,9 @@ class RunningSchedulerLoop implements SchedulerLoop {
   }
 
   *#plan(term: LeaderTerm): Steps<Plan> {
-    const { state, observations, clock, random } = this.#options;
-    const now = { wallMs: clock.now(), monotonicMs: clock.monotonic() };
+    const { state, observations, clock, expiryClock, random } = this.#options;
+    const isDoubted = expiryClock?.findDoubt() !== undefined;
+    const now = { wallMs: clock.now(), monotonicMs: clock.monotonic(), isDoubted };
     if (now.monotonicMs - this.#resyncedAtMs >= minResyncMs) {
       this.#resyncedAtMs = now.monotonicMs;
       term.resync();

@@ -77,6 +77,8 @@ export type SchedulerViewInput = {
   readonly settings: SchedulerSettings;
   /** When this node became leader. A node that it has never seen counts as missing since then. */
   readonly leaderSinceMs: number;
+  /** Set while the clock is in doubt: the time since which this leader has measured it steadily. */
+  readonly steadySinceMs?: number;
   /** How long this leader has seen each node as suspect, failed, or with an unresponsive engine. */
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
   /** How long this leader has seen each task as stopped. Defaults to 0. */
@@ -184,6 +186,14 @@ export class SchedulerView {
     if (timeMs <= this.#input.now) return true;
     if (this.#reads) this.#reads.validUntilMs = Math.min(this.#reads.validUntilMs, timeMs);
     return false;
+  }
+
+  /**
+   * When something that ended at a stored time expires. While the clock is in doubt, only the time
+   * that this leader has measured itself counts.
+   */
+  expiryOf(endedAtMs: number, ttlMs: number): number {
+    return Math.max(endedAtMs, this.#input.steadySinceMs ?? endedAtMs) + ttlMs;
   }
 
   /** Caps a reported time, because the reporter's clock may be ahead. */

@@ -245,7 +245,8 @@ export class FakeCluster {
   propose(): Plan {
     const monotonicMs = this.now - bootedMs;
     const wallMs = this.now + (this.#options.leaderAheadMs?.(this.now) ?? 0);
-    const input = runSteps(this.#term.observe(this, { wallMs, monotonicMs })).result;
+    const isDoubted = wallMs !== this.now;
+    const input = runSteps(this.#term.observe(this, { wallMs, monotonicMs, isDoubted })).result;
     const { result, planned } = runSteps(this.#term.plan(input, this.#nextIds()));
     const { delayedUntilMs: _delays, ...full } = plan({ ...input, newTaskId: this.#nextIds() });
     const { create = [], stop = [], forget = [], results = [] } = result.command ?? {};

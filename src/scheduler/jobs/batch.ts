@@ -70,8 +70,9 @@ export function deleteExpiredRuns(
   for (const { state, number, isDeleted, endedAtMs = 0 } of runs.toReversed()) {
     if (state === "active" || isDeleted) continue;
     room[state] -= 1;
-    if (room[state] < 0 || (ttlMs !== undefined && draft.view.hasPassed(endedAtMs + ttlMs)))
+    const expiryMs = ttlMs === undefined ? undefined : draft.view.expiryOf(endedAtMs, ttlMs);
+    if (room[state] < 0 || (expiryMs !== undefined && draft.view.hasPassed(expiryMs)))
       draft.changeRun(key, { kind: "delete", number });
-    else if (ttlMs !== undefined) draft.wakeAt(endedAtMs + ttlMs);
+    else if (expiryMs !== undefined) draft.wakeAt(expiryMs);
   }
 }

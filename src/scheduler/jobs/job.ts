@@ -90,7 +90,8 @@ function removeEnded(
 ): void {
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
-  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + Math.max(ttlMs, minTtlMs);
+  const endedAtMs = last.endedAtMs ?? last.startedAtMs;
+  const removeAtMs = draft.view.expiryOf(endedAtMs, Math.max(ttlMs, minTtlMs));
   if (!draft.view.hasPassed(removeAtMs)) draft.wakeAt(removeAtMs);
   else draft.remove(key);
 }

@@ -75,3 +75,43 @@ t.test("the planner sees no run or revision in the future", async (t) => {
   t.equal(state.services.get(web)?.runs?.at(-1)?.endedAtMs, wallMs);
   t.equal(state.services.get(web)?.revisions?.at(-1)?.atMs, wallMs);
 });
+
+const hourMs = 60 * minuteMs;
+
+/** A finished job with a time to live of an hour, under a leader whose clock can be set ahead. */
+function finished(more: Parameters<FakeCluster["put"]>[0] = {}) {
+  const clock = { aheadMs: 0 };
+  const cluster = new FakeCluster(["n1"], {
+    behaviourOf: () => "completes",
+    leaderAheadMs: () => clock.aheadMs,
+  });
+  cluster.put({
+    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
+    batch: { ttlMs: hourMs },
+    template: template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } }),
+    ...more,
+  });
+  cluster.run(3 * minuteMs, undefined, 2_000);
+  return { cluster, clock };
+}
+
+t.test("a new leader whose clock is ahead measures a job's time to live itself", async (t) => {
+  const { cluster, clock } = finished();
+  clock.aheadMs = yearMs;
+  cluster.changeLeader();
+  cluster.run(50 * minuteMs, undefined, minuteMs);
+  t.equal(cluster.state.services.get(web)?.runs?.at(-1)?.state, "succeeded");
+  cluster.run(15 * minuteMs, undefined, minuteMs);
+  t.equal(cluster.state.services.has(web), false);
+});
+
+t.test("a step of the clock expires no run of a schedule", async (t) => {
+  const { cluster, clock } = finished({
+    schedule: { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false },
+    batch: { ttlMs: hourMs, history: { succeeded: 10, failed: 1 } },
+  });
+  clock.aheadMs = yearMs;
+  cluster.run(10_000, undefined, 2_000);
+  const runs = cluster.state.services.get(web)?.runs ?? [];
+  t.has(runs[0], { number: 1, state: "succeeded", isDeleted: undefined });
+});
