@@ -8,6 +8,8 @@ import { type ClusterState, recordNameOf, storageOf } from "../../model/state/in
 export type ExportArchive = {
   /** From {@link dataLineage}. Absent in archives of version 0.2, which count as their successor's. */
   readonly lineage?: string | undefined;
+  /** Counts the exports of its volume and node. Absent before cluster version 9. */
+  readonly sequence?: number | undefined;
   readonly isEmpty: boolean;
   readonly bytes: number;
 };

@@ -343,6 +343,20 @@ t.test("exports continue after the clock has jumped ahead and back", async (t) =
   t.strictSame(readdirSync(fixture.directory), [named(4), named(5), "notes"]);
 });
 
+t.test("rotation keeps the exports that were made last, whatever their dates", async (t) => {
+  const fixture = await exporting(t);
+  // The clock is a year ahead for the second export.
+  for (const [i, day] of [3, 366, 4].entries()) {
+    fixture.time.day = day;
+    await fixture.waitForEvents(i + 1);
+  }
+  // A clock that is ahead again, so that no date is in its future.
+  fixture.time.day = 368;
+  await fixture.waitForEvents(4);
+  const last = "data@a.20310103T000000Z.tar.gz";
+  t.strictSame(readdirSync(fixture.directory), [named(4), last, "notes"]);
+});
+
 t.test("an export waits for a job on its volume, and warns if that takes long", async (t) => {
   const fixture = await exporting(t);
   const { world, settle, waitForEvents } = fixture;

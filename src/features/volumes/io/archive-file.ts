@@ -22,23 +22,33 @@ type Origin = Omit<ExportArchive, "bytes">;
 /** RFC 1952: a comment follows the fixed header, ends with NUL, and is ignored by gzip and tar. */
 const gzipHeader = { bytes: 10, flagsAt: 3, hasComment: 0x10 };
 const maxCommentBytes = 256;
+const commentPattern = /^skein\.lineage=(\S+)( empty)?(?: sequence=(\d{1,15}))?$/;
 
-/** Reads the lineage and size of an archive, for rotation. */
+/** Reads the lineage, number and size of an archive, for rotation. */
 export async function inspectArchiveFile(path: string): Promise<ExportArchive> {
   await using file = await open(path);
   const { buffer } = await file.read(Buffer.alloc(gzipHeader.bytes + maxCommentBytes));
   const [comment = ""] = buffer.toString("latin1", gzipHeader.bytes).split("\0", 1);
-  const [, lineage, empty] = /^skein\.lineage=(\S+)( empty)?$/.exec(comment) ?? [];
-  return { lineage, isEmpty: empty !== undefined, bytes: (await file.stat()).size };
+  const [, lineage, empty, sequence] = commentPattern.exec(comment) ?? [];
+  return {
+    lineage,
+    sequence: sequence === undefined ? undefined : Number(sequence),
+    isEmpty: empty !== undefined,
+    bytes: (await file.stat()).size,
+  };
 }
 
-async function* withOrigin(gzip: AsyncIterable<Uint8Array>, { lineage, isEmpty }: Origin) {
+async function* withOrigin(
+  gzip: AsyncIterable<Uint8Array>,
+  { lineage, isEmpty, sequence }: Origin,
+) {
+  const numbered = sequence === undefined ? "" : ` sequence=${sequence}`;
   let isFirst = true;
   for await (const chunk of batchChunks(gzip, 64 * 1024)) {
     if (isFirst) {
       chunk[gzipHeader.flagsAt] = gzipHeader.hasComment;
       yield chunk.subarray(0, gzipHeader.bytes);
-      yield Buffer.from(`skein.lineage=${lineage}${isEmpty ? " empty" : ""}\0`);
+      yield Buffer.from(`skein.lineage=${lineage}${isEmpty ? " empty" : ""}${numbered}\0`);
     }
     yield chunk.subarray(isFirst ? gzipHeader.bytes : 0);
     isFirst = false;
@@ -54,7 +64,8 @@ export async function writeArchiveFile(
   {
     read,
     lineage,
-  }: { readonly read: (options: Abortable) => AsyncIterable<Uint8Array>; readonly lineage: string },
+    sequence,
+  }: Omit<Origin, "isEmpty"> & { readonly read: (options: Abortable) => AsyncIterable<Uint8Array> },
   {
     dataDirectory,
     clock,
@@ -87,7 +98,7 @@ export async function writeArchiveFile(
   }
 
   async function write() {
-    const origin = { lineage, isEmpty: !(await hasEntries(read({ signal }))) };
+    const origin = { lineage, sequence, isEmpty: !(await hasEntries(read({ signal }))) };
     const file = createWriteStream(path, { flags: "wx", mode: 0o600, flush: true });
     await pipeline(
       chunks,

@@ -8,8 +8,10 @@ import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import type { VolumeSettings } from "../../../model/spec/index.ts";
 import { isRehearsal } from "../../../model/state/backups/rehearsal.ts";
+import { numberedExportsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import {
   allStorageMounts,
+  clusterVersionOf,
   isLocalVolume,
   mayMatchVolume,
   nodeName,
@@ -151,10 +153,12 @@ export class ScheduledExports {
     // A configured directory is not created, since it may be the mount point of a missing disk.
     if (plan.directory === undefined) createDirectorySync(directory);
     // Fails for a missing directory before any task is stopped.
-    await this.#archives(plan);
+    const lastSequence = await findLastSequence(await this.#archives(plan));
+    const isNumbered = clusterVersionOf(this.#context.state.get()) >= numberedExportsMinVersion;
+    const sequence = isNumbered ? lastSequence + 1 : undefined;
     const time = new Date(this.#context.clock.now()).toISOString().replace(/[-:]|\.\d+/g, "");
     const pathOf = (end: string) => join(directory, `${prefix}${end}`);
-    const write = (temporary: string) => this.#write(plan, temporary, options);
+    const write = (temporary: string) => this.#write(plan, { path: temporary, sequence }, options);
     await createAtomic(pathOf(`${time}.tar.gz`), write, { temporary: pathOf("part") });
     return pathOf(`${time}.tar.gz`);
   }
@@ -166,7 +170,11 @@ export class ScheduledExports {
     }
   }
 
-  async #write({ volume, node, stops }: Plan, path: string, options: Abortable): Promise<void> {
+  async #write(
+    { volume, node, stops }: Plan,
+    { path, sequence }: { readonly path: string; readonly sequence: number | undefined },
+    options: Abortable,
+  ): Promise<void> {
     const subject = {
       volumes: [volume],
       nodes: nodesSharing(this.#context, volume, node),
@@ -181,27 +189,28 @@ export class ScheduledExports {
       await this.#local.store.probe(volume, { signal }),
     );
     const read = (reading: Abortable) => this.#context.peers.read(node, volume, reading);
-    await writeArchiveFile(path, { read, lineage }, { ...this.#context, signal });
+    await writeArchiveFile(path, { read, lineage, sequence }, { ...this.#context, signal });
   }
 
   /** Deletes the archives that the newest one supersedes. Returns how many remain. */
   async #rotate(plan: Plan, newest: string): Promise<number> {
-    const earlier = (await this.#archives(plan)).filter(({ path }) => path !== newest);
-    const archives = await Array.fromAsync(
-      [{ path: newest, atMs: Infinity }, ...earlier],
-      async ({ path, atMs }) => {
-        const archive = await inspectArchiveFile(path);
-        // Version 0.2 recorded no lineage. An archive older than the service may hold other data.
-        return {
-          ...archive,
-          path,
-          lineage: archive.lineage ?? (atMs < plan.sinceMs ? "unknown" : undefined),
-        };
-      },
+    const archives = (await this.#inspectArchives(plan)).toSorted(
+      (a, b) => Number(b.path === newest) - Number(a.path === newest),
     );
     const expired = expiredArchives(archives, plan.keep);
     for (const { path } of expired) await rm(path, { force: true });
     return archives.length - expired.length;
+  }
+
+  /** Lists archives, the last one made first. Only those without a number are ordered by date. */
+  async #inspectArchives(plan: Plan) {
+    const archives = await Array.fromAsync(await this.#archives(plan), async ({ path, atMs }) => {
+      const archive = await inspectArchiveFile(path);
+      // Version 0.2 recorded no lineage. An archive older than the service may hold other data.
+      const lineage = archive.lineage ?? (atMs < plan.sinceMs ? "unknown" : undefined);
+      return { ...archive, path, lineage };
+    });
+    return archives.sort((a, b) => (b.sequence ?? 0) - (a.sequence ?? 0));
   }
 
   /**
@@ -246,4 +255,14 @@ export class ScheduledExports {
       prefix: `${encodeURIComponent(volume)}@${encodeURIComponent(this.#local.node)}.`,
     };
   }
+}
+
+async function findLastSequence(archives: readonly { readonly path: string }[]): Promise<number> {
+  let last = 0;
+  for (const { path } of archives) {
+    // An unreadable archive must not prevent a new one. The rotation reports it.
+    const archive = await inspectArchiveFile(path).catch(() => undefined);
+    last = Math.max(last, archive?.sequence ?? 0);
+  }
+  return last;
 }
