@@ -5,10 +5,10 @@ import { testParity } from "./table.ts";
 import type { Workload } from "./workload.ts";
 
 /** Without the suffix that the volume of a claim has. */
-function listKept({ api }: Workload): string[] {
+function listKept({ api }: Workload, changes: { rules?: number } = {}): string[] {
   const { state, observations } = api.deps.facts();
   return [...state.nodes.keys()]
-    .flatMap((node) => listVolumesToKeep(state, observations, node))
+    .flatMap((node) => listVolumesToKeep({ ...state, ...changes }, observations, node))
     .map((name) => name.replace(/^(default_data).*/, "$1"));
 }
 
@@ -24,6 +24,15 @@ testParity([
       return { running, scaledDown, runningAgain: listKept(web) };
     },
     expected: { running: [], scaledDown: ["default_data"], runningAgain: [] },
+  },
+  {
+    situation: "no volume is kept while a node could still return to 0.4",
+    run: async (web) => {
+      await web.deploy({ volume: "data" });
+      await web.deploy({ replicas: 0 });
+      return listKept(web, { rules: 8 });
+    },
+    expected: [],
   },
   {
     situation: "a volume is kept while its task crashes",

@@ -99,6 +99,8 @@ export const groupLeaseExtensionMinVersion = 9;
 export const deadAddressesMinVersion = 9;
 /** A command can precede a backup, and a backup records a database that it has read live. */
 export const dumpsMinVersion = 9;
+/** A node may run a volume keeper. After a rollback, 0.4 would start no task on an anonymous volume that it mounts. */
+export const volumeKeeperMinVersion = 9;
 /** The header of an exported archive has its number. Earlier releases would then not read its lineage. */
 export const numberedExportsMinVersion = 9;
 /** A container records the platforms of its image, and runs only on those. */

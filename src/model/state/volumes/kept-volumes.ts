@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { isJobMode } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { clusterVersionOf, volumeKeeperMinVersion } from "../fsm/cluster-version.ts";
 import { type Observations, statusOf } from "../observations.ts";
 import { countCrashes } from "../onsets.ts";
 import { groupOfVolume } from "../replication/groups.ts";
@@ -23,6 +24,7 @@ export function listVolumesToKeep(
   observations: Observations,
   node: NodeId,
 ): readonly string[] {
+  if (clusterVersionOf(state) < volumeKeeperMinVersion) return [];
   const kept = new Set<string>();
   const mountedSteadily = new Set<string>();
   for (const task of tasksOnNode(state, node)) {
