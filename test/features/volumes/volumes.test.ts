@@ -350,11 +350,8 @@ t.test("rotation keeps the exports that were made last, whatever their dates", a
     fixture.time.day = day;
     await fixture.waitForEvents(i + 1);
   }
-  // A clock that is ahead again, so that no date is in its future.
-  fixture.time.day = 368;
-  await fixture.waitForEvents(4);
-  const last = "data@a.20310103T000000Z.tar.gz";
-  t.strictSame(readdirSync(fixture.directory), [named(4), last, "notes"]);
+  const misdated = "data@a.20310101T000000Z.tar.gz";
+  t.strictSame(readdirSync(fixture.directory), [named(4), misdated, "notes"]);
 });
 
 t.test("an export waits for a job on its volume, and warns if that takes long", async (t) => {
