@@ -7,7 +7,7 @@ import {
   groupLeaseExtensionMinVersion,
 } from "../../model/state/fsm/cluster-version.ts";
 import { plannedStopMs } from "../../model/state/replication/failover-rules.ts";
-import { type GroupChange, updateGroup } from "../../model/state/replication/group-commands.ts";
+import { updateGroup } from "../../model/state/replication/group-commands.ts";
 import { groupsOf, isDeleted } from "../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
 import type { NodeContext } from "../context.ts";
@@ -54,18 +54,15 @@ export function startGroupLeaseExtension(options: Options): GroupLeaseExtension 
     );
   }
 
-  async function commit(group: VolumeGroup, change: GroupChange, pass: Abortable): Promise<void> {
-    const outcome = await submit(updateGroup(group, change), pass);
-    if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
-  }
-
   async function request(pass: Abortable): Promise<void> {
     isRequested = true;
     const untilMs = clock.monotonic() + plannedStopMs * usedFraction;
     await Promise.all(
       listExtendable().map(async (group) => {
-        await commit(group, { kind: "extend_lease", durationMs: plannedStopMs }, pass);
-        untilMsByGroup.set(group.id, untilMs);
+        const change = { kind: "extend_lease", durationMs: plannedStopMs } as const;
+        const outcome = await submit(updateGroup(group, change), pass);
+        // A group that has just moved or begun to fail over must not hold up the others.
+        if (outcome.kind === "accepted") untilMsByGroup.set(group.id, untilMs);
       }),
     );
   }
@@ -75,7 +72,9 @@ export function startGroupLeaseExtension(options: Options): GroupLeaseExtension 
     for (const group of listOwnGroups()) {
       if (isRequested || group.leaseExtension === undefined) continue;
       if (isInUse()) return controller.wakeAfter(pollMs);
-      await commit(group, { kind: "end_lease_extension", id: group.leaseExtension.id }, pass);
+      const change = { kind: "end_lease_extension", id: group.leaseExtension.id } as const;
+      const outcome = await submit(updateGroup(group, change), pass);
+      if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);
     }
   }
 
