@@ -25,11 +25,6 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
-import {
-  createFingerprints,
-  describeSuperseded,
-  findVersionsWithContent,
-} from "./earlier-versions.ts";
 import type { KeyService } from "./key-service.ts";
 
 export type SecretsDeps = Pick<NodeContext, "state" | "submit"> & {
@@ -58,8 +53,9 @@ export async function putStoredValue(
   const isBlob = value.kind === "config" && !input.dryRun;
   const blob = isBlob ? await deps.content.put([plain], { signal }) : undefined;
   const { sameContent, superseded } = await compareWithHistory(deps, request, { plain, same });
-  const before = deps.state.get();
   const isNew = same === undefined;
+  const history = isNew && value.kind === "secret" ? await loadHistory() : undefined;
+  const before = deps.state.get();
   const version = same ?? input.version ?? lastVersion(findStoredValue(before, value)) + 1;
   const result = {
     index: before.index,
@@ -73,8 +69,7 @@ export async function putStoredValue(
     checkRestoreConflict(before, request);
   }
   const draft = { state: before, keyService: deps.keyService, name: value, plain };
-  const fingerprints =
-    isNew && value.kind === "secret" ? createFingerprints(draft, version, sameContent) : [];
+  const fingerprints = history?.createFingerprints(draft, version, sameContent) ?? [];
   const command = buildCommand(request, {
     version,
     ...(fingerprints.length > 0 && { fingerprints }),
@@ -144,6 +139,9 @@ async function findEqualVersion(
   return undefined;
 }
 
+/** Loaded on demand, since only a changed secret is compared with its history. */
+const loadHistory = () => import("./earlier-versions.ts");
+
 /** Finds the versions of a secret that had this content. `same` is the result of `findEqualVersion`. */
 async function compareWithHistory(
   { state, keyService }: SecretsDeps,
@@ -154,6 +152,7 @@ async function compareWithHistory(
   const isRestore = body.version !== undefined;
   if (params.kind !== "secret" || isUnchanged || isRestore) return { sameContent: [] };
   const draft = { state: state.get(), keyService, name: params, plain };
+  const { findVersionsWithContent, describeSuperseded } = await loadHistory();
   const sameContent = await findVersionsWithContent(draft, { signal });
   return { sameContent, superseded: describeSuperseded(draft, sameContent) };
 }

@@ -1,7 +1,6 @@
 // Tracks which values of a Kubernetes Secret an earlier cluster key could read, across its changes.
 
 import { hash } from "node:crypto";
-import { z } from "zod";
 
 /** Helm keeps ten revisions by default, so this covers a few rotating keys in each. */
 const maxEarlierDigests = 64;
@@ -9,13 +8,12 @@ const maxExposedDigests = 1_024;
 const digestLength = 22;
 
 /** Digests of values that the Secret has had. They are sealed with its content. */
-export const valueHistorySchema = z.object({
+export type ValueHistory = {
   /** Replaced values that only the present cluster key protects. */
-  earlier: z.array(z.string()),
-  exposed: z.array(z.string()),
-});
+  readonly earlier: readonly string[];
+  readonly exposed: readonly string[];
+};
 
-export type ValueHistory = z.infer<typeof valueHistorySchema>;
 type Values = ReadonlyMap<string, Uint8Array>;
 
 type PreviousContent = {

@@ -15,12 +15,7 @@ import type { ContentService } from "../../../transport/blobs/index.ts";
 import { SecretsError } from "../errors.ts";
 import type { ValueSetContent, ValueSets, WriteOptions } from "../value-sets.ts";
 import type { KeyService } from "./key-service.ts";
-import {
-  extendHistory,
-  listExposedKeys,
-  type ValueHistory,
-  valueHistorySchema,
-} from "./value-history.ts";
+import type { ValueHistory } from "./value-history.ts";
 
 /** Every node holds inline content in memory. Larger content becomes a blob. */
 const maxInlineBytes = 16 * 1024;
@@ -32,7 +27,7 @@ const encodedSchema = z.object({
   binaryKeys: z.array(text),
   annotations: z.array(z.tuple([text, text])),
   /** Only for a Secret that has been changed. */
-  history: valueHistorySchema.optional(),
+  history: z.object({ earlier: z.array(text), exposed: z.array(text) }).optional(),
 });
 
 type Blobs = Pick<ContentService, "put" | "storeOnQuorum" | "fetch" | "read">;
@@ -53,9 +48,8 @@ export class ValueSetStore implements ValueSets {
     { values, binaryKeys, annotations }: ValueSetContent,
     options: WriteOptions,
   ): Promise<ValueSetRecord> {
-    const history = await this.#extendHistory(values, options);
+    const { history, exposedKeys } = await this.#extendHistory(values, options);
     const mayRecord = clusterVersionOf(this.#state.get()) >= fingerprintsMinVersion;
-    const exposedKeys = history && mayRecord ? listExposedKeys(values, history) : [];
     const plain = pack({
       values: [...values],
       binaryKeys,
@@ -69,7 +63,7 @@ export class ValueSetStore implements ValueSets {
       type: "values" as const,
       keys: [...values.keys()].sort(),
       ...(envelope && { sealedKey: envelope.key }),
-      ...(exposedKeys.length > 0 && { exposedKeys }),
+      ...(mayRecord && exposedKeys.length > 0 && { exposedKeys }),
     };
     if (bytes.length <= maxInlineBytes) return { ...record, content: bytes.toString("base64") };
     if (options.isDryRun)
@@ -94,12 +88,14 @@ export class ValueSetStore implements ValueSets {
   async #extendHistory(
     values: ValueSetContent["values"],
     { replaces, ...client }: WriteOptions,
-  ): Promise<ValueHistory | undefined> {
+  ): Promise<{ readonly history?: ValueHistory; readonly exposedKeys: string[] }> {
     const key = replaces?.record.sealedKey;
-    if (replaces === undefined || key === undefined) return undefined;
+    if (replaces === undefined || key === undefined) return { exposedKeys: [] };
+    const { extendHistory, listExposedKeys } = await import("./value-history.ts");
     const previous = await this.#decode(replaces, "openForClient", client);
     const opensWithEarlierKey = this.#keys.opensWithEarlierKey(key);
-    return extendHistory({ ...previous, opensWithEarlierKey }, values);
+    const history = extendHistory({ ...previous, opensWithEarlierKey }, values);
+    return { history, exposedKeys: listExposedKeys(values, history) };
   }
 
   async #decode(
