@@ -18,6 +18,7 @@ const compose = JSON.stringify({
     web: {
       image: "/usr/bin/env",
       command: ["sleep", "3600"],
+      environment: { PASSWORD_FILE: "/run/secrets/password" },
       secrets: ["password"],
       deploy: { update_config: { monitor: "1s" } },
     },

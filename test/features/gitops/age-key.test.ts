@@ -5,16 +5,12 @@ import {
   loadAgeKeys,
   sealNextAgeKey,
 } from "../../../src/features/gitops/render/io/age-key.ts";
-import type { AutomationCredentials } from "../../../src/features/secrets/io/automation-credentials.ts";
 import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { type Command, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
+import { unsealedCredentials } from "./unsealed-credentials.ts";
 
 const options = { signal: new AbortController().signal };
-const unsealed = {
-  seal: (_: unknown, secrets: object) => ({ key: "a2V5", box: JSON.stringify(secrets) }),
-  open: ({ credentials }: { credentials: { box: string } }) => JSON.parse(credentials.box),
-} as unknown as AutomationCredentials;
 
 function createCluster() {
   let state = clusterOf("n1");
@@ -26,9 +22,13 @@ function createCluster() {
   >[0];
   return {
     state: store.state,
-    load: () => loadAgeKeys(store, unsealed, options),
+    load: () => loadAgeKeys(store, unsealedCredentials, options),
     async rotate(): Promise<Command> {
-      const { recipient: _recipient, ...next } = await sealNextAgeKey(store, unsealed, options);
+      const { recipient: _recipient, ...next } = await sealNextAgeKey(
+        store,
+        unsealedCredentials,
+        options,
+      );
       const command = { kind: "put_automation", record: { kind: "ageKey", ...next } } as const;
       commit(command);
       return command;
