@@ -11,6 +11,7 @@ import { assert } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { update } from "../cluster-backup/fixtures.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { printSummary } from "./scripted-restic.ts";
 
@@ -161,6 +162,21 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
   t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");
   await restore();
   t.equal(await countCommandsAfter(dayMs), 1, "so does a day");
+});
+
+t.test("the backup of a sibling does not replace a restored dump", async (t) => {
+  const { backups, restic, engine, backup, spec, world, settle, hostPath } = await arrange(t, {
+    before,
+  });
+  // Without `stops`, the host path is in the volume's batch.
+  world.submit(update({ kind: "cover", rules: [{ name: hostPath }] }));
+  settle();
+  restic.on("restore", 'mkdir -p "$target/_data"; echo 1 >"$target/_data/dump.sql"');
+  const restored = { ...backup, command: { task: "shop/web", dump: before.dump } };
+  const request = { volume: "data", access: spec, replace: true, author: "", backup: restored };
+  await backups.restore(request, options);
+  await t.rejects(backups.backUp(hostPath, options), /dump that was restored to data/);
+  t.strictSame(engine.commands, []);
 });
 
 t.test("with `stop`, the command runs before the tasks stop", async (t) => {

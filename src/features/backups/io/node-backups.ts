@@ -70,6 +70,9 @@ export class NodeBackups {
     await this.#cleaned;
     await this.#deps.catchUp(options);
     const batch = this.#findBatch(volume);
+    const unloaded = batch && this.#findUnloadedDumpBeside(volume, batch);
+    if (unloaded)
+      throw new BackupError("conflict", `${volume} is backed up with other volumes. ${unloaded}`);
     const blocker = batch ? this.#findBlocker(batch) : this.#explainNoBatch(volume);
     if (batch && blocker === undefined) return await backUpBatch(this.#deps, batch, options);
     throw new BackupError("conflict", `Cannot back up ${volume} now. ${blocker} Try again later.`);
@@ -147,6 +150,13 @@ export class NodeBackups {
           : findReadBlocker(this.#deps, { volume, node, stops: method === "stopped" }),
       )
       .find(Boolean);
+  }
+
+  /** A request for a restored volume says that the dump is loaded. One for its sibling does not. */
+  #findUnloadedDumpBeside(volume: string, { members }: Batch): string | undefined {
+    const nowMs = this.#deps.clock.now();
+    const named = members.filter((member) => member.volume === volume);
+    return findUnloadedDump(named, nowMs) ? undefined : findUnloadedDump(members, nowMs);
   }
 
   #backupJob(batch: Batch): readonly [string, CronJob] {
