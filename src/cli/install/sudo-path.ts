@@ -3,6 +3,7 @@
 import { accessSync, constants, lstatSync } from "node:fs";
 import { readlink, rm, symlink } from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncDirectory } from "../../lib/io/atomic-file.ts";
 import type { Session } from "../session/session.ts";
 import { installPaths } from "./paths.ts";
 import type { InstallStep } from "./steps.ts";
@@ -28,7 +29,10 @@ export async function planSudoLink(
   return [
     {
       description: `link ${sudoCommand} to ${command}, which is not on sudo's path`,
-      apply: () => symlink(command, sudoCommand),
+      apply: async () => {
+        await symlink(command, sudoCommand);
+        await syncDirectory(dirname(sudoCommand));
+      },
       undo: () => rm(sudoCommand, { force: true }),
     },
   ];
