@@ -13,6 +13,7 @@ export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { findAuthenticator } from "./find-authenticator.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
+export { isPathPrefix, stripTrailingSlash } from "./http/url-path.ts";
 export { RouteMiddleware } from "./middleware/route-middleware.ts";
 export type { RoutingInputs } from "./plan-routes.ts";
 export { formatStopProxyCommand } from "./proxy-compat.ts";

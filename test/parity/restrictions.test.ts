@@ -1,5 +1,6 @@
 // A route stays restricted until a change says that it is public.
 
+import { listRestrictions } from "../../src/model/spec/network/restrictions.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { AlertHarness } from "../features/alerts/alert-harness.ts";
 import { ingress, service } from "../features/alerts/routes.ts";
@@ -8,14 +9,30 @@ import { toServices, type Workload } from "./workload.ts";
 
 const everyone = "0.0.0.0/0";
 
-type Route = { readonly allow?: string; readonly authUrl?: string };
+const users = [`ann:{SHA}${"A".repeat(27)}=`];
+
+type Route = {
+  readonly allow?: string;
+  readonly authUrl?: string;
+  readonly hasPassword?: boolean;
+  /** Publishes the route's container port as 9000. */
+  readonly isPublished?: boolean;
+  /** Adds an open route for `/api`. */
+  readonly hasSibling?: boolean;
+};
 
 /** Submits the workload and its route. Returns the refusal or the warnings. */
-async function submit(web: Workload, { allow, authUrl }: Route, image = "web:1"): Promise<string> {
+async function submit(web: Workload, settings: Route, image = "web:1"): Promise<string> {
+  const { allow, authUrl, hasPassword, isPublished, hasSibling } = settings;
   const { api, cluster } = web;
   if (web.kind === "Compose") {
     const route = { host: "web.test", port: 80, allow: allow && [allow], forward_auth: authUrl };
-    const specs = toServices({ image, service: { "x-ingress": [route] } });
+    const routes = [
+      { ...route, ...(hasPassword && { basic_auth: users }) },
+      ...(hasSibling ? ["web.test/api:80"] : []),
+    ];
+    const ports = isPublished ? ["9000:80"] : [];
+    const specs = toServices({ image, service: { "x-ingress": routes, ports } });
     const command = { kind: "put_services", specs, nowMs: cluster.now } as const;
     const outcome = await api.deps.submit(command, { author: "local", signal: api.deps.signal });
     return "message" in outcome ? outcome.message : (outcome.warnings ?? []).join();
@@ -23,10 +40,20 @@ async function submit(web: Workload, { allow, authUrl }: Route, image = "web:1")
   const annotations = {
     "nginx.ingress.kubernetes.io/whitelist-source-range": allow,
     "nginx.ingress.kubernetes.io/auth-url": authUrl,
+    "nginx.ingress.kubernetes.io/auth-type": hasPassword ? "basic" : undefined,
+    "nginx.ingress.kubernetes.io/auth-secret": hasPassword ? "users" : undefined,
     "skein.internal/public": allow === everyone ? "true" : undefined,
   };
   await web.submit({ image });
-  await api.apply(service());
+  const published = {
+    type: "LoadBalancer",
+    ports: [
+      { name: "http", port: 80 },
+      { name: "direct", port: 9000, targetPort: 80 },
+    ],
+  };
+  await api.apply(service(isPublished ? published : {}));
+  if (hasSibling) await api.apply({ ...ingress("web", 80, "/api"), metadata: { name: "api" } });
   const response = await api.tryApply({ ...ingress(), metadata: { name: "web", annotations } });
   return response.body.message ?? response.warnings;
 }
@@ -65,6 +92,41 @@ testParity([
     },
     expected: { older: true, kept: [allow], confirmed: false, afterwards: false },
   },
+  {
+    situation: "a password outlasts a rollback, and an older manifest cannot drop it",
+    run: async (web) => {
+      await submit(web, {});
+      web.run();
+      await submit(web, { hasPassword: true }, "web:2");
+      web.run();
+      web.cluster.submit({ kind: "roll_back_service", service: web.key, nowMs: web.cluster.now });
+      web.run();
+      const isOlderRefused = (await submit(web, {})).includes("would open it");
+      const [route] = planRoutes(web.api.deps.facts()).hostRoutes;
+      const kept = listRestrictions(route?.options);
+      const isConfirmedRefused = (await submit(web, { allow: everyone })).includes("would open it");
+      return { images: web.servingImages(), isOlderRefused, kept, isConfirmedRefused };
+    },
+    expected: {
+      images: { "web:1": 1 },
+      isOlderRefused: true,
+      kept: ["basic_auth"],
+      isConfirmedRefused: false,
+    },
+  },
+  ...Object.entries({ "an allow-list": { allow }, "a password": { hasPassword: true } }).map(
+    ([name, restriction]) => ({
+      situation: `a published port and a sibling route that bypass ${name} get a warning`,
+      run: async (web: Workload) => {
+        const warnings = await submit(web, { ...restriction, isPublished: true, hasSibling: true });
+        return {
+          port: /port 9000 of \S+ bypasses the restrictions of web.test/.test(warnings),
+          sibling: warnings.includes("web.test/api bypasses the restrictions of web.test/"),
+        };
+      },
+      expected: { port: true, sibling: true },
+    }),
+  ),
   {
     situation: "a missing authenticator gets a warning and an alert",
     run: async (web) => {

@@ -9,10 +9,8 @@ export function service(changes: object = {}): object {
   return { apiVersion: "v1", kind: "Service", metadata, spec };
 }
 
-export function ingress(name = "web", number = 80): object {
-  const paths = [
-    { path: "/", pathType: "Prefix", backend: { service: { name, port: { number } } } },
-  ];
+export function ingress(name = "web", number = 80, path = "/"): object {
+  const paths = [{ path, pathType: "Prefix", backend: { service: { name, port: { number } } } }];
   const spec = { rules: [{ host: "web.test", http: { paths } }] };
   return { apiVersion: "networking.k8s.io/v1", kind: "Ingress", metadata, spec };
 }

@@ -10,6 +10,7 @@ import { KubeHarness } from "../kubernetes/harness.ts";
 const open = { host: "a.test", port: 8000 };
 const everyone = { ...open, allow: ["0.0.0.0/0", "::/0"] };
 const restricted = { ...open, path: "/admin", allow: ["10.0.0.0/8"] };
+const password = { basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] };
 
 function put(routes: readonly object[], ports: readonly string[] = []) {
   const specs = toServices({ service: { "x-ingress": routes, ports } });
@@ -42,13 +43,82 @@ t.test(
   },
 );
 
-t.test("removing basic authentication only warns, as earlier releases accept it", async (t) => {
+t.test("removing basic authentication needs a confirmation, and then warns", async (t) => {
   await using api = await KubeHarness.start();
-  api.cluster.submit(put([{ ...open, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] }]));
-  t.strictSame((await preview(api, put([open]))).warnings, [
-    "a.test/ is no longer restricted by basic_auth, and is served to everyone.",
-  ]);
+  api.cluster.submit(put([{ ...open, ...password }]));
+  t.match((await preview(api, put([open]))).refusal?.message, "would open it to everyone");
+  t.strictSame(await preview(api, put([everyone])), {
+    warnings: ["a.test/ is no longer restricted by basic_auth."],
+    protection: [],
+  });
 });
+
+t.test("a password beside the proxy's own port only warns, as 0.4 stored that", async (t) => {
+  await using api = await KubeHarness.start();
+  const { refusal, warnings } = await preview(api, put([{ ...open, ...password }], ["80:8000"]));
+  t.equal(refusal, undefined);
+  t.match(warnings.join(), /port 80 .* bypasses/);
+});
+
+t.test("a route that is confirmed as public has nothing to bypass", async (t) => {
+  await using api = await KubeHarness.start();
+  t.strictSame(await preview(api, put([everyone], ["80:8000"])), { warnings: [], protection: [] });
+});
+
+t.test("an open route is reported only if it leads around a restricted one", async (t) => {
+  await using api = await KubeHarness.start();
+  const root = { ...open, ...password };
+  const admin = { ...root, path: "/admin" };
+  const alias = { ...open, host: "b.test" };
+  const cases: Record<string, { routes: object[]; reported?: string }> = {
+    "a path below it": {
+      routes: [root, { ...open, path: "/api", port: 81 }],
+      reported: "a.test/api",
+    },
+    "another host": { routes: [open, admin, alias], reported: "b.test/" },
+    "a part on another host": { routes: [root, { ...alias, path: "/x" }], reported: "b.test/x" },
+    "a stripped prefix": {
+      routes: [admin, { ...open, path: "/v1", strip_prefix: true }],
+      reported: "a.test/v1",
+    },
+    "a rewrite into it": {
+      routes: [admin, { ...open, path: "/x", rewrite: "/admin/x" }],
+      reported: "a.test/x",
+    },
+    "a path above it": { routes: [open, admin] },
+    "a path beside it": { routes: [admin, { ...open, path: "/administrators" }] },
+    "another port": { routes: [root, { ...alias, port: 81 }] },
+    "both hosts restricted": { routes: [open, admin, alias, { ...admin, host: "b.test" }] },
+    "a confirmed route": { routes: [root, { ...everyone, path: "/api" }] },
+    "a redirect": { routes: [root, { ...alias, redirect: "https://a.test" }] },
+    "ACME challenges": { routes: [root, { ...open, path: "/.well-known/acme-challenge" }] },
+  };
+  for (const [name, { routes, reported }] of Object.entries(cases)) {
+    const { warnings } = await preview(api, put(routes));
+    const named = warnings.map((warning) => /^The open route (\S+) bypasses/.exec(warning)?.[1]);
+    t.strictSame(named, reported === undefined ? [] : [reported], name);
+  }
+});
+
+t.test(
+  "another service below a restricted path is reported, except the authenticator",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    const routed = (route: object) => ({ image: "web:1", "x-ingress": [{ ...open, ...route }] });
+    const services = {
+      web: routed({ forward_auth: "http://auth:8000/verify" }),
+      auth: routed({ path: "/oauth2" }),
+      api: routed({ path: "/api" }),
+    };
+    const { warnings } = await preview(api, {
+      ...put([]),
+      specs: toServices({ file: { services } }),
+    });
+    t.strictSame(warnings, [
+      'The open route a.test/api bypasses the restrictions of a.test/: routes do not inherit them. Restrict it too, or confirm that it is public with `allow: [0.0.0.0/0, "::/0"]`.',
+    ]);
+  },
+);
 
 t.test("a route is not opened to the version that an update is to replace", async (t) => {
   await using api = await KubeHarness.start();

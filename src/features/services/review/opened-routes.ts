@@ -17,9 +17,12 @@ import { type HostRoute, HostRouter } from "../../../proxy/index.ts";
 export type Route = {
   /** The service or frontend behind it. */
   readonly key: ServiceKey;
-  /** A service's own rule has the container's port, and any other its object. */
+  /** A service's own rule has the container's port, and any other its object and backend's port. */
   readonly rule: Pick<HostRoute, "host" | "path" | "options"> &
-    Partial<Pick<ActiveRule, "isExact" | "object">> & { readonly port?: number };
+    Partial<Pick<ActiveRule, "isExact" | "object">> & {
+      readonly port?: number;
+      readonly backendPort?: number | string | undefined;
+    };
 };
 
 /** Returns a function that finds the route that gets the requests for a host and path. */
@@ -46,6 +49,7 @@ export function opensRoute(state: ClusterState, old: Route, next: Route): boolea
   });
 }
 
-function isRestricted({ rule: { options = {} } }: Route): boolean {
+/** Whether the route turns some clients away. */
+export function isRestricted({ rule: { options = {} } }: Route): boolean {
   return limitsClients(options.allow) || Boolean(options.users ?? options.forwardAuth);
 }

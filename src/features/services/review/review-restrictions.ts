@@ -6,11 +6,7 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import {
-  hasNewerRestriction,
-  limitsClients,
-  listRestrictions,
-} from "../../../model/spec/network/restrictions.ts";
+import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
 import {
   allowedSourcesOf,
   findFrontend,
@@ -28,8 +24,15 @@ import { describeObject, recordsOf } from "../../../model/state/objects/stored-o
 import { findServiceBackend, listRestrictedRules } from "../../../model/state/routes/backends.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { type Finding, toWarnings } from "./finding.ts";
-import { createRouteFinder, isPlaceholderRoute, opensRoute, type Route } from "./opened-routes.ts";
+import {
+  createRouteFinder,
+  isPlaceholderRoute,
+  isRestricted,
+  opensRoute,
+  type Route,
+} from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
+import { describeSiblingRoutes } from "./sibling-routes.ts";
 
 export function reviewRestrictions(
   change: ProposedChange,
@@ -37,12 +40,12 @@ export function reviewRestrictions(
 ): readonly Finding[] {
   const before = indexRoutes(change, change.before);
   const after = indexRoutes(change, change.after);
-  const changed = listDiffering(after, before).filter(({ rule }) => hasNewerRestriction(rule));
+  const changed = listDiffering(after, before).filter(isRestricted);
   const hasNewFrontend = (key: ServiceKey) =>
     findFrontend(change.before, key) !== findFrontend(change.after, key);
   const submitted = [...after.values()]
     .filter(({ key }) => change.services.has(key) || hasNewFrontend(key))
-    .filter(({ rule }) => hasNewerRestriction(rule));
+    .filter(isRestricted);
   const reviewed = [...new Set([...changed, ...submitted])];
   return [
     ...reviewOpened(change, listDiffering(before, after)),
@@ -50,6 +53,7 @@ export function reviewRestrictions(
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
     ...reviewed.flatMap((route) => reviewPorts(change.after, route, deps)),
+    ...toWarnings(describeSiblingRoutes(change)),
   ];
 }
 
@@ -92,11 +96,8 @@ function reviewOpened(change: ProposedChange, replaced: readonly Route[]): reado
 
 /** Returns why a Compose service may not open its route. */
 function checkOpening(change: ProposedChange, old: Route, next: Route): string | undefined {
-  const { object, options = {} } = old.rule;
   // The Kubernetes API has checked its objects, whose annotations only it can read.
-  if (object !== undefined) return undefined;
-  // Earlier releases accepted this for basic authentication.
-  if (!limitsClients(options.allow) && options.forwardAuth === undefined) return undefined;
+  if (old.rule.object !== undefined) return undefined;
   if (!opensRoute(change.after, old, next)) return undefined;
   const name = hostRouteName(old.rule);
   if (next.rule.options?.allow === undefined)
@@ -123,8 +124,9 @@ function describeOpenedFrontends(change: ProposedChange): readonly string[] {
   return differences.flatMap(({ before, after }) => {
     if (before === undefined || after === undefined || !isVisible(change, after)) return [];
     const wasRestricted = allowedSourcesOf(change.before, before) !== undefined;
-    const isRestricted = allowedSourcesOf(change.after, after) !== undefined;
-    if (!wasRestricted || isRestricted || listPublishedPorts(after.record).length === 0) return [];
+    const staysRestricted = allowedSourcesOf(change.after, after) !== undefined;
+    if (!wasRestricted || staysRestricted || listPublishedPorts(after.record).length === 0)
+      return [];
     return `${describeObject(after)} is no longer restricted, and its published ports are open to everyone.`;
   });
 }
@@ -166,9 +168,12 @@ function reviewPorts(
     const { port: routed = target } = rule;
     const isSameTarget = target <= routed && routed < target + count;
     const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
-    if (isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http")))
+    const isProxyPort =
+      isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http"));
+    // Releases up to 0.4 accepted this with basic authentication, and their backups must restore.
+    if (isProxyPort && hasNewerRestriction(rule))
       return [{ kind: "error", code: "conflict", message }];
-    return isSameTarget ? [{ kind: "warning", message }] : [];
+    return isProxyPort || isSameTarget ? [{ kind: "warning", message }] : [];
   });
 }
 

@@ -45,7 +45,11 @@ export function listFrontendKeys(state: ClusterState, key: ServiceKey): readonly
 }
 
 /** One destination of a host and path. A rule that splits its traffic has several. */
-type Route = HostRule & { readonly options?: RouteTarget["options"] };
+type Route = HostRule & {
+  readonly options?: RouteTarget["options"];
+  /** The port that a route record names. */
+  readonly backendPort?: number | string | undefined;
+};
 
 type ServiceRoute = Route & {
   /** The container port. Undefined if the rule names a port that its frontend or pods lack. */
@@ -88,10 +92,17 @@ export function* listAllRules(
     for (const rule of spec.ingress) yield { key, rule };
   }
   for (const rule of activeRules(state).values()) {
-    for (const target of rule.targets)
-      yield { key: backendKeyOf(rule, target), rule: { ...rule, options: target.options } };
+    for (const target of rule.targets) yield toKeyedRoute(rule, target);
   }
   for (const rule of listWebhookRules(state)) yield { key: webhookBackend, rule };
+}
+
+function toKeyedRoute(rule: ActiveRule, target: RouteTarget) {
+  const { options, backend } = target;
+  return {
+    key: backendKeyOf(rule, target),
+    rule: { ...rule, options, backendPort: backend?.port },
+  };
 }
 
 const isRestricted = ({ options }: RouteTarget) => listRestrictions(options).length > 0;
@@ -106,7 +117,6 @@ export function* listRestrictedRules(state: ClusterState): ReturnType<typeof lis
     for (const rule of spec.ingress.filter(isRestricted)) yield { key, rule };
   }
   for (const rule of restrictedRules(activeRules(state)).values()) {
-    for (const target of rule.targets.filter(isRestricted))
-      yield { key: backendKeyOf(rule, target), rule: { ...rule, options: target.options } };
+    for (const target of rule.targets.filter(isRestricted)) yield toKeyedRoute(rule, target);
   }
 }

@@ -117,3 +117,18 @@ services:
   await sync(shop, project("web:3", "migrate:2"));
   t.equal(jobImage(), "migrate:2");
 });
+
+t.test("a commit cannot drop a password, and is warned of what bypasses it", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const commit = (routes: readonly object[], ports: readonly string[] = []) => {
+    const services = { web: { image: "web:1", "x-ingress": routes, ports } };
+    return sync(shop, parseValid(JSON.stringify({ name: "shop", services })).services);
+  };
+  const open = { host: "shop.test", port: 80 };
+  const guarded = { ...open, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] };
+  await commit([guarded]);
+  await t.rejects(commit([open]), /would open it to everyone/);
+  await commit([guarded, { ...open, path: "/api" }], ["9000:80"]);
+  t.match(shop.warnings.join(), "port 9000 of shop/web bypasses the restrictions");
+  t.match(shop.warnings.join(), "shop.test/api bypasses the restrictions");
+});
