@@ -18,7 +18,12 @@ const maxRangePorts = 20_000;
 /** The range for an ingress port without a published number, as in Swarm. */
 const defaultPublishedRange = { first: 30_000, last: 32_767 };
 
-export type PositionedPort = { readonly port: PortSpec; readonly position: Position };
+export type PositionedPort = {
+  readonly port: PortSpec;
+  readonly position: Position;
+  /** Tells `0.0.0.0:80:80` from `80:80`, which have the same spec. */
+  readonly hasWrittenAddress: boolean;
+};
 
 type Range = { readonly first: number; readonly last: number };
 
@@ -59,8 +64,8 @@ export function compilePorts(
 }
 
 function readPorts(service: Section, diagnostics: Diagnostics): readonly PositionedPort[] {
-  const withPosition = (ports: readonly PortSpec[], { position }: PositionedText | Section) =>
-    ports.map((port) => ({ port, position }));
+  const withPosition = (ports: readonly PortSpec[], item: PositionedText | Section) =>
+    ports.map((port) => ({ port, position: item.position, hasWrittenAddress: hasAddress(item) }));
   const standard = service
     .items("ports")
     .flatMap((item) =>
@@ -77,6 +82,10 @@ function readPorts(service: Section, diagnostics: Diagnostics): readonly Positio
     return withPosition(parseShortPort(plain, diagnostics, "host"), item);
   });
   return [...standard, ...onHost];
+}
+
+function hasAddress(item: PositionedText | Section): boolean {
+  return item instanceof Section ? Boolean(item.text("host_ip")) : leadingAddress.test(item.text);
 }
 
 function portKey(port: PortSpec): string {

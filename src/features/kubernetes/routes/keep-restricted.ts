@@ -19,8 +19,7 @@ import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import type { GuardContext, ObjectCommand } from "../resource.ts";
 import { closePaths, type PathMatch } from "./placeholders.ts";
-
-const publicAnnotation = "skein.internal/public";
+import { isConfirmedPublic, publicAnnotation } from "./public-annotation.ts";
 
 export async function keepRestricted(
   command: ObjectCommand,
@@ -30,7 +29,7 @@ export async function keepRestricted(
   const { state } = context.view;
   const stored = findObject(state, command.object);
   if (stored === undefined || isPlaceholder(stored)) return;
-  if (object.metadata?.annotations?.[publicAnnotation] === "true") return;
+  if (isConfirmedPublic(object)) return;
   if (hasRecord(stored, "route")) return await keepRoutesRestricted(command, context);
   if (!limitsClients(listAllowed(state, stored))) return;
   const after = apply(state, state.index + 1, command).state;

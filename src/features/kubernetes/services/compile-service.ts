@@ -23,6 +23,7 @@ import { serviceLabel } from "../pods/find-task.ts";
 import type { Compiled, InspectContext, WriteContext } from "../resource.ts";
 import { withClasses } from "../routes/compile-classes.ts";
 import { readBalancerSources } from "./balancer-sources.ts";
+import { reportExposedDatabases } from "./exposed-databases.ts";
 import { allocatesNodePorts, defaultAffinitySeconds } from "./service-defaults.ts";
 
 export function compileService(
@@ -43,7 +44,9 @@ export function compileService(
       "spec.selector",
       "a Service cannot select the tasks of a Compose service. Connect to that service's own name, or publish a port in its Compose file",
     );
-  return { record: withClasses(record, service, context) };
+  const classified = withClasses(record, service, context);
+  reportExposedDatabases(context.findings, service, classified);
+  return { record: classified };
 }
 
 export function inspectService(service: IService, context: InspectContext): void {
