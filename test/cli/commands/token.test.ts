@@ -45,11 +45,21 @@ async function create(
 const ttlMs = 86_400_000;
 
 t.test("in a script, token create prints only a token with unlimited uses", async (t) => {
-  const result = await create({}, { isTerminal: false });
+  const result = await create({ uses: "any" }, { isTerminal: false });
   t.strictSame(result, { request: { role: "node", ttlMs }, stdout: "skein1_x\n", stderr: "" });
   const json = await create({}, { isTerminal: true, output: "json" });
-  t.strictSame([json.request, json.stderr], [{ role: "node", ttlMs }, ""]);
+  t.strictSame(json.request, { role: "node", ttlMs });
   t.equal(JSON.parse(json.stdout).token, "skein1_x");
+});
+
+t.test("in a script, a join token without --uses stays unlimited, with a warning", async (t) => {
+  t.strictSame(await create({}, { isTerminal: false }), {
+    request: { role: "node", ttlMs },
+    stdout: "skein1_x\n",
+    stderr:
+      "warning: this token admits any number of nodes for 24h. Limit it with --uses 1, or confirm with --uses any\n",
+  });
+  t.equal((await create({ role: "viewer" }, { isTerminal: false })).stderr, "", "an API token");
 });
 
 t.test("on a terminal, token create prints a single-use token and the join command", async (t) => {

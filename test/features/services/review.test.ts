@@ -139,3 +139,30 @@ t.test("viewers get no node's answer, and the daemon's own commands get no revie
   });
   t.equal(await admit(""), accepted);
 });
+
+t.test("exports to the volume's own node get a warning when they are scheduled", async (t) => {
+  await using api = await KubeHarness.start();
+  const exporting = (settings: string) =>
+    put(`name: shop
+services: {db: {image: "db:1", volumes: ["data:/data"]}}
+volumes: {data: {x-export: ${settings}}}`);
+  const warningsOf = async (command: Command) => {
+    api.sync();
+    const caller = { author: "local", signal: api.deps.signal };
+    return (await api.deps.deployGate.preview([command], caller)).warnings;
+  };
+  const local = exporting('"@daily"');
+  t.strictSame(await warningsOf(exporting('{cron: "@daily", directory: /mnt/backups}')), []);
+  matchWhole(t, await warningsOf(local), ["The exports of shop_data stay on the volume's own node"]);
+  api.cluster.submit(local);
+  t.strictSame(await warningsOf(local), [], "not again");
+});
+
+t.test("a new class with copies is warned that deleting a claim deletes them", async (t) => {
+  await using api = await KubeHarness.start();
+  const warningsOf = async (name: string, fields: object) =>
+    (await api.tryApply({ ...replicatedClass, metadata: { name }, ...fields })).warnings;
+  t.match(await warningsOf("by-default", {}), "deletes all its copies and snapshots");
+  t.notMatch(await warningsOf("retained", { reclaimPolicy: "Retain" }), "reclaimPolicy");
+  t.notMatch(await warningsOf("plain", { parameters: {} }), "reclaimPolicy");
+});

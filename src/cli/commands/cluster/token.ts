@@ -78,6 +78,10 @@ export async function createToken(
     session.note(
       `warning: the prefix also covers namespaces that exist already: ${covered.join(", ")}. If that is not intended, revoke the token ${created.id}.\n`,
     );
+  if (role === "node" && !isInteractive && options.uses === undefined)
+    session.note(
+      `warning: this token admits any number of nodes for ${options.ttl}. Limit it with --uses 1, or confirm with --uses any\n`,
+    );
   // A script's stderr usually ends up in a log, which must not contain the token.
   if (created.joinCommand === "" || !isInteractive) return;
   const nodes = uses === undefined ? "any number of nodes" : pluralize(uses, "node");

@@ -128,9 +128,16 @@ function validate(
 
 function compile(object: IStorageClass, context: WriteContext<IStorageClass>): ClassRecord {
   if (!context.previous) warnOfEarlierClaims("metadata.name", nameOf(object), context);
+  const protection = compileProtection(object, context);
+  // The policy cannot be changed later, so only a new class gets the warning.
+  if (!context.previous && protection.replication && object.reclaimPolicy === "Delete")
+    context.findings.warn(
+      "reclaimPolicy",
+      "with Delete, which is the default, deleting a claim also deletes all its copies and snapshots. To keep them, create the class with Retain",
+    );
   return {
     type: "storage-class",
-    ...compileProtection(object, context),
+    ...protection,
     provisions: compileBackend(object, context.findings),
     nodes: object.allowedTopologies?.map(({ matchLabelExpressions = [] }) =>
       matchLabelExpressions.map(({ key = "", values = [] }) => ({ key, operator: "In", values })),

@@ -9,6 +9,7 @@ import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
+import { reviewExports } from "./review-exports.ts";
 import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 
@@ -23,6 +24,7 @@ const reviewers: readonly Reviewer[] = [
   reviewStorage,
   reviewStores,
   reviewProtection,
+  reviewExports,
   reviewNames,
   reviewRestrictions,
 ];
