@@ -78,7 +78,7 @@ t.test("on a terminal, token create prints a single-use token and the join comma
 });
 
 t.test("-n on a join token causes a warning", async (t) => {
-  const { stderr } = await create({ namespaces: ["shop"] }, { isTerminal: false });
+  const { stderr } = await create({ namespaces: ["shop"], uses: "1" }, { isTerminal: false });
   t.match(stderr, /^warning: a join token applies to the whole cluster.* use --role deploy\n$/);
 });
 

@@ -153,7 +153,9 @@ volumes: {data: {x-export: ${settings}}}`);
   };
   const local = exporting('"@daily"');
   t.strictSame(await warningsOf(exporting('{cron: "@daily", directory: /mnt/backups}')), []);
-  matchWhole(t, await warningsOf(local), ["The exports of shop_data stay on the volume's own node"]);
+  matchWhole(t, await warningsOf(local), [
+    "The exports of shop_data stay on the volume's own node",
+  ]);
   api.cluster.submit(local);
   t.strictSame(await warningsOf(local), [], "not again");
 });

@@ -45,7 +45,7 @@ export function compileService(
       "a Service cannot select the tasks of a Compose service. Connect to that service's own name, or publish a port in its Compose file",
     );
   const classified = withClasses(record, service, context);
-  reportExposedDatabases(context.findings, service, classified);
+  if (classified.type === "frontend") reportExposedDatabases(context.findings, service, classified);
   return { record: classified };
 }
 

@@ -9,7 +9,6 @@ import { collectStorageNotices } from "../storage-notices.ts";
 import { unusedNetworkNotices } from "../unused-networks.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
-import { reviewExports } from "./review-exports.ts";
 import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
 
@@ -27,6 +26,7 @@ const reviewers: readonly Reviewer[] = [
   reviewExports,
   reviewNames,
   reviewRestrictions,
+  reviewSiblingRoutes,
 ];
 
 export function createDeployReview(deps: ProtectionDeps): DeployReview {
@@ -91,6 +91,16 @@ async function reviewStores(
 ): Promise<readonly Finding[]> {
   const { unspreadStoreNotices } = await import("../unspread-stores.ts");
   return toWarnings(unspreadStoreNotices({ state: after, observations, now: clock.now() }, specs));
+}
+
+async function reviewExports(change: ProposedChange): Promise<readonly Finding[]> {
+  const { describeLocalExports } = await import("./local-exports.ts");
+  return toWarnings(describeLocalExports(change));
+}
+
+async function reviewSiblingRoutes(change: ProposedChange): Promise<readonly Finding[]> {
+  const { describeSiblingRoutes } = await import("./sibling-routes.ts");
+  return toWarnings(describeSiblingRoutes(change));
 }
 
 /** Only a Compose file can name the volumes and networks of other namespaces. */

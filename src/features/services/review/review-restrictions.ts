@@ -32,7 +32,6 @@ import {
   type Route,
 } from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
-import { describeSiblingRoutes } from "./sibling-routes.ts";
 
 export function reviewRestrictions(
   change: ProposedChange,
@@ -53,7 +52,6 @@ export function reviewRestrictions(
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
     ...reviewed.flatMap((route) => reviewPorts(change.after, route, deps)),
-    ...toWarnings(describeSiblingRoutes(change)),
   ];
 }
 

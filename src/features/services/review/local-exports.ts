@@ -1,11 +1,10 @@
 // Warns when a deploy schedules exports to the node that holds the volume.
 
 import { serviceKeyOf } from "../../../model/state/index.ts";
-import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange } from "./proposed-change.ts";
 
 /** Warns only once, since a local export is a valid way to undo a mistake. */
-export function reviewExports(change: ProposedChange): readonly Finding[] {
+export function describeLocalExports(change: ProposedChange): readonly string[] {
   const warnings: string[] = [];
   for (const spec of listClientSpecs(change)) {
     const deployed = change.before.services.get(serviceKeyOf(spec))?.spec;
@@ -17,7 +16,7 @@ export function reviewExports(change: ProposedChange): readonly Finding[] {
       );
     }
   }
-  return toWarnings(warnings);
+  return warnings;
 }
 
 function isLocalExport(settings: { readonly directory?: string | undefined } | undefined): boolean {
