@@ -30,6 +30,6 @@ t.test("recover on a non-voter warns of the lost key and does not suggest a join
 
 t.test("recover on a voter suggests joining more nodes", async (t) => {
   const [before, after] = await runRecover({ isVoter: true });
-  t.notMatch(before, "key");
+  t.notMatch(before, "no node can join");
   t.match(after, "join more nodes");
 });

@@ -14,10 +14,10 @@ import { until, untilValue } from "../../until.ts";
 import { shortDirectory } from "../directory.ts";
 import { startCluster } from "../process-cluster.ts";
 
-const address = "127.0.172.1";
-const outsideAddress = "127.0.172.2";
-const proxyAddress = "127.0.172.3";
-const strictProxyAddress = "127.0.172.4";
+const address = "127.0.102.1";
+const outsideAddress = "127.0.102.2";
+const proxyAddress = "127.0.102.3";
+const strictProxyAddress = "127.0.102.4";
 const ports = { dns: 14053, http: 8080, https: 8443 };
 const { signal } = new AbortController();
 const run = ([program = "", ...args]: readonly string[]) => spawn(program, args);

@@ -52,7 +52,7 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
     const tags = await docker("images", "--format={{.Repository}}:{{.Tag}}", image);
     await docker("rmi", "--force", ...tags.split("\n"));
   });
-  await using one = await OneNode.start(directory, "127.0.97.9");
+  await using one = await OneNode.start(directory, "127.0.101.9");
   const env = { ...(await createRemoteBuilder(directory)), SKEIN_HOST: one.node.socketPath };
   const context = join(directory, "app");
   mkdirSync(context);
