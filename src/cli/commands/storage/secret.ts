@@ -88,7 +88,7 @@ export async function setStoredValue(
     // `up` recognises the replaced value of a secret, but not of a config.
     const effect =
       kind === "secret"
-        ? `the manifest of the ${subject} still has the old value, which a deploy after \`skein down\` would use`
+        ? `the ${subject} comes from a manifest, whose old value is now ignored`
         : `the next \`skein up\` of its manifest sets the ${subject} again`;
     session.note(`notice: ${effect}; ${remedy}\n`);
   }
