@@ -59,7 +59,10 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
   const ports = startPortGuard(context);
-  const { routes, gate, webhookPort, routeUsers } = startRouting(context, ports.filter);
+  const { routes, gate, webhookPort, routeUsers, hasCertificates } = startRouting(
+    context,
+    ports.filter,
+  );
   // Starts before everything that removes containers.
   const savedLogs = startSavingLogs(context);
   const replication = startReplication(context);
@@ -75,6 +78,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     readTerminationLog,
     forKubernetes,
   } = startWorkloadFeatures(context, events, replication, savedLogs.prestart, ports.prestart);
+  const certificates = startCertificates(context, secrets, hasCertificates);
   context.resources.use(startRouteUsers({ ...context, valueSets: secrets.valueSets, routeUsers }));
   const { agent, fence } = await startNodeAgent(context, {
     gate,
@@ -110,6 +114,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     firewall,
     publicAddress,
     workload,
+    certificates,
     metrics,
     upgrades,
     startKeyRotation(context),
@@ -177,7 +182,6 @@ function startWorkloadFeatures(
   const secrets = startSecrets(context);
   // Starts before everything that connects to the outside.
   const settings = startSettings(context, secrets.automationCredentials);
-  const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
   const backupDeps: BackupDeps = {
@@ -232,7 +236,6 @@ function startWorkloadFeatures(
     fileSync,
     secrets,
     settings,
-    certificates,
     clusterBackup,
     registries,
     imageChecks,

@@ -16,6 +16,8 @@ export function startRouting(
   readonly webhookPort: Cell<number | undefined>;
   /** Set by the feature that decrypts Secrets. */
   readonly routeUsers: Cell<RouteUsers | undefined>;
+  /** Set once the proxy has its certificates. Until then, a node that has booted is not ready. */
+  readonly hasCertificates: Cell<boolean>;
 } {
   const { proxy, resources } = context;
   const { httpPort, httpsPort } = context.settings;
@@ -26,6 +28,7 @@ export function startRouting(
   });
   const webhookPort = new Cell<number | undefined>(undefined);
   const routeUsers = new Cell<RouteUsers | undefined>(undefined);
+  const hasCertificates = new Cell(false);
   const routes = resources.use(
     startRouteLoop({
       ...context,
@@ -33,6 +36,7 @@ export function startRouting(
       httpsPort,
       webhookPort,
       routeUsers,
+      hasCertificates,
       isShuttingDown: context.shutdown.isActive,
       configureProxy: createTrustSync(context),
       gate,
@@ -41,7 +45,7 @@ export function startRouting(
       isBridgeIsolated: context.runtime.isBridgeIsolated,
     }),
   );
-  return { routes, gate, webhookPort, routeUsers };
+  return { routes, gate, webhookPort, routeUsers, hasCertificates };
 }
 
 /** Returns a function that tells the proxy whom to trust, if the settings have changed. */

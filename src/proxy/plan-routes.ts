@@ -72,7 +72,10 @@ export type RoutingInputs = {
   readonly isBridgeIsolated?: boolean | undefined;
   /** Local tasks that are starting a container whose address is not known yet. */
   readonly starting?: ReadonlySet<TaskId> | undefined;
-  /** The node has yet to catch up with the leader, or to find that there is none. */
+  /**
+   * The node has yet to catch up with the leader, or to find that there is none, or its proxy has
+   * yet to get the certificates.
+   */
   readonly isCatchingUp?: boolean | undefined;
   readonly isShuttingDown?: boolean | undefined;
   /** Decides which certificates are valid. Without it, no route redirects to HTTPS. */

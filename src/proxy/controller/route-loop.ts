@@ -77,8 +77,9 @@ type RouteLoopOptions = {
   readonly isForwardingBlocked?: ReadableCell<boolean>;
   /** The proxy keeps its existing table until this is true. */
   readonly isReady: ReadableCell<boolean>;
-  /** These two decide the readiness check. */
+  /** These three decide the readiness check. */
   readonly isSettled?: ReadableCell<boolean>;
+  readonly hasCertificates?: ReadableCell<boolean>;
   readonly isShuttingDown?: ReadableCell<boolean>;
   /** Notified when the proxy is ready for the containers that are about to start. */
   readonly gate?: Pick<StartGate, "starting" | "confirmed">;
@@ -185,7 +186,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       dnsServers: options.engineDns?.get().dnsServers,
       isBridgeIsolated: options.isBridgeIsolated?.get() || options.isForwardingBlocked?.get(),
       starting: starting.get(),
-      isCatchingUp,
+      isCatchingUp: isCatchingUp || options.hasCertificates?.get() === false,
       isShuttingDown: options.isShuttingDown?.get(),
       nowMs: clock.now(),
     };
@@ -207,6 +208,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       starting,
       options.ports?.history ?? [],
       options.isSettled ?? [],
+      options.hasCertificates ?? [],
       options.isShuttingDown ?? [],
       options.webhookPort ?? [],
       options.routeUsers ?? [],

@@ -21,9 +21,11 @@ import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import { certificateKey, type SealedName, ticketKey } from "../../secrets/index.ts";
 import type { KeyService } from "../../secrets/io/key-service.ts";
 
-type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
+type Options = Pick<NodeContext, "state" | "isSettled" | "clock" | "logger"> & {
   /** The proxy keeps its current keys until this is true. */
   readonly isReady: ReadableCell<boolean>;
+  /** Set once the proxy has the certificates of the current state, or the wait for them is over. */
+  readonly hasCertificates: Cell<boolean>;
   readonly servesHttps: boolean;
   readonly keyService: Pick<KeyService, "open" | "isGranted" | "saveGrants">;
   readonly proxy: Pick<ProxyClient, "setKeys">;
@@ -32,6 +34,9 @@ type Options = Pick<NodeContext, "state" | "clock" | "logger"> & {
 /** A sealed key. The session ticket key has no chain. */
 type SealedKey = { readonly name: SealedName; readonly key: Envelope; readonly chainPem?: string };
 type OpenedKey = SealedKey & { readonly text: string };
+
+/** A key that cannot be opened must not keep the node from serving all other hosts. */
+const firstDeliveryTimeoutMs = 15_000;
 
 const idOf = ({ name }: SealedKey) => `${name.kind} ${name.name}`;
 
@@ -43,14 +48,15 @@ export class ProxyKeySync implements AsyncDisposable {
   readonly #opened = new Map<string, OpenedKey>();
   readonly #hasReconciled = new Cell(false);
   readonly #controller: Controller;
+  readonly #stopping = new AbortController();
   #challenges: ServingKeys["challenges"] = { http: [], alpn: [] };
   #isSent = false;
 
   constructor(options: Options) {
     this.#options = options;
-    const { state, isReady, clock, logger } = options;
+    const { state, isReady, isSettled, clock, logger } = options;
     this.#controller = startController({
-      watch: [httpsChanges(state), isReady],
+      watch: [httpsChanges(state), isReady, isSettled],
       reconcile: (pass) => this.#reconcile(pass),
       resyncMs: 600_000,
       retryMaxMs: 5_000,
@@ -58,6 +64,8 @@ export class ProxyKeySync implements AsyncDisposable {
       clock,
       logger,
     });
+    // It rejects only when the daemon stops.
+    this.#limitFirstDelivery(this.#stopping).catch(() => undefined);
   }
 
   /** Resolves once the proxy serves exactly these challenges. */
@@ -68,12 +76,33 @@ export class ProxyKeySync implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort();
     await this.#controller[Symbol.asyncDispose]();
   }
 
+  async #limitFirstDelivery({ signal }: Abortable): Promise<void> {
+    const { isSettled, hasCertificates, clock, logger } = this.#options;
+    await whenCell(isSettled, (settled) => settled, { signal });
+    await clock.sleep(firstDeliveryTimeoutMs, { signal });
+    if (hasCertificates.get()) return;
+    logger.warn(
+      { timeoutMs: firstDeliveryTimeoutMs },
+      "some certificates are not loaded yet; the readiness check no longer waits for them",
+    );
+    hasCertificates.set(true);
+  }
+
   async #reconcile(options: Abortable): Promise<void> {
-    const { state, isReady, servesHttps } = this.#options;
-    if (!isReady.get() || state.get().https === undefined) return;
+    const { state, isReady, isSettled, hasCertificates } = this.#options;
+    if (!isReady.get()) return;
+    // A node that is still catching up may not know all certificates.
+    const isStateCurrent = isSettled.get();
+    if (state.get().https !== undefined) await this.#deliver(options);
+    if (isStateCurrent) hasCertificates.set(true);
+  }
+
+  async #deliver(options: Abortable): Promise<void> {
+    const { state, servesHttps } = this.#options;
     const needed = servesHttps ? neededKeys(state.get()) : [];
     for (const id of new Set(this.#opened.keys()).difference(new Set(needed.map(idOf)))) {
       this.#opened.delete(id);

@@ -33,13 +33,14 @@ import { ProxyKeySync } from "./proxy-key-sync.ts";
 export function startCertificates(
   context: NodeContext,
   { keyService, valueSets }: Pick<IssuingDeps, "valueSets"> & { readonly keyService: KeyService },
+  hasCertificates: Cell<boolean>,
 ) {
-  const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
+  const { network, raft, observations, isLeader, submit, resources } = context;
   const { self, settings, sharedSettings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });
   const servesHttps = settings.httpsPort !== undefined;
   const proxyKeys = resources.use(
-    new ProxyKeySync({ state, isReady, servesHttps, keyService, proxy, clock, logger }),
+    new ProxyKeySync({ ...context, hasCertificates, servesHttps, keyService, logger }),
   );
   const publisher = new ChallengePublisher({
     network,
