@@ -1,7 +1,7 @@
-// Detects a public address that does not lead to exactly one node.
+// Detects a public address that does not lead to exactly one node that can serve.
 
 import { elapsedMs } from "../../lib/index.ts";
-import { type ClusterNode, unknownAfterMs } from "../../model/state/index.ts";
+import { type ClusterNode, memberStatus, unknownAfterMs } from "../../model/state/index.ts";
 import {
   findAddressRecord,
   findFloatingAddress,
@@ -39,24 +39,64 @@ export function* detectAddressAlerts(context: AlertContext): Iterable<AlertCandi
 }
 
 function* detectHolderAlerts(context: AlertContext, address: string): Iterable<AlertCandidate> {
-  const holders = listAddressHolders(context).map(({ name }) => name);
+  const holders = listAddressHolders(context);
   if (holders.length > 1) {
     yield toAlert("address_conflict", {
       severity: "broken",
       delayMs,
-      cause: `Several nodes hold the floating address ${address}: ${holders.join(", ")}.`,
+      cause: `Several nodes hold the floating address ${address}: ${formatNames(holders)}.`,
       remedy: "Allow VRRP (IP protocol 112) between them in every firewall.",
+    });
+  }
+  const [holder] = holders;
+  const problem = holder && findHolderProblem(context, holder);
+  if (holder && problem) {
+    yield toAlert("address_holder_unready", {
+      severity: problem.severity,
+      delayMs,
+      cause: `${holder.name} holds the floating address ${address}, but ${problem.clause}.`,
+      remedy: problem.remedy,
     });
   }
   const candidates = listAddressCandidates(context.state);
   if (holders.length === 0 && !candidates.some((node) => mayHoldUnreported(context, node))) {
+    const areAllAlive = candidates.every(
+      ({ id }) => memberStatus(context.observations, id) === "alive",
+    );
     yield toAlert("address_unheld", {
       severity: "broken",
       delayMs,
-      cause: `No node holds the floating address ${address}.`,
+      cause: `No ${areAllAlive ? "node" : "reachable node"} holds the floating address ${address}.`,
       remedy: "Check that a node meets its constraints, is ready and has keepalived.",
     });
   }
+}
+
+type HolderProblem = Pick<AlertCandidate, "severity" | "remedy"> & { readonly clause: string };
+
+function findHolderProblem(context: AlertContext, holder: ClusterNode): HolderProblem | undefined {
+  const { observations, log } = context;
+  if (memberStatus(observations, holder.id) !== "alive") {
+    // Without a quorum, this node may be the one that is cut off.
+    if (!log.hasQuorum || mayHoldUnreported(context, holder)) return undefined;
+    return {
+      severity: "broken",
+      clause: "the cluster cannot reach it",
+      remedy: `Restore the connection to the cluster port of ${holder.name}, or turn that host off so that the address moves.`,
+    };
+  }
+  const unready = observations.reports.get(holder.id)?.vrrp?.unready;
+  if (unready === undefined) return undefined;
+  return {
+    // A drained node still serves every route.
+    severity: unready === "drained" ? "warning" : "broken",
+    clause: `it is not ready (${unready})`,
+    remedy: "Make it ready, or another node that can hold the address.",
+  };
+}
+
+function formatNames(nodes: readonly ClusterNode[]): string {
+  return nodes.map(({ name }) => name).join(", ");
 }
 
 /** keepalived keeps the address while its node's daemon is down. */

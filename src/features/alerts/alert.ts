@@ -26,6 +26,8 @@ export const alertReasons = {
   node_warning: "A node reports another warning about itself.",
   drain_blocked: "Tasks cannot leave a draining node.",
   address_unheld: "No node holds the floating address.",
+  address_holder_unready:
+    "The node that holds the floating address is not ready, or is unreachable.",
   address_conflict: "Several nodes hold the floating address.",
   address_hook_failed: "The hook that directs clients to the ready nodes fails.",
   address_suspended: "A restored public address stays unused until it is set again.",

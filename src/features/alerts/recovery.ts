@@ -52,6 +52,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
       context.state.nodes.get(id)?.eligibility !== "drain" || isViewSettled(context, alert),
   ),
   address_unheld: hasOneHolder,
+  address_holder_unready: hasOneHolder,
   address_conflict: hasOneHolder,
   address_hook_failed: durable,
   address_suspended: durable,

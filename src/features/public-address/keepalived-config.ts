@@ -4,6 +4,7 @@ import ipaddr from "ipaddr.js";
 import { shellQuote } from "../../lib/index.ts";
 import { addressAddedTarget, readinessPath } from "../../proxy/readiness.ts";
 import type { VrrpPlan } from "./plan-vrrp.ts";
+import type { VrrpRank } from "./vrrp-rank.ts";
 
 export type VrrpInterfaces = {
   /** Gets the floating address. */
@@ -13,6 +14,7 @@ export type VrrpInterfaces = {
 };
 
 export type KeepalivedSettings = VrrpPlan &
+  VrrpRank &
   VrrpInterfaces & {
     /** Where this host reaches its own cluster port. */
     readonly proxy: { readonly host: string; readonly port: number };
@@ -30,12 +32,15 @@ type CheckPaths = {
 };
 
 export function renderConfig(settings: KeepalivedSettings, { bash, script }: CheckPaths): string {
-  const { address, device, source, sourceDevice, priority } = settings;
+  const { address, device, source, sourceDevice, priority, preempts } = settings;
   // Without a peer, keepalived would use multicast. This one keeps the advertisements on the host.
   const peers = settings.peers.length > 0 ? settings.peers : [address];
   const routerId = ipaddr.parse(address).toByteArray().at(-1) || 255;
   // Through bash, because /run is usually mounted noexec.
   const check = `${bash} '${script}'`;
+  // A holder that has lost its peers may be unable to hear its successor, and must not keep
+  // drawing the traffic back. A healthy one soon corrects what such a node has announced.
+  const refreshSeconds = preempts ? 60 : 2;
   return `# Written by Skein, which overwrites any change.
 global_defs {
   vrrp_version 3
@@ -56,7 +61,7 @@ vrrp_script proxy_ready {
 }
 vrrp_instance skein {
   state BACKUP
-  nopreempt
+  ${preempts ? "preempt" : "nopreempt"}
   interface ${sourceDevice}
   virtual_router_id ${routerId}
   priority ${priority}
@@ -73,7 +78,7 @@ vrrp_instance skein {
   higher_prio_send_advert true
   garp_lower_prio_delay 1
   garp_master_delay 1
-  garp_master_refresh 10
+  garp_master_refresh ${refreshSeconds}
   track_script {
     proxy_ready
   }
@@ -82,9 +87,13 @@ vrrp_instance skein {
 `;
 }
 
-/** Uses only builtins of bash, since it runs every second. */
-export function renderCheck({ proxy, holdsWhileDrained }: KeepalivedSettings): string {
-  return `exec 2>/dev/null 3<>${shellQuote(`/dev/tcp/${proxy.host}/${proxy.port}`)} || exit 1
+/** Asks the proxy with builtins of bash, since it runs every second. */
+export function renderCheck(settings: KeepalivedSettings): string {
+  const { proxy, source, peers, holdsWhileDrained } = settings;
+  // A node without its own address hears no advertisement, and would take itself for the survivor.
+  // keepalived's `track_src_ip` misses the loss on a holder, and beside any other address.
+  const requireSource = `[[ $(ip -oneline address show to ${shellQuote(source)}) ]] || exit 1\n`;
+  return `${peers.length > 0 ? requireSource : ""}exec 2>/dev/null 3<>${shellQuote(`/dev/tcp/${proxy.host}/${proxy.port}`)} || exit 1
 printf 'GET %s HTTP/1.0\\r\\n\\r\\n' "$1" >&3
 while read -r -t 5 line <&3; do
   case $line in ${holdsWhileDrained ? "ready|drained" : "ready"}) exit 0 ;; esac

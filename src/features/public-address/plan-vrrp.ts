@@ -1,40 +1,25 @@
 // Decides this node's part in VRRP, from its last committed state. That needs no quorum.
 
-import type { NodeId } from "../../lib/index.ts";
 import {
   ipAddressSchema,
   maxAddressCandidates,
 } from "../../model/state/automation/public-address.ts";
-import type { ClusterState, Observations } from "../../model/state/index.ts";
 import {
   findFloatingAddress,
   hostOf,
   listAddressCandidates,
-  listAddressHolders,
   listAvailableCandidates,
+  listLiveHolders,
   mayBeServing,
 } from "../../model/state/network/address-holders.ts";
 import { isInService } from "../../model/state/scheduling/shutdown.ts";
-
-/**
- * Priorities only order the backups. High ones shorten a takeover, and the step gives each backup
- * 25 ms to hear that the one before it has taken over.
- */
-const highestPriority = 254;
-const priorityStep = 13;
-
-type Inputs = {
-  readonly self: NodeId;
-  readonly state: ClusterState;
-  readonly observations: Observations;
-};
+import type { ClusterView } from "./vrrp-rank.ts";
 
 export type VrrpPlan = {
   readonly address: string;
   /** This node's advertised address. */
   readonly source: string;
   readonly peers: readonly string[];
-  readonly priority: number;
   /** A drained node still proxies, so it holds the address if no other node can. */
   readonly holdsWhileDrained: boolean;
 };
@@ -43,7 +28,10 @@ export type VrrpPlan = {
  * Returns undefined if this node must not run keepalived. `formerPeers` keep getting advertisements:
  * a node that has not learned of its removal would take their absence for the holder's death.
  */
-export function planVrrp(inputs: Inputs, formerPeers: readonly string[]): VrrpPlan | undefined {
+export function planVrrp(
+  inputs: ClusterView,
+  formerPeers: readonly string[],
+): VrrpPlan | undefined {
   const { self, state } = inputs;
   const address = findFloatingAddress(state);
   const candidates = listAddressCandidates(state);
@@ -57,15 +45,17 @@ export function planVrrp(inputs: Inputs, formerPeers: readonly string[]): VrrpPl
     address,
     source,
     peers,
-    priority: highestPriority - priorityStep * candidates.indexOf(own),
     holdsWhileDrained: !isInService(own) && !listAvailableCandidates(inputs).some(isInService),
   };
 }
 
 /** Whether a holder does not advertise to this node yet, which would then become a second one. */
-export function isUnknownToHolder({ self, state, observations }: Inputs, source: string): boolean {
+export function isUnknownToHolder(
+  { self, state, observations }: ClusterView,
+  source: string,
+): boolean {
   // Once a live node holds the address, the last reports of stopped daemons are outdated.
-  const liveHolders = listAddressHolders({ state, observations });
+  const liveHolders = listLiveHolders({ state, observations });
   const nodes = liveHolders.length > 0 ? liveHolders : [...state.nodes.values()];
   return nodes.some((node) => {
     const vrrp = observations.reports.get(node.id)?.vrrp;

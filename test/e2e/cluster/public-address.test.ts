@@ -187,7 +187,7 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
 
   await step("after a partition, one node holds it, and the router knows which", async (t) => {
     const before = holder();
-    t.equal(before, 1, "the oldest node wins, though the router last heard from another");
+    t.equal(before, 1, "even the oldest node yields to the side with more nodes");
     hosts.cut(before);
     await until("both sides hold it", () => holders().length === 2 && answers());
     hosts.heal(before);

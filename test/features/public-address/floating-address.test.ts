@@ -14,6 +14,7 @@ import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts"
 import type { Command } from "../../../src/model/state/index.ts";
 import {
   findActiveAddress,
+  listAddressHolders,
   publicAddressName,
 } from "../../../src/model/state/network/address-holders.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -159,6 +160,37 @@ t.test("no holder and two holders raise alerts, but a move does not", async (t) 
   t.equal(harness.record(90).at(-1), "");
   cluster.setMember("n2", "failed", { isGone: true });
   t.same(harness.record(30), ["node_lost"], "nor does a holder without a daemon");
+});
+
+t.test("an unreachable holder is known by its advertisements, and raises an alert", async (t) => {
+  const { cluster, harness } = setUp();
+  const holders = () => listAddressHolders(harness.inputs).map(({ name }) => name);
+  const addressAlerts = () => harness.query().filter(({ reason }) => reason.startsWith("address_"));
+  harness.reportOverrides.set("n3", {
+    vrrp: { isHolder: false, peers: [], advertiser: "192.0.2.2" },
+  });
+  cluster.setMember("n2", "failed", { isGone: true });
+  t.strictSame(holders(), ["n2"]);
+  t.notMatch(harness.record(30).join(), "address_", "without its daemon, it still serves");
+  cluster.setMember("n2", "failed");
+  t.match(harness.record(15).at(-1), "address_holder_unready");
+  matchWhole(t, addressAlerts(), [{ cause: /^n2 holds .* but the cluster cannot reach it/ }]);
+  harness.reportOverrides.set("n1", { vrrp: { isHolder: true, peers: [] } });
+  t.strictSame(holders(), ["n1"], "a live holder's own report is more recent");
+  t.notMatch(harness.record(90).at(-1), "address_");
+});
+
+t.test("a holder whose proxy is not ready raises an alert", async (t) => {
+  const { harness, setHolders } = setUp();
+  harness.reportOverrides.set("n2", {
+    vrrp: { isHolder: true, peers: [], unready: "port-closed" },
+  });
+  t.same(harness.record(15), ["", "address_holder_unready"]);
+  matchWhole(t, harness.query(), [
+    { severity: "broken", cause: /n2 .* not ready \(port-closed\)/ },
+  ]);
+  setHolders("n2");
+  t.equal(harness.record(90).at(-1), "");
 });
 
 t.test("plans and Ingress status know where clients go", async (t) => {

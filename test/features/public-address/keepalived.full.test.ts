@@ -13,6 +13,7 @@ import {
   versionedToolsMissing,
 } from "../../../scripts/versioned-tools.ts";
 import { Keepalived } from "../../../src/features/public-address/io/keepalived.ts";
+import type { VrrpRank } from "../../../src/features/public-address/vrrp-rank.ts";
 import { addressAddedTarget } from "../../../src/proxy/readiness.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { until } from "../../until.ts";
@@ -56,8 +57,9 @@ async function startHolder(t: Test, program: string, prelude = "") {
   const settings = {
     address,
     source,
-    peers: [],
+    peers: ["192.0.2.2"],
     priority: 200,
+    preempts: false,
     device: "eth0",
     sourceDevice: "eth0",
     holdsWhileDrained: false,
@@ -73,7 +75,8 @@ async function startHolder(t: Test, program: string, prelude = "") {
   const waitFor = (what: string, probe: () => boolean) =>
     until(what, probe, { timeoutMs: 20_000, describe: readLog });
   await waitFor("the host takes the address", holdsAddress);
-  return { proxy, readLog, waitFor, update: () => keepalived.update(settings) };
+  const update = (rank?: VrrpRank) => keepalived.update({ ...settings, ...rank });
+  return { proxy, readLog, waitFor, update };
 }
 
 for (const end of versionEnds) {
@@ -88,6 +91,30 @@ for (const end of versionEnds) {
     proxy.readiness = "ready";
     await waitFor("the address returns", holdsAddress);
     t.notMatch(readLog(), /unknown|invalid|deprecated|disabling/i, "it accepts every setting");
+  });
+
+  t.test(`the ${end} keepalived keeps the address when its rank changes`, { skip }, async (t) => {
+    const { proxy, readLog, waitFor, update } = await startHolder(t, program);
+    for (const rank of [
+      { priority: 1, preempts: true },
+      { priority: 200, preempts: false },
+    ]) {
+      const logLength = readLog().length;
+      update(rank);
+      await waitFor("keepalived reloads", () => readLog().slice(logLength).includes("Reloading"));
+      proxy.targets.clear();
+      await waitFor("the check runs", () => proxy.targets.size > 0);
+    }
+    t.notMatch(readLog(), /Entering MASTER.*Entering/s);
+    t.notMatch(readLog(), /unknown|invalid|deprecated|disabling/i, "it accepts every setting");
+  });
+
+  t.test(`the ${end} keepalived needs the host's own address`, { skip }, async (t) => {
+    const { waitFor } = await startHolder(t, program);
+    execFileSync("ip", ["address", "del", `${source}/24`, "dev", "eth0"]);
+    await waitFor("the address leaves", () => !holdsAddress());
+    execFileSync("ip", ["address", "add", `${source}/24`, "dev", "eth0"]);
+    await t.resolves(waitFor("the address returns", holdsAddress));
   });
 
   t.test(`the ${end} keepalived that 0.4 started gets the check`, { skip }, async (t) => {

@@ -2,6 +2,7 @@
 // instance that the operator runs.
 
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { isIP } from "node:net";
 import { join, resolve } from "node:path";
 import { z } from "zod";
 import { type Abortable, codeOf, shellQuote } from "../../../lib/index.ts";
@@ -21,6 +22,7 @@ import {
 const startTimeoutMs = 10_000;
 /** keepalived releases the address at once, and exits a second later. */
 const stopTimeoutMs = 3_000;
+const dumpTimeoutMs = 500;
 const pollMs = 50;
 
 const appliedSchema = z.object({
@@ -34,7 +36,9 @@ const appliedSchema = z.object({
 export class Keepalived {
   readonly #directory: string;
   readonly #logPath: string;
-  readonly #files: Readonly<Record<"config" | "check" | "applied" | "pid" | "vrrpPid", string>>;
+  readonly #files: Readonly<
+    Record<"config" | "check" | "applied" | "pid" | "vrrpPid" | "dump", string>
+  >;
 
   constructor(paths: Pick<Paths, "keepalived" | "keepalivedLog">) {
     this.#directory = resolve(paths.keepalived);
@@ -45,6 +49,7 @@ export class Keepalived {
       applied: join(this.#directory, "applied.json"),
       pid: join(this.#directory, "keepalived.pid"),
       vrrpPid: join(this.#directory, "vrrp.pid"),
+      dump: join(this.#directory, "keepalived.data"),
     };
   }
 
@@ -77,8 +82,9 @@ export class Keepalived {
     ];
     // The shell removes the address of a killed keepalived, even while no daemon runs.
     const script = `"$@"; exec ${release.map(shellQuote).join(" ")} 2>/dev/null`;
+    const environment = [`PATH=${toolEnvironment()["PATH"]}`, this.#dumpSetting];
     const shell = await spawnDetached(
-      ["env", "-i", `PATH=${toolEnvironment()["PATH"]}`, "sh", "-c", script, "sh", ...run],
+      ["env", "-i", ...environment, "sh", "-c", script, "sh", ...run],
       this.#logPath,
     );
     if (shell.connected) shell.disconnect();
@@ -86,7 +92,7 @@ export class Keepalived {
     if (!this.isRunning) throw new Error(`keepalived did not start; see ${this.#logPath}`);
   }
 
-  /** Applies other peers or another priority. A holder keeps the address. */
+  /** Applies other peers or another rank. A holder keeps the address. */
   update(settings: KeepalivedSettings): void {
     const files = this.#files;
     const check = renderCheck(settings);
@@ -96,6 +102,21 @@ export class Keepalived {
     writeFileAtomicSync(files.config, config);
     this.#signal(files.pid, "SIGHUP");
     this.#recordApplied(settings);
+  }
+
+  /** Returns the address of the node whose advertisements this backup hears, if it hears any. */
+  async findAdvertiser(options: Abortable): Promise<string | undefined> {
+    const { pid, dump } = this.#files;
+    // One that release 0.4 has started would overwrite the dump of the operator's instance in /tmp.
+    const environment = readIfExists(`/proc/${this.#findProcess(pid)}/environ`)?.split("\0");
+    if (!environment?.includes(this.#dumpSetting)) return undefined;
+    rmSync(dump, { force: true });
+    this.#signal(pid, "SIGUSR1");
+    // The interfaces follow the instance, so its part is complete by then.
+    const hasInstance = () => readIfExists(dump)?.includes("< Interfaces >") === true;
+    await pollUntil(hasInstance, dumpTimeoutMs, options);
+    const advertiser = /Master router = (\S+)/.exec(readIfExists(dump) ?? "")?.[1];
+    return advertiser !== undefined && isIP(advertiser) ? advertiser : undefined;
   }
 
   /** Hands the address to a peer, and removes whatever is left of it and of keepalived. */
@@ -109,6 +130,11 @@ export class Keepalived {
     const { applied } = this;
     if (applied) await removeAddress(applied.address, options);
     rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** keepalived writes the dump of its state to the directory for temporary files. */
+  get #dumpSetting(): string {
+    return `TMPDIR=${this.#directory}`;
   }
 
   #renderConfig(settings: KeepalivedSettings): string {

@@ -16,7 +16,12 @@ import { sameValue } from "../../../model/state/index.ts";
 import { findAddressRecord } from "../../../model/state/network/address-holders.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { localClusterAddress } from "../../../node/start-proxy.ts";
+import { probeReadiness } from "../../../proxy/io/listeners/probe-readiness.ts";
+import { type ProxyAddress, strictTarget } from "../../../proxy/readiness.ts";
+import type { KeepalivedSettings, VrrpInterfaces } from "../keepalived-config.ts";
 import { isUnknownToHolder, planVrrp, type VrrpPlan } from "../plan-vrrp.ts";
+import { type ClusterView, isIsolated, mayHolderBeCutOff, rankNode } from "../vrrp-rank.ts";
+import { GatewayCheck } from "./gateway-check.ts";
 import {
   assertCanStart,
   chooseInterfaces,
@@ -55,46 +60,60 @@ export function startVrrpController(context: Context, status: VrrpStatus): Async
   const { self, state, observations, isSettled, isReady, paths, clock, logger } = context;
   const keepalived = new Keepalived(paths);
   const proxy = localClusterAddress(context.settings);
-  const readInputs = () => ({ self, state: state.get(), observations: observations.get() });
+  const readView = () => ({ self, state: state.get(), observations: observations.get() });
 
-  async function converge(options: Abortable): Promise<void> {
+  /** Set while this node is isolated. */
+  let gatewayCheck: GatewayCheck | undefined;
+
+  /** Returns the reason if this host's network keeps it from holding the address. */
+  async function converge(options: Abortable): Promise<Error | undefined> {
     if (keepalived.applied && !keepalived.isRunning) {
       logger.warn({ log: paths.keepalivedLog }, "keepalived has exited; see its log");
       await keepalived.stop(options);
     }
-    if (!(isSettled.get() && isReady.get())) return;
+    if (!(isSettled.get() && isReady.get())) return undefined;
     const { applied } = keepalived;
-    const plan = planVrrp(readInputs(), applied?.peers ?? []);
-    if (plan && plan.address === applied?.address && plan.source === applied.source) {
-      keepalived.update({ ...plan, ...chooseInterfaces(plan, listLocalAddresses()), proxy });
-      return;
-    }
-    await keepalived.stop(options);
+    const plan = planVrrp(readView(), applied?.peers ?? []);
+    const isApplied = plan && plan.address === applied?.address && plan.source === applied.source;
+    if (!isApplied) await keepalived.stop(options);
     status.isInUse.set(plan !== undefined);
-    if (plan) await start(plan, options);
+    if (plan === undefined) return undefined;
+
+    const interfaces = findInterfaces(plan);
+    if (interfaces instanceof Error) {
+      // Its own check takes longer, and does not cover the address's subnet. The only candidate
+      // keeps running, since it has nobody to yield to.
+      if (plan.peers.length > 0) await keepalived.stop(options);
+      return interfaces;
+    }
+    const reachesGateway = await checkGateway({ ...plan, ...interfaces }, options);
+    const rank = rankNode(readView(), { isHolder: hasAddress(plan.address), reachesGateway });
+    const settings = { ...plan, ...interfaces, ...rank, proxy };
+    if (isApplied) keepalived.update(settings);
+    else await start(settings, options);
+    return undefined;
   }
 
-  async function start(plan: VrrpPlan, options: Abortable): Promise<void> {
-    const local = listLocalAddresses();
-    const interfaces = chooseInterfaces(plan, local);
-    assertCanStart(plan.address, local);
+  async function checkGateway(route: VrrpPlan & VrrpInterfaces, options: Abortable) {
+    if (route.peers.length === 0 || !isIsolated(readView())) {
+      gatewayCheck = undefined;
+      return false;
+    }
+    gatewayCheck ??= new GatewayCheck(clock);
+    return await gatewayCheck.isReachable(route, options);
+  }
+
+  async function start(settings: KeepalivedSettings, options: Abortable): Promise<void> {
+    assertCanStart(settings.address, listLocalAddresses());
     if (!isKeepalivedInstalled())
       throw new CodedError("not_installed", "keepalived is not installed");
-    if (isUnknownToHolder(readInputs(), plan.source)) return;
-    await keepalived.start({ ...plan, ...interfaces, proxy }, options);
+    if (isUnknownToHolder(readView(), settings.source)) return;
+    await keepalived.start(settings, options);
     await clock.sleep(minUptimeMs, options);
     if (!keepalived.isRunning) throw new Error(`keepalived exited; see ${paths.keepalivedLog}`);
   }
 
-  function publish(): void {
-    const { applied } = keepalived;
-    const report =
-      applied && keepalived.isRunning
-        ? {
-            isHolder: listLocalAddresses().some(({ address }) => address === applied.address),
-            peers: applied.peers,
-          }
-        : undefined;
+  function publish(report: VrrpReport | undefined): void {
     if (sameValue(report, status.report.get())) return;
     logger.info({ ...report }, report ? "floating address status changed" : "keepalived stopped");
     status.report.set(report);
@@ -105,16 +124,19 @@ export function startVrrpController(context: Context, status: VrrpStatus): Async
       isSettled,
       isReady,
       selectChanges(state, (current) => [current.nodes, findAddressRecord(current)]),
+      selectChanges(observations, ({ members }) => [members]),
     ],
     reconcile: async (options) => {
       try {
-        await converge(options);
-        status.warning.set(undefined);
+        // A problem of the network is no failure to back off from: each poll looks for its end.
+        const problem = await converge(options);
+        status.warning.set(problem && toWarning(problem));
       } catch (error) {
         if (!options.signal.aborted) status.warning.set(toWarning(error));
         throw error;
       } finally {
-        publish();
+        if (!options.signal.aborted)
+          publish(await observe(keepalived, { view: readView(), proxy }, options));
       }
       if (status.isInUse.get()) controller.wakeAfter(pollMs);
     },
@@ -124,6 +146,38 @@ export function startVrrpController(context: Context, status: VrrpStatus): Async
     logger,
   });
   return controller;
+}
+
+/** Returns this node's report, or undefined if it runs no keepalived. */
+async function observe(
+  keepalived: Keepalived,
+  { view, proxy }: { readonly view: ClusterView; readonly proxy: ProxyAddress },
+  options: Abortable,
+): Promise<VrrpReport | undefined> {
+  const { applied } = keepalived;
+  if (applied === undefined || !keepalived.isRunning) return undefined;
+  const { address, peers } = applied;
+  if (hasAddress(address)) {
+    const readiness = await probeReadiness(proxy, { ...options, target: strictTarget });
+    // The address may have left while a frozen proxy kept the check waiting.
+    if (!hasAddress(address)) return { isHolder: false, peers };
+    return { isHolder: true, peers, ...(readiness !== "ready" && { unready: readiness }) };
+  }
+  if (!mayHolderBeCutOff(view)) return { isHolder: false, peers };
+  const advertiser = await keepalived.findAdvertiser(options);
+  return { isHolder: false, peers, ...(advertiser && { advertiser }) };
+}
+
+function hasAddress(address: string): boolean {
+  return listLocalAddresses().some((own) => own.address === address);
+}
+
+function findInterfaces(plan: VrrpPlan): VrrpInterfaces | Error {
+  try {
+    return chooseInterfaces(plan, listLocalAddresses());
+  } catch (error) {
+    return new Error(messageOf(error));
+  }
 }
 
 function toWarning(error: unknown): NodeWarning {

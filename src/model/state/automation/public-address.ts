@@ -47,6 +47,10 @@ export const vrrpReportSchema = z.object({
   isHolder: z.boolean(),
   /** The addresses to which it sends advertisements while it is the holder. */
   peers: z.array(z.string().max(64)).max(2 * maxAddressCandidates),
+  /** Set by a holder whose proxy is not ready: the response to its strict readiness check. */
+  unready: z.string().max(64).optional(),
+  /** The address whose advertisements a backup hears. Set only while no live node is the holder. */
+  advertiser: z.string().max(64).optional(),
 });
 
 export type PublicAddressSpec = z.infer<typeof publicAddressSchemas.spec>;

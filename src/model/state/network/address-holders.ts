@@ -51,8 +51,9 @@ export function listAddressCandidates(
     .slice(0, maxAddressCandidates);
 }
 
-/** The live nodes that report holding the address, or the one that the hook has moved it to. */
-export function listAddressHolders({ state, observations }: Cluster): readonly ClusterNode[] {
+/** The nodes that are known to hold the address, or the one that the hook has moved it to. */
+export function listAddressHolders(cluster: Cluster): readonly ClusterNode[] {
+  const { state } = cluster;
   const record = findActiveAddress(state);
   if (record?.spec.hook) {
     const { status, generation } = record;
@@ -60,6 +61,22 @@ export function listAddressHolders({ state, observations }: Cluster): readonly C
     const preferred = isDelivered ? state.nodes.get(nodeId(status.preferred.id)) : undefined;
     return preferred ? [preferred] : [];
   }
+  const liveHolders = listLiveHolders(cluster);
+  return liveHolders.length > 0 ? liveHolders : listUnreachableHolders(cluster);
+}
+
+/** The nodes that cannot report, but whose advertisements a live node hears. */
+function listUnreachableHolders({ state, observations }: Cluster): readonly ClusterNode[] {
+  const isAlive = ({ id }: ClusterNode) => memberStatus(observations, id) === "alive";
+  const candidates = listAddressCandidates(state);
+  const advertisers = candidates
+    .filter(isAlive)
+    .map(({ id }) => observations.reports.get(id)?.vrrp?.advertiser);
+  return candidates.filter((node) => !isAlive(node) && advertisers.includes(hostOf(node)));
+}
+
+/** The live nodes that report holding the floating address. */
+export function listLiveHolders({ state, observations }: Cluster): readonly ClusterNode[] {
   return listAddressCandidates(state).filter(
     ({ id }) =>
       memberStatus(observations, id) === "alive" && observations.reports.get(id)?.vrrp?.isHolder,
