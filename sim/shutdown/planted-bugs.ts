@@ -13,7 +13,7 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
   },
   {
     name: "gives a daemon that got SIGTERM no time for a reboot",
-    section: "bounded loss",
+    section: "undisturbed restart",
     seeds: 100,
     file: "model/state/replication/failover-rules.ts",
     find: '=== "left") return plannedStopMs;',

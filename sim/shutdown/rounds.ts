@@ -183,6 +183,8 @@ export const rounds = {
   async "partitioned restart"(scenario) {
     const { cluster, context, primary } = scenario;
     scenario.failed.add(primary);
+    // After an early failover, it is a standby that fails for five minutes, and is replaced.
+    scenario.isSeeded = false;
     scenario.restart(primary, 1_000 + scenario.randomMs(3_000));
     await context.advance(scenario.randomMs(context.pickOne([100, 8_000])));
     cluster.partition(primary, true);
