@@ -27,8 +27,10 @@ export function lintManifest(
   if (problems.length > 0 || compiled === undefined) return { kind: "invalid", problems };
   const lineAt = lineReader(options);
   const found = new Diagnostics({ allowIgnored: false });
-  const report = ({ position, message, hint }: ManifestProblem) => {
-    if (!ignoreComment.test(lineAt(position))) found.problem(position, message, hint);
+  const report = ({ position, message, hint, isAdvisory }: ManifestProblem) => {
+    if (ignoreComment.test(lineAt(position))) return;
+    if (isAdvisory) found.advisory(position, message, hint);
+    else found.notice(position, message, hint);
   };
   diagnostics.notices().forEach(report);
   for (const service of compiled.services) {
@@ -41,7 +43,7 @@ export function lintManifest(
     findInlineSecrets(service, lineAt).forEach(report);
     if (withAdvice) checkBestPractices(service, warn);
   }
-  return { kind: "valid", warnings: found.problems() };
+  return { kind: "valid", warnings: found.notices() };
 }
 
 /** Returns a source line, with its comment and before interpolation. */

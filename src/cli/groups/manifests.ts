@@ -22,7 +22,7 @@ export function addManifestCommands(program: Command): void {
     addManifestFlags(
       program.command("lint").description("warn about likely mistakes in a Compose file"),
     )
-      .option("--strict", "exit with 1 if there is a warning")
+      .option("--strict", "exit with 1 if there is a warning, except about a database port")
       .option("--all", "also show advice, such as on limits, and harmless keys without effect"),
     async (session, _, options) => (await load.manifest()).lint(session, options),
   );

@@ -51,6 +51,14 @@ export class Diagnostics {
     add(this.#notices, { position, message, hint });
   }
 
+  /**
+   * Reports a notice that does not fail `lint --strict`. Use it for a new check of a setting that
+   * an earlier release accepted silently, so that an upgrade breaks nobody's pipeline.
+   */
+  advisory(position: Position, message: string, hint?: Hint): void {
+    add(this.#notices, { position, message, hint, isAdvisory: true });
+  }
+
   /** Reports a low-priority notice about a setting that is probably intended or harmless. */
   remark(position: Position, message: string, hint?: Hint): void {
     if (this.#withRemarks) this.notice(position, message, hint);
@@ -98,6 +106,7 @@ function add(
     position,
     message: whole,
     hint,
+    isAdvisory,
   }: Omit<ManifestProblem, "hint"> & { readonly hint: Hint | undefined },
 ): void {
   if (target.size >= maxProblems) return;
@@ -106,7 +115,12 @@ function add(
   // An anchor's content is read once per alias, and would be reported each time.
   if (target.has(id)) return;
   const found = typeof hint === "function" ? hint() : hint;
-  target.set(id, { position, message, ...(found !== undefined && { hint: found }) });
+  target.set(id, {
+    position,
+    message,
+    ...(found !== undefined && { hint: found }),
+    ...(isAdvisory && { isAdvisory }),
+  });
 }
 
 function shorten(message: string): string {

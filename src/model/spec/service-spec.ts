@@ -634,6 +634,8 @@ export type ManifestProblem = {
   readonly position: Position;
   readonly message: string;
   readonly hint?: string;
+  /** Set for a notice that does not fail `lint --strict`. */
+  readonly isAdvisory?: true;
 };
 
 export type ParsedManifest =

@@ -70,7 +70,7 @@ export async function lint(
         .map((line) => `${qualifyCommands(line, { project })}\n`)
         .join(""),
     );
-  if (flags.strict && warnings.length > 0) session.setExitCode(1);
+  if (flags.strict && warnings.some(({ isAdvisory }) => !isAdvisory)) session.setExitCode(1);
 }
 
 /** `skein export [NAMESPACE]`: prints a namespace's desired state as a Compose file. */

@@ -20,6 +20,6 @@ export function reportExposedDatabases(
         ? `host_ip: ${address}`
         : `${address}:${formatRequestedPorts(port) ?? ""}:${port.target}`;
     const hint = `other services need no published port, so remove it, or keep it private with \`${withAddress("127.0.0.1")}\`; if it is meant to be public, write \`${withAddress("0.0.0.0")}\``;
-    diagnostics.notice(position, message, hint);
+    diagnostics.advisory(position, message, hint);
   }
 }
