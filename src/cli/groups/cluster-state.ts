@@ -64,7 +64,8 @@ function addBackup(program: Command): void {
       .option("--now", "take an off-site backup now")
       .option("--status", "show the off-site backup")
       .option("--resume", "let a rebuilt cluster back up, notify and write to shared storage")
-      .option("--off", "turn the off-site backup off"),
+      .option("--off", "turn the off-site backup off")
+      .option(...yesFlag),
     async (session, [file], options) => {
       const { to, secret, cron, timezone, keep, now, status, resume, off } = options;
       const { data, include, exclude, stop, live } = options;

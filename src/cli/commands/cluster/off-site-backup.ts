@@ -15,12 +15,14 @@ import {
 import { defaultBackup } from "../../../model/spec/storage/protection-defaults.ts";
 import { formatCoverage } from "../../output/format-coverage.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { type Session, show } from "../../session/session.ts";
 import { backUpAllData, type DataFlags, toDataRules } from "./data-backup.ts";
 
 type View = RouteResponse<"getClusterBackup">;
 type Change = RouteInput<"updateClusterBackup">["body"];
 type Flags = DataFlags &
+  YesFlag &
   Partial<
     Record<"to" | "secret" | "cron" | "timezone" | "keep", string> &
       Record<"now" | "status" | "resume" | "off", boolean>
@@ -31,6 +33,7 @@ const progressIntervalMs = 5_000;
 export async function offSiteBackup(session: Session, flags: Flags): Promise<void> {
   const { client, signal, note } = session;
   const before = await client.call("getClusterBackup", { signal });
+  if (flags.resume && before.isPaused) await confirmHeldServices(session, flags);
   if (!flags.status && !flags.off && session.ask) note("Waiting for the leader's backup...\n");
   const view = flags.status ? before : await applyFlags(session, flags, before);
   show(session, view, () => formatView(view) + formatCoverage(view.coverage ?? [], Date.now()));
@@ -41,6 +44,23 @@ export async function offSiteBackup(session: Session, flags: Flags): Promise<voi
   if (flags.off && before.spec) note(`The existing backups stay in ${before.spec.repository}.\n`);
   if (flags.resume && before.isPaused) note("Backups of volumes resume on their schedules.\n");
   if (!flags.status && view.status?.omitted) session.setExitCode(1);
+}
+
+/** Skein cannot tell whether a share has lost its files, so it asks on a terminal. */
+async function confirmHeldServices(session: Session, { yes }: YesFlag): Promise<void> {
+  const services = await session.client.call("listServices", { query: {}, signal: session.signal });
+  const held = services.filter(({ pendingReasons = [] }) =>
+    pendingReasons.some(({ reason }) => reason === "awaiting_resume"),
+  );
+  if (held.length === 0) return;
+  const keys = held.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
+  session.note(
+    `warning: this starts ${keys} on shared storage, which the rebuild has not restored. If its files are lost, they start empty: stop them, resume, and then restore the volume.\n`,
+  );
+  await confirm(session, {
+    yes,
+    question: "Are the files intact, and is the original cluster gone?",
+  });
 }
 
 /** The state comes last, so that it records the backups of the data. */
