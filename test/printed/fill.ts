@@ -22,6 +22,7 @@ const holes: readonly Substitution[] = [
   [/^verb$/, "stop|start|restart", /did-you-mean/],
   [/^revision$/, "1", /@src\/ui\/model/],
   [/^id$/, "shop/web", /@src\/ui\/model/],
+  [/^ids$/, "3f2a…", /^skein token revoke /],
   [/^valueCommands/, "secret|config-file"],
   [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
   [/^(?:key|service)$/, "shop/backup", jobCommands],

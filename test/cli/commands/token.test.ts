@@ -1,6 +1,6 @@
 import t from "tap";
 import type { CreatedToken } from "../../../src/api/contract/index.ts";
-import { createToken } from "../../../src/cli/commands/cluster/token.ts";
+import { createToken, revokeTokens } from "../../../src/cli/commands/cluster/token.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession } from "../views.ts";
 
@@ -123,3 +123,38 @@ t.test(
       );
   },
 );
+
+/** Revokes Ann's token. `createdBy` is the audit log, which fails without it. */
+async function revokeAnn(createdBy?: Readonly<Record<string, readonly string[]>>) {
+  const result = { revoked: Array.of<string>(), stderr: "" };
+  const call = async (route: string, input: { query: { by: string }; params: { id: string } }) => {
+    if (route === "revokeToken") return result.revoked.push(input.params.id);
+    if (route === "listTokens")
+      return [
+        { id: "ci", role: "deploy", name: "pipeline", status: "valid" },
+        { id: "spare", role: "admin", status: "valid" },
+        { id: "old", role: "viewer", status: "expired" },
+        { id: "bob", role: "admin", status: "valid" },
+      ];
+    if (route !== "listAudit" || createdBy === undefined) throw new Error("unavailable");
+    const objects = input.query.by.split(",").flatMap((id) => createdBy[id] ?? []);
+    return { records: objects.map((object) => ({ object })) };
+  };
+  const note = (text: string) => {
+    result.stderr += text;
+  };
+  await revokeTokens(quietSession({ call } as unknown as Session["client"], { note }), ["ann"]);
+  return result;
+}
+
+t.test("revoking a token names the valid ones that it has created, and keeps them", async (t) => {
+  const { revoked, stderr } = await revokeAnn({
+    ann: ["token/ci", "token/old", "token/gone", "policy/bob"],
+    gone: ["token/spare"],
+  });
+  t.strictSame(revoked, ["ann"]);
+  t.match(stderr, "  ci (pipeline, deploy)\n  spare (admin)\n");
+  t.match(stderr, /skein token revoke ci spare\n$/);
+  t.strictSame(await revokeAnn({}), { revoked: ["ann"], stderr: "" }, "it has created none");
+  t.strictSame(await revokeAnn(), { revoked: ["ann"], stderr: "" }, "the audit log is unavailable");
+});

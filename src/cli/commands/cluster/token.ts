@@ -14,6 +14,7 @@ import { parseDurationFlag } from "../../session/duration.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
 import { validateNamespace } from "../../session/validate-namespace.ts";
+import { describeCreatedTokens, listCreatedTokens } from "./created-tokens.ts";
 
 type TokenOptions = {
   readonly role: string;
@@ -230,6 +231,8 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
       "This is not a token id. Name a token by its id, as listed by: skein token ls",
     );
   const ownId = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
+  // Read first, since the caller's own token may be revoked. A failure must not stop a revocation.
+  const created = await listCreatedTokens(session, ids).catch(() => []);
   for (const id of ids.toSorted((a, b) => Number(a === ownId) - Number(b === ownId))) {
     await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {
       // Revoking a token aborts its open requests, including this one.
@@ -240,6 +243,7 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
       session.output === "json" ? `${JSON.stringify({ revoked: id })}\n` : `revoked ${id}\n`,
     );
   }
+  if (created.length > 0) session.note(describeCreatedTokens(created));
 }
 
 /** Suggests the ids of the tokens with this name. Names are not unique, so they revoke nothing. */
