@@ -177,15 +177,21 @@ function addHookCommands(node: Command): void {
       .command("set")
       .description("set the command or URL that boots and deletes hosts")
       .argument("<URL|COMMAND...>")
-      .option("--max-nodes <N>", "add at most this many nodes", "3")
-      .option("--add-after <DURATION>", "how long tasks wait before a node is requested", "30s")
+      .option("--max-nodes <N>", "add at most this many nodes (default: 3)")
+      .option(
+        "--add-after <DURATION>",
+        "how long tasks wait before a node is requested (default: 30s)",
+      )
       .option(
         "--remove-after <DURATION>",
-        "how long an added node is idle before it is removed",
-        "10m",
+        "how long an added node is idle before it is removed (default: 10m)",
       )
-      .option("--join-timeout <DURATION>", "how long a requested host may take to join", "15m")
-      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL"),
+      .option(
+        "--join-timeout <DURATION>",
+        "how long a requested host may take to join (default: 15m)",
+      )
+      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL")
+      .option(...yesFlag),
     async (session, [words], options) =>
       (await load.hook()).setNodeHook(session, stringList(words), options),
   );

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { clientAction, clusterWideAction } from "../command-action.ts";
-import { collect, optionalString } from "./arguments.ts";
+import { collect, optionalString, yesFlag } from "./arguments.ts";
 
 const load = () => import("../commands/observe/notify.ts");
 const urlFile = ["--url-file <FILE>", "read the URL from a file; - for standard input"] as const;
@@ -24,9 +24,10 @@ export function addNotifyCommands(program: Command): void {
         ]),
       )
       .addOption(
-        new Option("--severity <LEVEL>", "the lowest severity to send")
-          .choices(["warning", "broken"])
-          .default("warning"),
+        new Option("--severity <LEVEL>", "the lowest severity to send; default: warning").choices([
+          "warning",
+          "broken",
+        ]),
       )
       .option("--only <NAMESPACE>", "send only this namespace's alerts; repeatable", collect)
       .option("--to <ADDRESS>", "a mail recipient; repeatable", collect)
@@ -35,7 +36,8 @@ export function addNotifyCommands(program: Command): void {
       .option("--password-file <FILE>", "read its password from a file; - for standard input")
       .option("--bearer-file <FILE>", "read a webhook's bearer token from a file")
       .option("--ca-file <FILE>", "trust this CA certificate instead of the public ones")
-      .option("--no-tls", "send mail, and its password, unencrypted"),
+      .option("--no-tls", "send mail, and its password, unencrypted")
+      .option(...yesFlag),
     async (session, [name, url], options) =>
       (await load()).addReceiver(session, String(name), { ...options, url }),
   );

@@ -60,7 +60,8 @@ function addWriteCommand(command: Command, kind: "config" | "secret"): void {
       .option("-l, --label <KEY=VALUE>", "replace its labels; repeatable", collect)
       .option("--template-driver <NAME>", "golang or none (default: unchanged)")
       .option("--dry-run", "show what would change")
-      .option("-d, --detach", "return when it is accepted"),
+      .option("-d, --detach", "return when it is accepted")
+      .option(...yesFlag),
     async (session, [name, file], options) =>
       (await load()).setStoredValue(
         session,

@@ -17,6 +17,14 @@ export function repeatedFlag(flag: string, values: readonly string[] = []): Sett
   return values.map((value) => ({ key: `${flag} ${value}`, text: `${flag} ${value}` }));
 }
 
+/** A repeatable flag that takes `KEY=VALUE`. Another value for a key changes that setting. */
+export function keyedFlag(flag: string, values: Readonly<Record<string, string>> = {}): Setting[] {
+  return Object.entries(values).map(([key, value]) => ({
+    key: `${flag} ${key}`,
+    text: `${flag} ${key}=${value}`,
+  }));
+}
+
 /** A flag whose values are joined with commas. */
 export function listFlag(flag: string, list = ""): Setting[] {
   const values = list.split(",").map((value) => value.trim());

@@ -3,10 +3,13 @@
 import t from "tap";
 import { namespaceQuota } from "../../../src/cli/commands/cluster/namespace.ts";
 import { setAddress } from "../../../src/cli/commands/cluster/node-address.ts";
+import { setNodeHook } from "../../../src/cli/commands/cluster/node-hook.ts";
 import { setSettings } from "../../../src/cli/commands/cluster/node-settings.ts";
 import { setPolicy } from "../../../src/cli/commands/cluster/policy.ts";
 import { enableFirewall } from "../../../src/cli/commands/network/firewall.ts";
 import { setRouteClass } from "../../../src/cli/commands/network/route-class.ts";
+import { addReceiver } from "../../../src/cli/commands/observe/notify.ts";
+import { setStoredValue } from "../../../src/cli/commands/storage/secret.ts";
 import { listRepeatedSettings } from "../../../src/cli/install/variables.ts";
 import type { YesFlag } from "../../../src/cli/session/confirm.ts";
 import { confirmDropped } from "../../../src/cli/session/confirm-dropped.ts";
@@ -29,6 +32,13 @@ const stored: Record<string, unknown> = {
     address: "192.0.2.100",
     constraints: [{ key: "node.labels.edge", operator: "==", value: "true" }],
   },
+  getNodeHook: {
+    spec: { maxNodes: 1, addAfterMs: 30_000, removeAfterMs: 3_600_000, joinTimeoutMs: 900_000 },
+  },
+  getNotifications: {
+    receivers: [{ name: "ops", severity: "broken", namespaces: ["shop"], to: ["ann@a.test"] }],
+  },
+  listValues: [{ name: "db", labels: { team: "shop", tier: "1" } }],
   getFirewall: {
     node: "n1",
     ports: [
@@ -67,6 +77,9 @@ function installLabels(labels: string): Run {
     });
 }
 
+const secret = { kind: "secret", name: "db" } as const;
+const mailServer = { url: "smtp://mail.test", tls: true };
+
 const commands: Record<string, { omits: Run; dropped: string[]; repeats: Run }> = {
   "ns quota": {
     omits: (session, flags) => namespaceQuota(session, "shop", { ...flags, tasks: "30" }),
@@ -97,6 +110,30 @@ const commands: Record<string, { omits: Run; dropped: string[]; repeats: Run }> 
     omits: (session, flags) => setSettings(session, { ...flags, trustedProxy: ["private"] }),
     dropped: ["--trusted-proxy 10.0.0.0/8"],
     repeats: (session) => setSettings(session, { trustedProxy: ["private", "10.0.0.0/8"] }),
+  },
+  "node hook set": {
+    omits: (session, flags) => setNodeHook(session, ["/bin/hook"], { ...flags, addAfter: "1m" }),
+    dropped: ["--max-nodes 1", "--remove-after 3600s"],
+    repeats: (session) => setNodeHook(session, ["/bin/hook"], { maxNodes: "3", removeAfter: "1h" }),
+  },
+  "notify add": {
+    omits: (session, flags) =>
+      addReceiver(session, "ops", { ...mailServer, ...flags, to: ["bob@a.test"] }),
+    dropped: ["--severity broken", "--only shop", "--to ann@a.test"],
+    repeats: (session) =>
+      addReceiver(session, "ops", {
+        ...mailServer,
+        severity: "warning",
+        only: ["shop"],
+        to: ["ann@a.test,bob@a.test"],
+      }),
+  },
+  "secret set --label": {
+    omits: (session, flags) =>
+      setStoredValue(session, secret, { ...flags, file: "/dev/null", label: ["tier=2"] }),
+    dropped: ["--label team=shop"],
+    repeats: (session) =>
+      setStoredValue(session, secret, { file: "/dev/null", label: ["tier=2", "team=shop"] }),
   },
   "route class set": {
     omits: (session, flags) =>

@@ -1,20 +1,21 @@
 // Implements `skein node hook set`, `show` and `rm`.
 
 import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
-import { pluralize } from "../../../lib/index.ts";
+import { codeOf, pluralize } from "../../../lib/index.ts";
 import { durationLiteral, formatBytes, formatCpus } from "../../../lib/units.ts";
 import { nodeHookSchemas } from "../../../model/state/automation/node-hook.ts";
 import { type DetailRows, formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDropped, type Setting, singleFlag } from "../../session/confirm-dropped.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { formatHookTarget, parseHook, readHookToken } from "./hook-flags.ts";
 
-type SetFlags = Readonly<
-  Record<"maxNodes" | "addAfter" | "removeAfter" | "joinTimeout", string>
-> & {
-  readonly hookTokenFile?: string;
-};
+const defaults = { maxNodes: "3", addAfter: "30s", removeAfter: "10m", joinTimeout: "15m" };
+
+type SetFlags = Readonly<Partial<typeof defaults>> & YesFlag & { readonly hookTokenFile?: string };
+type Spec = NodeHookView["spec"];
 
 const { shape } = nodeHookSchemas.spec;
 
@@ -23,16 +24,19 @@ export async function setNodeHook(
   words: readonly string[],
   flags: SetFlags,
 ): Promise<void> {
-  const spec = {
-    hook: parseHook(words),
-    maxNodes: Number(flags.maxNodes),
-    addAfterMs: parseDelay("--add-after", flags.addAfter),
-    removeAfterMs: parseDelay("--remove-after", flags.removeAfter),
-    joinTimeoutMs: parseDelay("--join-timeout", flags.joinTimeout),
-  };
-  if (!/^\d+$/.test(flags.maxNodes) || !shape.maxNodes.safeParse(spec.maxNodes).success)
-    throw new CliError("usage", `--max-nodes is "${flags.maxNodes}". Give a number from 0 to 100.`);
+  const spec = { hook: parseHook(words), ...parseLimits(flags) };
   const body = { spec, token: await readHookToken(session, spec.hook, flags.hookTokenFile) };
+  const current = await findNodeHook(session);
+  await confirmDropped(session, flags, {
+    subject: "the settings of the node hook",
+    before: current ? listChosenLimits(current.spec) : [],
+    after: [
+      ...singleFlag("--max-nodes", flags.maxNodes),
+      ...singleFlag("--add-after", flags.addAfter),
+      ...singleFlag("--remove-after", flags.removeAfter),
+      ...singleFlag("--join-timeout", flags.joinTimeout),
+    ],
+  });
   const result = await session.client.call("setNodeHook", { body, signal: session.signal });
   show(
     session,
@@ -47,6 +51,40 @@ export async function setNodeHook(
     session.note(
       "warning: join tokens are sent unencrypted; use https outside a private network\n",
     );
+}
+
+async function findNodeHook({ client, signal }: Session): Promise<NodeHookView | undefined> {
+  try {
+    return await client.call("getNodeHook", { signal });
+  } catch (error) {
+    if (codeOf(error) === "not_found") return undefined;
+    throw error;
+  }
+}
+
+/** The flags whose values differ from the defaults, to which an omitted flag returns. */
+function listChosenLimits(spec: Spec): readonly Setting[] {
+  const byDefault = parseLimits({});
+  const describe = (flag: string, key: keyof typeof byDefault, format: (n: number) => string) =>
+    spec[key] === byDefault[key] ? [] : singleFlag(flag, format(spec[key]));
+  return [
+    ...describe("--max-nodes", "maxNodes", String),
+    ...describe("--add-after", "addAfterMs", durationLiteral),
+    ...describe("--remove-after", "removeAfterMs", durationLiteral),
+    ...describe("--join-timeout", "joinTimeoutMs", durationLiteral),
+  ];
+}
+
+function parseLimits(flags: SetFlags): Omit<Spec, "hook"> {
+  const { maxNodes, addAfter, removeAfter, joinTimeout } = { ...defaults, ...flags };
+  if (!/^\d+$/.test(maxNodes) || !shape.maxNodes.safeParse(Number(maxNodes)).success)
+    throw new CliError("usage", `--max-nodes is "${maxNodes}". Give a number from 0 to 100.`);
+  return {
+    maxNodes: Number(maxNodes),
+    addAfterMs: parseDelay("--add-after", addAfter),
+    removeAfterMs: parseDelay("--remove-after", removeAfter),
+    joinTimeoutMs: parseDelay("--join-timeout", joinTimeout),
+  };
 }
 
 function parseDelay(flag: string, text: string): number {

@@ -6,23 +6,26 @@ import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { askHidden } from "../../session/ask-hidden.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDropped, repeatedFlag, singleFlag } from "../../session/confirm-dropped.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type UrlOptions = { readonly url?: string; readonly urlFile?: string };
 
-type ReceiverOptions = UrlOptions & {
-  readonly format?: ReceiverSpec["format"];
-  readonly severity: ReceiverSpec["severity"];
-  readonly only?: readonly string[];
-  readonly namespace?: string;
-  readonly to?: readonly string[];
-  readonly from?: string;
-  readonly username?: string;
-  readonly passwordFile?: string;
-  readonly bearerFile?: string;
-  readonly caFile?: string;
-  readonly tls: boolean;
-};
+type ReceiverOptions = UrlOptions &
+  YesFlag & {
+    readonly format?: ReceiverSpec["format"];
+    readonly severity?: ReceiverSpec["severity"];
+    readonly only?: readonly string[];
+    readonly namespace?: string;
+    readonly to?: readonly string[];
+    readonly from?: string;
+    readonly username?: string;
+    readonly passwordFile?: string;
+    readonly bearerFile?: string;
+    readonly caFile?: string;
+    readonly tls: boolean;
+  };
 
 const cancelled = "Cancelled. Nothing is stored.";
 const noReceivers = "There are no receivers. See: skein notify add --help";
@@ -41,6 +44,7 @@ export async function addReceiver(
     ...toSpec(url, options),
     ...(caFile && { caCertificate: await readText(session, caFile, "the CA certificate") }),
   };
+  await confirmReplacement(session, { name, spec }, options);
   if (username !== undefined) url.username = encodeURIComponent(username);
   if (passwordFile !== undefined || (username !== undefined && url.password === ""))
     url.password = encodeURIComponent(await readPassword(session, url, passwordFile));
@@ -61,8 +65,32 @@ export async function addReceiver(
   );
 }
 
+/** Adding a colleague with `--to` would otherwise end the mail to everyone else. */
+async function confirmReplacement(
+  session: Session,
+  { name, spec }: { readonly name: string; readonly spec: ReceiverSpec },
+  options: ReceiverOptions,
+): Promise<void> {
+  const { receivers } = await session.client.call("getNotifications", { signal: session.signal });
+  const current = receivers.find((each) => each.name === name);
+  if (current === undefined) return;
+  await confirmDropped(session, options, {
+    subject: `the receiver ${name}`,
+    before: [
+      ...singleFlag("--severity", current.severity === "warning" ? undefined : current.severity),
+      ...repeatedFlag("--only", current.namespaces ?? []),
+      ...repeatedFlag("--to", current.to),
+    ],
+    after: [
+      ...singleFlag("--severity", options.severity),
+      ...repeatedFlag("--only", spec.namespaces),
+      ...repeatedFlag("--to", spec.format === "mail" ? spec.to : []),
+    ],
+  });
+}
+
 function toSpec(url: URL, options: ReceiverOptions): ReceiverSpec {
-  const { format = inferFormat(url), severity, only = [], namespace, tls } = options;
+  const { format = inferFormat(url), severity = "warning", only = [], namespace, tls } = options;
   const namespaces = splitLists(only.concat(namespace ?? []));
   const common = { severity, ...(namespaces.length > 0 && { namespaces }) };
   const to = splitLists(options.to ?? []);

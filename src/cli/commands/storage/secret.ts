@@ -17,10 +17,11 @@ import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { confirmDropped, keyedFlag } from "../../session/confirm-dropped.ts";
 import { qualifyResourceName, qualifyWriteTarget } from "../../session/qualify-names.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
-type SetOptions = {
+type SetOptions = YesFlag & {
   readonly file: string | undefined;
   readonly label?: readonly string[];
   readonly templateDriver?: string;
@@ -73,6 +74,14 @@ export async function setStoredValue(
   if (file !== "/dev/null") {
     const source = file === "-" ? "standard input" : `the file ${file}`;
     await refuseBlankSecrets(session, [{ ...value, bytes, source }]);
+  }
+  if (settings.labels !== undefined) {
+    const current = known.find((each) => each.name === value.name);
+    await confirmDropped(session, options, {
+      subject: `the labels of the ${kind} ${value.name}`,
+      before: keyedFlag("--label", current?.labels),
+      after: keyedFlag("--label", settings.labels),
+    });
   }
   const body = { data, ...settings, dryRun };
   const stored = await client.call("putValue", { params: value, body, signal });
