@@ -1,5 +1,6 @@
 // Turns a flag that every node has into a setting of the cluster, so that new nodes inherit it.
 
+import type { NodeId } from "../../lib/index.ts";
 import type { AutomationCommand } from "../../model/state/automation/automation.ts";
 import { clusterSettingsName, hiddenPart } from "../../model/state/automation/cluster-settings.ts";
 import { findAutomation } from "../../model/state/automation/records.ts";
@@ -25,11 +26,18 @@ type Entry = { readonly value?: string | undefined; readonly sources?: string[] 
 const adoptedNames = settingNames.filter((name) => name !== "issuer");
 
 /**
+ * Allow-lists rely on these. Once a node has joined and inherited one, a flag that is forgotten on
+ * another node must not take it away.
+ */
+const accessNames: readonly SettingName[] = ["trustedProxy", "proxyProtocol"];
+
+/**
  * Returns the command that brings the adopted settings up to date, if they are not.
  *
  * A flag is adopted only if all nodes have the same one, so adoption never changes what an existing
  * node does. The value then follows the flags of those nodes: it changes when they agree on
- * another, and ends when the last of them drops the flag. It stays if they leave the cluster.
+ * another, and ends when the last of them drops the flag. It stays if they leave the cluster,
+ * or turn the setting off for themselves.
  */
 export function planAdoption(cluster: Cluster): AutomationCommand | undefined {
   if (clusterVersionOf(cluster.state) < clusterSettingsMinVersion) return undefined;
@@ -56,8 +64,11 @@ export function planAdoption(cluster: Cluster): AutomationCommand | undefined {
 function planEntry({ state, observations }: Cluster, name: SettingName, current: Entry): Entry {
   const isSetByAdmin = current.value !== undefined && current.sources === undefined;
   if (isSetByAdmin) return current;
+  // `off` is for one node alone, and must not take the value from the nodes that inherit it.
+  const isSource = (id: NodeId) =>
+    current.sources?.includes(id) && observations.reports.get(id)?.settings?.[name] !== settingOff;
   const candidates = [...state.nodes.keys()].filter(
-    (id) => current.sources === undefined || current.sources.includes(id),
+    (id) => current.sources === undefined || isSource(id),
   );
   if (candidates.length === 0) return { value: current.value };
   const flags = new Map<string, string>();
@@ -68,11 +79,14 @@ function planEntry({ state, observations }: Cluster, name: SettingName, current:
     const value = reported[name];
     if (isAdoptable(value)) flags.set(id, value);
   }
-  if (flags.size === 0) return {};
+  if (flags.size === 0) {
+    const hasHeirs = candidates.length < state.nodes.size;
+    return hasHeirs && accessNames.includes(name) ? { value: current.value } : {};
+  }
   const [value, ...otherValues] = new Set(flags.values());
   if (otherValues.length > 0) return current;
   if (current.value === undefined && flags.size < candidates.length) return current;
-  return { value, sources: [...flags.keys()].sort() };
+  return { value, sources: candidates.sort() };
 }
 
 /** A password stays on its node, so a value that contains one is not known here. */

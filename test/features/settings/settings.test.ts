@@ -76,7 +76,17 @@ t.test("an adopted setting follows the flags that it came from", async (t) => {
   const joined = [{ n1: lan }, { n1: lan, n2: {} }];
   t.strictSame(adopt(joined), lan, "a new node inherits it");
   t.strictSame(adopt([...joined, { n1: other, n2: {} }]), other, "it changes with the flag");
-  t.strictSame(adopt([...joined, { n1: {}, n2: {} }]), {}, "it ends with the flag");
+  const dropped = { n1: {}, n2: {} };
+  t.strictSame(
+    adopt([{ n1: lan, n2: lan }, { n1: {}, n2: lan }, dropped]),
+    {},
+    "it ends with the last flag",
+  );
+  t.strictSame(adopt([...joined, dropped]), lan, "unless a node's allow-lists have inherited it");
+  const email = { issuerEmail: "admin@example.com" };
+  t.strictSame(adopt([{ n1: email }, { n1: email, n2: {} }, dropped]), {}, "other settings end");
+  const off = { trustedProxy: "off" };
+  t.strictSame(adopt([...joined, { n1: off, n2: {} }]), lan, "one node's off is its own");
   t.strictSame(adopt([...joined, { n1: undefined, n2: {} }]), lan, "it outlasts an outage");
   t.strictSame(adopt([...joined, { n2: {} }, { n2: {} }]), lan, "it outlasts the node");
 });

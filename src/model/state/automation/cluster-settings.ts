@@ -22,7 +22,7 @@ export const clusterSettingsSchemas = {
   /** The login of the outbound proxy is not here, but in the credentials. */
   spec: settingValuesSchema,
   status: z.object({
-    /** For each value that was adopted from flags, the ids of the nodes that have the flag. */
+    /** For each value that was adopted from flags, the ids of the nodes that it came from. */
     adoptedFrom: forEachSetting(z.array(z.string())),
   }),
 };
