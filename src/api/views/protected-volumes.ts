@@ -170,6 +170,7 @@ function copyView(facts: ProtectionFacts, group: VolumeGroup, node: NodeId): Vol
     node: copyNodeName(state, group, node),
     role: node === group.primary ? "primary" : otherRole,
     isReachable,
+    ...(!state.nodes.has(node) && { isRemoved: true }),
     isInSync: group.inSync.includes(node),
     lagMs: link?.lagMs ?? null,
     snapshotAt: pool?.newest ? formatIsoTime(pool.newest.atMs) : null,

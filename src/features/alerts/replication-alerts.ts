@@ -158,8 +158,16 @@ function adviseFailover(context: AlertContext, { view, group }: Subject) {
   const pinned = explainPinnedStorage(state, group);
   if (pinned !== undefined)
     return { outlook: pinned, remedy: `${orRecover}reset that storage and fail over` };
+  const holder = copies.find(({ role, snapshotAt }) => role === "standby" && snapshotAt);
+  // A volume with one copy has a standby only for a time, as when its host has rejoined.
+  if (failover === undefined && holder?.isReachable) {
+    return {
+      outlook: `the copy on ${holder.node} is from ${holder.snapshotAt}`,
+      remedy: `${orRecover}restore a newer backup, or fail over to that copy, which loses all later writes`,
+      actions: [commandAction("Fail over", `skein volume failover ${name}`, name)],
+    };
+  }
   if (!failover?.candidate) {
-    const holder = copies.find(({ role, snapshotAt }) => role === "standby" && snapshotAt);
     return {
       outlook: "no reachable standby has a copy",
       remedy: `${orRecover}${holder ? `bring back ${holder.node} and fail over` : "restore a backup"}`,

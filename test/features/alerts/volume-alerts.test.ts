@@ -111,6 +111,18 @@ const cases: [string, (cluster: OperatedCluster) => unknown, string[], RegExp?][
     /n1 was removed.*\. Fail over to n2/,
   ],
   [
+    "the primary of a single copy was removed, and a running node has its pool",
+    (c) => {
+      c.deploy(database({ count: 1 }));
+      c.plan();
+      c.change({ kind: "forget_copy", node: n2 });
+      c.commit({ kind: "remove_node", nodeId: n1 });
+      c.plan();
+    },
+    ["primary_down"],
+    /the copy on n2 is from .* or fail over to that copy.* skein volume failover data/,
+  ],
+  [
     "voters are too few",
     (c) => {
       c.voters = 1;

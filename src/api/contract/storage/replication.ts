@@ -15,6 +15,8 @@ const copySchema = z.object({
   /** `primary`, `standby`, or `retired`: it is being deleted, or was kept for its diverged data. */
   role: z.string(),
   isReachable: z.boolean(),
+  /** The node is no member any more. Its host may have rejoined under the same name. */
+  isRemoved: z.boolean().optional(),
   /** A standby that the primary last found to be within `maxLossMs`. */
   isInSync: z.boolean(),
   /** Null for the primary, before the first complete copy, and while the primary is down. */

@@ -95,8 +95,13 @@ export function formatCopyTable(views: readonly ProtectedVolumeView[], nowMs: nu
   return formatTable(["VOLUME", "STATE", "NODE", "ROLE", "LAG", "ROOM", "LAST BACKUP"], rows);
 }
 
-function formatRole({ role, isReachable, isInSync }: VolumeCopyView): string {
-  if (!isReachable) return `${role} (down)`;
+function formatAbsence({ isRemoved }: VolumeCopyView): string {
+  return isRemoved ? "removed" : "down";
+}
+
+function formatRole(copy: VolumeCopyView): string {
+  const { role, isReachable, isInSync } = copy;
+  if (!isReachable) return `${role} (${formatAbsence(copy)})`;
   return role === "standby" && !isInSync ? `${role} (not in sync)` : role;
 }
 
@@ -145,7 +150,7 @@ function formatCopy(copy: VolumeCopyView): string {
   const { node, role, isReachable, isInSync, lagMs, transfer, pool, diverged, message } = copy;
   const parts = [
     node,
-    !isReachable && "down",
+    !isReachable && formatAbsence(copy),
     isReachable && role === "standby" && (isInSync ? "in sync" : "not in sync"),
     lagMs !== null && `lag ${formatLag(copy)}`,
     transfer && `received ${formatTransfer(transfer)}`,
