@@ -49,6 +49,8 @@ export type StorageGuardOptions = {
   readonly store: Pick<VolumeStore, "probe" | "users" | "find"> | undefined;
   /** Whether this host's disk went back in time while it belonged to that node. */
   readonly wasFormerDiskStale?: (node: NodeId, options: Abortable) => Promise<boolean>;
+  /** Whether it did so while it belonged to any former node. */
+  readonly wasDiskEverStale?: (options: Abortable) => Promise<boolean>;
 };
 
 /** Compares this node's disk with the storage records: before each start, and in the background. */
@@ -87,6 +89,8 @@ export class StorageGuard {
       if (here.length === 0 && this.#isOutdated(mount, found)) {
         return `the copy of volume ${name} on ${nodeName(state, self)} is outdated`;
       }
+      if (here.length === 0 && (await this.#isFromStaleDisk(mount, found, options)))
+        return describeStaleCopy(name, nodeName(state, self));
     }
     return undefined;
   }
@@ -225,6 +229,23 @@ export class StorageGuard {
       ({ nodeId }) => reportedProbe(observations, nodeId, name)?.shareId,
     );
     return found.shareId === undefined || !shareIds.includes(found.shareId);
+  }
+
+  /**
+   * Whether unrecorded files may be those of a clone or a reverted snapshot. No lost location makes
+   * a task wait for them: a global service's goes with its node, and a clone never had one.
+   */
+  async #isFromStaleDisk(mount: StorageMount, found: StorageState | undefined, options: Abortable) {
+    const { state, wasDiskEverStale } = this.#options;
+    const { name, kind, spec, isRoaming } = mount;
+    if (found === undefined || found.isEmpty || !state.get().storage?.has(name)) return false;
+    // Only such a volume can be adopted, which is what ends the wait.
+    const isAdoptable =
+      kind === "volume" &&
+      storageKind(spec?.driver) === "engine" &&
+      !isRoaming &&
+      !name.includes("{{");
+    return isAdoptable && (await wasDiskEverStale?.(options)) === true;
   }
 
   /** Covers tasks from before cluster version 7, and anonymous volumes, which only a start reveals. */
@@ -376,6 +397,10 @@ export function holdsData(location: StorageLocation, found: StorageState | undef
   if (location.identity === undefined || found.identity === undefined)
     return !(location.lost && found.isEmpty);
   return location.identity === found.identity || !(location.lost || found.isEmpty);
+}
+
+function describeStaleCopy(name: string, node: string): string {
+  return `${node} has rejoined with an older disk, so its copy of volume ${name} may be outdated. To start on it anyway, run: skein volume adopt ${name} --node ${node}`;
 }
 
 /** Says why the original of a pooled volume cannot be used, and what to do. */

@@ -76,6 +76,28 @@ t.test("a host adopts its former node's data only if its disk was current", asyn
   t.strictSame(losses("data"), [undefined]);
 });
 
+for (const mode of [{ kind: "global" }, { kind: "replicated", replicas: 1 }] as const) {
+  t.test(`${mode.kind}: a task waits for a decision on the files of a stale disk`, async (t) => {
+    const world = new FakeCluster(["a"]);
+    const mounts = [{ kind: "volume", source: "data", target: "/a", readOnly: false } as const];
+    world.put({ mode, template: template({ mounts }) });
+    const check = (found: StorageState, { wasStale = true } = {}) =>
+      new StorageGuard({
+        self,
+        state: { get: () => world.state, subscribe: () => () => undefined },
+        observations: new Cell(noObservations),
+        store: { ...memoryVolumes().store, probe: async () => found },
+        wasDiskEverStale: async () => wasStale,
+        submit: () => Promise.reject(new Error("a check changes nothing")),
+      }).check(task({ nodeId: self }), new AbortController());
+    t.match(await check({}), /older disk.* skein volume adopt data --node a$/);
+    t.equal(await check({ isEmpty: true }), undefined, "an empty volume has no old data");
+    t.equal(await check({}, { wasStale: false }), undefined, "nor has a current disk");
+    world.submit({ kind: "adopt_storage", name: "data", nodeId: self });
+    t.equal(await check({}), undefined, "the operator has accepted the files");
+  });
+}
+
 t.test("after a reset, anonymous volumes get new names", async (t) => {
   const { a, world, settle, signal } = await createVolumeFixture(t);
   const owner = async () => {

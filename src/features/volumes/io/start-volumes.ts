@@ -68,6 +68,7 @@ export function startVolumes(
       ...others,
       catchUp: (options) => raft.barrier(options),
       wasFormerDiskStale: (node, options) => context.diskCheck.wasFormerDiskStale(node, options),
+      wasDiskEverStale: (options) => context.diskCheck.wasEverStale(options),
       dataDirectory: paths.data,
       logger: logger.child({ part: "volumes" }),
     }),

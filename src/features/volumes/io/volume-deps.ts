@@ -32,6 +32,7 @@ export type VolumeDeps = Pick<
   /** Absent if the node runs no replicator. The first call loads it. */
   readonly pools?: LocalPools;
   readonly wasFormerDiskStale?: NonNullable<StorageGuardOptions["wasFormerDiskStale"]>;
+  readonly wasDiskEverStale?: NonNullable<StorageGuardOptions["wasDiskEverStale"]>;
   readonly dataDirectory: string;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;

@@ -155,6 +155,13 @@ export class DiskCheck implements AsyncDisposable {
     return isStale;
   }
 
+  /** As {@link wasFormerDiskStale}, for all former identities of this disk. */
+  async wasEverStale(options: Abortable): Promise<boolean> {
+    for (const { nodeId } of this.#store.former)
+      if (await this.wasFormerDiskStale(nodeId, options)) return true;
+    return false;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort();
     this.#unsubscribe();

@@ -71,6 +71,10 @@ export class GenerationStore {
     return [...this.#stalePeers];
   }
 
+  get former(): readonly FormerIdentity[] {
+    return this.#former;
+  }
+
   generationOf(peer: NodeId): Generation | undefined {
     return this.#peers.get(peer);
   }
