@@ -22,7 +22,7 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
   {
     name: "does not wait for a primary that boots last",
     section: "bounded loss",
-    seeds: 600,
+    seeds: 900,
     file: "model/state/replication/failover-rules.ts",
     find: "if (report === undefined) return plannedStopMs;",
     replace: "if (report === undefined) return 0;",
