@@ -2,7 +2,7 @@ import t from "tap";
 import type { StorageState } from "../../../src/agent/runtime/index.ts";
 import { StorageGuard } from "../../../src/features/volumes/storage-guard.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
-import { noObservations } from "../../../src/model/state/index.ts";
+import { noObservations, perNodeSlot } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { task, template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
@@ -95,6 +95,8 @@ for (const mode of [{ kind: "global" }, { kind: "replicated", replicas: 1 }] as 
     t.equal(await check({}, { wasStale: false }), undefined, "nor has a current disk");
     world.submit({ kind: "adopt_storage", name: "data", nodeId: self });
     t.equal(await check({}), undefined, "the operator has accepted the files");
+    const slots = world.state.storage?.get("data")?.locations.map(({ slot }) => slot);
+    t.strictSame(slots, [mode.kind === "global" ? perNodeSlot : 1]);
   });
 }
 

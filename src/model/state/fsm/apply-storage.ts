@@ -33,6 +33,7 @@ import {
 } from "../volumes/storage-changes.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import {
+  allStorageMounts,
   isExternalVolume,
   perNodeSlot,
   type StorageMount,
@@ -43,6 +44,7 @@ import { changeCoverage } from "./apply-cluster-backup.ts";
 import { unprotectStorage } from "./apply-protection.ts";
 import {
   clusterVersionOf,
+  perNodeAdoptionMinVersion,
   recordedProtectionMinVersion,
   storageMinVersion,
 } from "./cluster-version.ts";
@@ -241,6 +243,7 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
   }
   let slot = 1;
   while (locations.some((each) => each.slot === slot)) slot += 1;
+  if (isOnlyPerNode(state, name)) slot = perNodeSlot;
   const isNew = from === undefined && (slot === 1 || !record.locations.some(isMoved));
   if (isNew) locations.push(relocate({ slot, users: [], ...volumes }, node));
   const abandoned = from === undefined || from === nodeId ? [] : [from];
@@ -255,6 +258,13 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
     locations,
   };
   return accepted(withRecords(stopUsers(state, name, abandoned), [[name, adopted]]));
+}
+
+/** Whether only global services mount the storage, so that no replica's slot could use a location. */
+function isOnlyPerNode(state: ClusterState, name: string): boolean {
+  if (clusterVersionOf(state) < perNodeAdoptionMinVersion) return false;
+  const mounts = allStorageMounts(state).filter((mount) => mount.name === name);
+  return mounts.length > 0 && mounts.every(({ slot, binding }) => slot === perNodeSlot && !binding);
 }
 
 function aliasStorage(state: ClusterState, command: CommandOf<"alias_storage">): ApplyResult {

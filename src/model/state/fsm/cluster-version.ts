@@ -93,6 +93,8 @@ export const stopCodesMinVersion = 9;
 export const composeBehaviorMinVersion = 9;
 /** A job without retries that a service awaits fails when it is interrupted. */
 export const migrationsMinVersion = 9;
+/** An adopted volume of a global service is recorded for its node, instead of for a replica. */
+export const perNodeAdoptionMinVersion = 9;
 /** A volume group records an extension of its lease. */
 export const groupLeaseExtensionMinVersion = 9;
 /** A refused certificate order records which addresses of its host name were dead. */
