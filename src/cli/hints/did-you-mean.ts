@@ -103,10 +103,12 @@ export async function withNameSuggestions(
     command.registeredArguments[0]?.name().startsWith("SERVICE") &&
     !["up", "once", "build"].includes(command.name());
   const whole = mentioned.find(({ text }) => similar.some((name) => name.startsWith(`${text}/`)));
+  // Whoever has named a preview that is gone must not be led to repeat `down` for production.
+  const mayMeanOtherProject = takesServices && typedNamespace(session, command) === "";
   const more =
     (whole && suggestNamespaceFlag(command.name(), whole.text)) ??
     didYouMean(similar) ??
-    (takesServices ? await suggestOtherProjectName(session) : undefined);
+    (mayMeanOtherProject ? await suggestOtherProjectName(session) : undefined);
   if (more === undefined) return error;
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { Command } from "commander";
 import t from "tap";
 import { pendingFields } from "../../../src/api/views/service-views.ts";
 import { suggestDrainRemedy } from "../../../src/cli/commands/cluster/drain-remedy.ts";
@@ -17,6 +18,7 @@ import {
   removeVolumes,
 } from "../../../src/cli/commands/storage/volume.ts";
 import { copyVolume, importVolume } from "../../../src/cli/commands/storage/volume-transfer.ts";
+import { withNameSuggestions } from "../../../src/cli/hints/did-you-mean.ts";
 import { suggestDeployedName } from "../../../src/cli/project/deployed-name-hint.ts";
 import { DeploymentHistory } from "../../../src/cli/project/deployment-history.ts";
 import { noteHaltedUpdates } from "../../../src/cli/rollout/halted-updates.ts";
@@ -316,6 +318,27 @@ t.test(
     t.equal(await run("mon", "shop"), undefined, "not if the project itself is deployed");
   },
 );
+
+t.test("removing a preview that is gone does not point to production", async (t) => {
+  const environment = { XDG_STATE_HOME: join(directory, "previews") };
+  const production = { folder: join(directory, "a/shop"), namespace: "prod" };
+  new DeploymentHistory(environment).remember({ ...production, clusterId: status.clusterId }, "");
+  const notes: string[] = [];
+  const sessionFor = (namespace: string | undefined) =>
+    sessionWith(
+      { environment, namespace, project: async () => "pr-7", note: (text) => notes.push(text) },
+      { listNamespaces: [{ namespace: "prod", services: 1 }], listServices: [] },
+    );
+  const explain = async (namespace: string | undefined) => {
+    const command = new Command("down").argument("[SERVICE...]");
+    const error = new Error("It has no services.");
+    return messageOf(await withNameSuggestions(sessionFor(namespace), command, error));
+  };
+  t.match(await explain(undefined), "add -n prod", "without -n, the hint applies");
+  t.equal(await explain("pr-7"), "It has no services.");
+  await down(sessionFor("pr-7"), { namespace: "pr-7", ifDeployed: true });
+  t.match(notes.join(""), "not deployed in pr-7. For others: skein ls");
+});
 
 t.test("a stuck drain suggests only a node that can take the volume and its service", async (t) => {
   const run = (constraints: readonly object[], status = "left") => {

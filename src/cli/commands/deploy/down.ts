@@ -62,7 +62,7 @@ export async function down(
     options.ifDeployed &&
     (await isEmpty(session, wholeNamespace))
   )
-    return await showNotDeployed(session, [{ namespace: wholeNamespace }]);
+    return await showNotDeployed(session, options, [{ namespace: wholeNamespace }]);
   if (wholeNamespace !== undefined && !options.volumes)
     return await removeNamespace(session, wholeNamespace, options);
   if (wholeNamespace !== undefined)
@@ -97,7 +97,7 @@ async function remove(
       )
     : [];
   if (present.length === 0 && volumes.length === 0) {
-    if (options.ifDeployed) return await showNotDeployed(session, specs);
+    if (options.ifDeployed) return await showNotDeployed(session, options, specs);
     const requested = specs.map(({ namespace, name }) => `${namespace}/${name}`).join(", ");
     throw new CliError(
       "not_found",
@@ -134,10 +134,13 @@ async function isEmpty({ client, signal }: Session, namespace: string): Promise<
 
 async function showNotDeployed(
   session: Session,
+  { namespace }: DownOptions,
   requested: readonly StoppedScope[],
 ): Promise<void> {
-  const next =
-    (await suggestDeployedName(session).catch(() => undefined)) ?? "For others: skein ls";
+  // With -n, the folder's other namespace is not what the user wants to remove.
+  const suggestion =
+    namespace === undefined ? await suggestDeployedName(session).catch(() => undefined) : undefined;
+  const next = suggestion ?? "For others: skein ls";
   session.note(
     `the project is not deployed in ${requested[0]?.namespace ?? "its namespace"}. ${next}\n`,
   );
