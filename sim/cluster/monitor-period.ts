@@ -34,6 +34,16 @@ export function requiredMonitorMs(
   return passed.length >= batchSize ? 0 : minMs;
 }
 
+/**
+ * Whether a stopped task was only moved, as by a drain. Its replacement has no newer revision, and
+ * stays in the slot while the newest one is monitored. So the stop does not rely on the update.
+ */
+export function isMovedWithoutUpdate(task: Task, servingPeers: readonly Task[]): boolean {
+  return servingPeers.some(
+    ({ replaces, revision }) => replaces === task.id && revision <= task.revision,
+  );
+}
+
 function countSlots({ spec: { mode } }: Service, running: readonly Task[]): number {
   if (mode.kind === "replicated") return mode.replicas;
   return new Set(running.map(({ nodeId }) => nodeId)).size;

@@ -13,7 +13,7 @@ import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
 import { wasPreempted } from "../../src/scheduler/stop-reasons.ts";
 import { convergedMs, type SimCluster } from "./cluster.ts";
 import { JobChecker } from "./job-checker.ts";
-import { requiredMonitorMs } from "./monitor-period.ts";
+import { isMovedWithoutUpdate, requiredMonitorMs } from "./monitor-period.ts";
 import { isFaultFree } from "./services.ts";
 import type { ServingTracker } from "./serving-tracker.ts";
 import { StopRecordChecker } from "./stop-records.ts";
@@ -201,6 +201,8 @@ export class StateChecker {
   /** Predecessors must stay while the first batch is monitored. */
   #checkMonitor(service: Service, task: Task, peers: readonly Task[]): void {
     if (this.hasClockJumped || isUpToDate(service, task.revision)) return;
+    const servingPeers = peers.filter(({ id }) => this.#serving.servedWithin(id, maxDelayMs));
+    if (isMovedWithoutUpdate(task, servingPeers)) return;
     const newest = peers.filter(({ revision }) => revision === service.revision);
     const [peer] = newest;
     // The slot may be served by an older task, whose long uptime a fault has interrupted.
