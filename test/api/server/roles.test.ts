@@ -274,6 +274,15 @@ t.test(
   },
 );
 
+t.test("a deploy token cannot attach variants to an image, even to its own", async (t) => {
+  const [image, other] = ["a", "b"].map((digit) => `shop-web@content:${digit.repeat(64)}`);
+  const body = { image, nodes: [], variants: { "linux/amd64": image, "linux/arm64": other } };
+  for (const grant of [shopGrant, { role: "deploy" } as const]) {
+    const refusal = await createGuard([], grant).verdict("pushImage", { body });
+    t.match(refusal, /^forbidden: This request requires the role admin/);
+  }
+});
+
 t.test("an endpoint that declares no access requires an admin", async (t) => {
   t.throws(() => createGuard([], { role: "deploy" }).guard.checkAccess(undefined), {
     code: "forbidden",

@@ -124,7 +124,8 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
     },
   },
   pushImage: {
-    // It moves a tag, and tags are shared by all namespaces.
+    // It moves a tag and records a build's variants. Both are shared by all namespaces, and decide
+    // what their next deploys run.
     permission: { role: "admin" },
     audit: ({ body }, { nodes }) =>
       auditEntry(
