@@ -235,6 +235,7 @@ export async function startSimDaemon(
   const fence = startFenceWatch({
     self,
     state,
+    observations,
     submit,
     barrier,
     watchdog: host.watchdog,

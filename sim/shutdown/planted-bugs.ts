@@ -91,4 +91,28 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
     find: "passLeaseExtensionToGroups(recorded.state, node)",
     replace: "recorded.state",
   },
+  {
+    name: "exceeds max_loss after a daemon has stayed away",
+    section: "bounded loss",
+    seeds: 50,
+    file: "model/state/replication/extension-loss.ts",
+    find: "Math.max(leaseExtension?.durationMs ?? 0,",
+    replace: "Math.max(0,",
+  },
+  {
+    name: "exceeds max_loss after an upgrade has stayed away",
+    section: "bounded loss",
+    seeds: 50,
+    file: "model/state/replication/extension-loss.ts",
+    find: ", leaseExtensionMs(state, primary));",
+    replace: ");",
+  },
+  {
+    name: "exceeds max_loss by ending an extension before the standbys have caught up",
+    section: "bounded loss",
+    seeds: 50,
+    file: "node/fencing/group-lease-extension.ts",
+    find: " || !isInSyncVerified(observations.get(), group)",
+    replace: "",
+  },
 ];

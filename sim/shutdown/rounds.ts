@@ -52,6 +52,12 @@ function replaceLeader(scenario: ShutdownScenario): void {
   scenario.context.count("new leader");
 }
 
+/** Under an extended lease no failover is automatic, so an operator often begins one. */
+function mayFailOver(scenario: ShutdownScenario, withinMs: number): void {
+  if (scenario.context.chance(0.7))
+    scenario.later(scenario.randomMs(withinMs), () => failOver(scenario, true));
+}
+
 /** Each begins with a healthy cluster. */
 export const rounds = {
   async "reboot of the primary"(scenario) {
@@ -142,6 +148,7 @@ export const rounds = {
     await context.advance(scenario.randomMs(3_000));
     scenario.failed.add(primary);
     cluster.partition(primary, true);
+    mayFailOver(scenario, 30_000);
     scenario.later(130_000, () => cluster.partition(primary, false));
   },
 
@@ -161,11 +168,14 @@ export const rounds = {
       throw new Error("undisturbed restart: the database's container was restarted");
   },
 
-  /** The database runs on without its daemon, and has to stop before any failover ends. */
+  /**
+   * The database runs on without its daemon for longer than `max_loss`. Only an operator may fail it
+   * over, and it has to stop before that failover ends.
+   */
   async "daemon that stays away"(scenario) {
     const { context, primary } = scenario;
     scenario.failed.add(primary);
-    const event = context.pickOne(["nothing", "new leader", "failover"]);
+    const event = context.pickOne(["nothing", "new leader", "power loss", "failover"]);
     const eventAtMs = scenario.randomMs(plannedStopMs);
     const failedOverMs = (event === "new leader" ? eventAtMs : 0) + plannedStopMs + 60_000;
     // A copy that stays away this long may be replaced by a full one.
@@ -174,9 +184,34 @@ export const rounds = {
     await awaitExit(scenario, primary);
     await context.advance(eventAtMs);
     if (event === "new leader") replaceLeader(scenario);
-    if (event === "failover") failOver(scenario, false);
+    if (event === "power loss") scenario.powerOff(primary);
+    if (event === "failover") failOver(scenario, true);
     await context.advance(failedOverMs - eventAtMs);
-    if (scenario.primary === primary) throw new Error("prompt failover: it waits twice");
+    if (event === "failover" && scenario.primary === primary)
+      throw new Error("prompt failover: it waits twice");
+  },
+
+  /** The new version does not start for a long time, while the database runs on. */
+  async "upgrade that stays away"(scenario) {
+    const { primary } = scenario;
+    scenario.failed.add(primary);
+    scenario.isSeeded = false;
+    scenario.upgrade(primary, longAbsenceMs + 60_000);
+    await awaitExit(scenario, primary);
+  },
+
+  /** The next daemon reaches the quorum, but its host fails before the standbys have caught up. */
+  async "power loss after a slow restart"(scenario) {
+    const { context, primary } = scenario;
+    scenario.failed.add(primary);
+    scenario.isSeeded = false;
+    scenario.restart(primary, 100_000 + scenario.randomMs(100_000));
+    await awaitExit(scenario, primary);
+    scenario.areTransfersFailing = true;
+    await awaitBoot(scenario);
+    await context.advance(scenario.randomMs(12_000));
+    scenario.powerCycle(primary, 100_000);
+    scenario.areTransfersFailing = false;
   },
 
   /** The primary is cut off while it asks for the extension, holds it, or gives it up. */
@@ -190,6 +225,7 @@ export const rounds = {
     cluster.partition(primary, true);
     if (context.chance(0.3))
       scenario.later(scenario.randomMs(plannedStopMs), () => replaceLeader(scenario));
+    mayFailOver(scenario, plannedStopMs);
     scenario.later(longAbsenceMs, () => cluster.partition(primary, false));
   },
 
@@ -203,8 +239,15 @@ export const rounds = {
     else scenario.upgrade(primary, longAbsenceMs);
     await awaitExit(scenario, primary);
     await context.advance(scenario.randomMs(30_000));
-    cluster.commit({ kind: "remove_node", nodeId: primary.id });
+    const removedId = primary.id;
+    cluster.commit({ kind: "remove_node", nodeId: removedId });
+    mayFailOver(scenario, 10_000);
     await awaitBoot(scenario);
+    // No standby has taken over by itself.
+    if (scenario.group?.primary === removedId) {
+      failOver(scenario, true);
+      await context.advance(60_000);
+    }
     scenario.powerOff(primary);
     cluster.join(primary);
   },

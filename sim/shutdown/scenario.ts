@@ -3,7 +3,6 @@
 import type { ReplicationPeers } from "../../src/features/replication/replicator/deps.ts";
 import { assert, messageOf, randomBelow } from "../../src/lib/index.ts";
 import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
-import { leaseExtensionMs } from "../../src/model/state/task-lease.ts";
 import type { SimProcess } from "../gossip/process.ts";
 import { ReplicationScenario } from "../replication/scenario.ts";
 import type { StorageHost } from "../storage/cluster.ts";
@@ -15,6 +14,8 @@ export class ShutdownScenario extends ReplicationScenario {
   readonly failed = new Set<StorageHost>();
   /** Every standby has had its first copy. */
   isSeeded = false;
+  /** No snapshot reaches a standby, although the nodes reach the quorum. */
+  areTransfersFailing = false;
 
   get primary(): StorageHost {
     assert(this.group !== undefined, "the volume is in a pool");
@@ -81,14 +82,13 @@ export class ShutdownScenario extends ReplicationScenario {
 
   protected override allowedLossMs(group: VolumeGroup): number {
     if (!this.failed.has(this.hostOf(group.primary))) return 0;
-    const extendedMs =
-      leaseExtensionMs(this.state, group.primary) + (group.leaseExtension?.durationMs ?? 0);
-    return super.allowedLossMs(group) + extendedMs;
+    return super.allowedLossMs(group);
   }
 
   override replicationFor(host: StorageHost, daemon: SimProcess) {
     const parts = super.replicationFor(host, daemon);
     const transfer: ReplicationPeers["transfer"] = (to, request, ...rest) => {
+      if (this.areTransfersFailing) return Promise.reject(new Error("the connection was reset"));
       if (this.isSeeded && request.base === undefined)
         this.context.time.reportViolation(`no full copy: ${host.name} sends all data to ${to}`);
       return parts.peers.transfer(to, request, ...rest);

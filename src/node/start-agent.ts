@@ -67,6 +67,7 @@ export async function startNodeAgent(
     startFenceWatch({
       self,
       state,
+      observations: context.observations,
       barrier: (options) => raft.barrier(options),
       submit: context.submit,
       watchdog: await connectWatchdog(context),

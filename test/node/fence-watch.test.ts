@@ -8,6 +8,7 @@ import {
   storageMinVersion,
 } from "../../src/model/state/fsm/cluster-version.ts";
 import { apply, type ClusterState } from "../../src/model/state/index.ts";
+import { noObservations } from "../../src/model/state/observations.ts";
 import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
 import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
 import { leaseExtensionMs, upgradeGraceMs } from "../../src/model/state/task-lease.ts";
@@ -27,6 +28,7 @@ const lease = leaseMs({ failover }) ?? 0;
 class FenceHarness implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly state: Cell<ClusterState>;
+  readonly observations = new Cell(noObservations);
   readonly watch;
   hasQuorum = true;
   held: Deadlines = new Map();
@@ -58,6 +60,7 @@ class FenceHarness implements AsyncDisposable {
     this.watch = startFenceWatch({
       self,
       state: this.state,
+      observations: this.observations,
       submit: async (command) => {
         if (!this.hasQuorum) throw new Error("no leader can be found");
         const { state, outcome } = apply(this.state.get(), this.state.get().index + 1, command);
@@ -435,6 +438,22 @@ t.test("An extension of a volume group's lease", async (t) => {
     await using harness = new FenceHarness({ rules, spec: { ...spec, failover } });
     const leftMs = await extend(harness);
     t.ok(leftMs < lease, `${leftMs} ms`);
+    t.equal(recordedIn(harness), undefined, "so its failover stays automatic");
+  });
+
+  t.test("stays, like that of an upgrade, while a standby in sync has no known lag", async (t) => {
+    await using harness = new FenceHarness({ rules, spec, found });
+    const standbys = [nodeId("n2")];
+    const upgrade = { kind: "extend_leases", nodeId: self, durationMs: upgradeGraceMs } as const;
+    harness.state.set(applyAll([upgrade], harness.state.get()));
+    harness.setGroup(lease, { leaseExtension, standbys, inSync: standbys });
+    await harness.clock.advance(20_000);
+    t.strictSame(recordedIn(harness), leaseExtension);
+    t.equal(leaseExtensionMs(harness.state.get(), self), upgradeGraceMs);
+    harness.setGroup(lease, { leaseExtension, standbys, inSync: [] });
+    await harness.clock.advance(2_000);
+    t.equal(recordedIn(harness), undefined);
+    t.equal(leaseExtensionMs(harness.state.get(), self), 0);
   });
 
   t.test("is ended by the next daemon once the watchdog has shorter deadlines", async (t) => {

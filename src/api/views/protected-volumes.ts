@@ -15,6 +15,7 @@ import {
 } from "../../model/state/index.ts";
 import { desiredGroupOf, desiredGroups } from "../../model/state/replication/desired-groups.ts";
 import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
+import { mayExceedMaxLoss } from "../../model/state/replication/extension-loss.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import {
   groupForVolume,
@@ -261,7 +262,8 @@ function failoverView(
         Number(b.isInSync) - Number(a.isInSync) ||
         compareText(b.snapshotAt ?? "", a.snapshotAt ?? ""),
     );
-  return { mode: cause ? "manual" : failover, cause, maxLossMs, candidate: best ?? null };
+  const candidate = best && { ...best, isInSync: best.isInSync && !mayExceedMaxLoss(facts, group) };
+  return { mode: cause ? "manual" : failover, cause, maxLossMs, candidate: candidate ?? null };
 }
 
 /** Why none of the other nodes can take the group. Undefined if one can. */

@@ -10,6 +10,7 @@ import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { availabilityOf } from "../../model/state/index.ts";
 import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
+import { mayExceedMaxLoss } from "../../model/state/replication/extension-loss.ts";
 import {
   daemonRestartMs,
   expectedReturnMs,
@@ -174,6 +175,17 @@ function adviseFailover(context: AlertContext, { view, group }: Subject) {
     };
   }
   const { node, isInSync } = failover.candidate;
+  if (mayExceedMaxLoss(context, group)) {
+    const maxLoss = formatDuration(failover.maxLossMs);
+    const orStart = isPrimaryLost(state, group)
+      ? ""
+      : `start the daemon on ${primary}, which loses nothing, or `;
+    return {
+      outlook: `no standby takes over by itself, because its tasks may have kept writing without their daemon for longer than max_loss (${maxLoss})`,
+      remedy: `${orStart}fail over to ${node} with --accept-loss, which gives up those writes`,
+      actions: [commandAction("Fail over", `skein volume failover ${name} --accept-loss`, name)],
+    };
+  }
   const cause = failover.mode === "auto" ? "the last one failed" : failover.cause;
   const loss = isInSync ? "loses the last writes" : "is not in sync and loses all newer writes";
   return {

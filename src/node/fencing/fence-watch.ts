@@ -24,7 +24,10 @@ import { startGroupLeaseExtension } from "./group-lease-extension.ts";
 import { startLeaseExtension } from "./lease-extension.ts";
 import type { Deadlines, WatchdogClient } from "./watchdog.ts";
 
-type FenceWatchOptions = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
+type FenceWatchOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "submit" | "clock" | "logger"
+> & {
   /** Resolves once this node has applied everything that was committed before the call. */
   readonly barrier: (options: Abortable) => Promise<unknown>;
   readonly watchdog: WatchdogClient;
@@ -93,7 +96,11 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   let hasRenewed = false;
   let renewalError: string | undefined;
   const extension = startLeaseExtension({ ...options, isInUse: holdsInheritedDeadline });
-  const groupExtension = startGroupLeaseExtension({ ...options, isInUse: holdsInheritedDeadline });
+  const groupExtension = startGroupLeaseExtension({
+    ...options,
+    isInUse: holdsInheritedDeadline,
+    hasExtendableTask,
+  });
   // Below this cluster version, the node may roll back to a daemon that does not renew the
   // deadlines.
   const usesWatchdog = () => clusterVersionOf(state.get()) >= storageMinVersion;
@@ -189,6 +196,12 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
         ({ id, durationMs }) => (known.get(id) ?? -Infinity) > clock.monotonic() + durationMs,
       );
     await whenCell(held, areExtended, { signal });
+  }
+
+  function hasExtendableTask({ id }: VolumeGroup): boolean {
+    return fencedTasks()
+      .filter((task) => mayRenewLease(state.get(), task) && !hasOwnLease(state.get(), task))
+      .some((task) => groupsOfTask(state.get(), task).some((group) => group.id === id));
   }
 
   /** The time until which a task's lease counts as renewed, because its groups have an extension. */

@@ -6,15 +6,21 @@ import {
   clusterVersionOf,
   groupLeaseExtensionMinVersion,
 } from "../../model/state/fsm/cluster-version.ts";
+import { isInSyncVerified } from "../../model/state/replication/extension-loss.ts";
 import { plannedStopMs } from "../../model/state/replication/failover-rules.ts";
 import { updateGroup } from "../../model/state/replication/group-commands.ts";
 import { groupsOf, isDeleted } from "../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
 import type { NodeContext } from "../context.ts";
 
-type Options = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
+type Options = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "submit" | "clock" | "logger"
+> & {
   /** Whether the watchdog may still have a deadline that an earlier daemon has extended. */
   readonly isInUse: () => boolean;
+  /** Whether a task of this group would keep running under an extension. */
+  readonly hasExtendableTask: (group: VolumeGroup) => boolean;
 };
 
 export type GroupLeaseExtension = AsyncDisposable & {
@@ -38,7 +44,7 @@ const usedFraction = 0.95;
  * the commit. So it ends on the primary first, whenever a failover begins.
  */
 export function startGroupLeaseExtension(options: Options): GroupLeaseExtension {
-  const { self, state, submit, isInUse, clock, logger } = options;
+  const { self, state, observations, submit, isInUse, hasExtendableTask, clock, logger } = options;
   const untilMsByGroup = new Map<string, number>();
   let isRequested = false;
 
@@ -49,9 +55,12 @@ export function startGroupLeaseExtension(options: Options): GroupLeaseExtension 
 
   function listExtendable(): readonly VolumeGroup[] {
     if (clusterVersionOf(state.get()) < groupLeaseExtensionMinVersion) return [];
-    return listOwnGroups().filter(
-      ({ fence, operation }) => fence !== undefined && operation?.request.kind !== "failover",
-    );
+    // An extension can rule out an automatic failover, so a group that has no use for it gets none.
+    return listOwnGroups()
+      .filter(
+        ({ fence, operation }) => fence !== undefined && operation?.request.kind !== "failover",
+      )
+      .filter(hasExtendableTask);
   }
 
   async function request(pass: Abortable): Promise<void> {
@@ -71,7 +80,10 @@ export function startGroupLeaseExtension(options: Options): GroupLeaseExtension 
   async function endInherited(pass: Abortable): Promise<void> {
     for (const group of listOwnGroups()) {
       if (isRequested || group.leaseExtension === undefined) continue;
-      if (isInUse()) return controller.wakeAfter(pollMs);
+      if (isInUse() || !isInSyncVerified(observations.get(), group)) {
+        controller.wakeAfter(pollMs);
+        continue;
+      }
       const change = { kind: "end_lease_extension", id: group.leaseExtension.id } as const;
       const outcome = await submit(updateGroup(group, change), pass);
       if (outcome.kind === "rejected") throw new CodedError(outcome.code, outcome.message);

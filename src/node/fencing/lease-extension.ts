@@ -12,10 +12,14 @@ import {
   leaseExtensionMinVersion,
 } from "../../model/state/fsm/cluster-version.ts";
 import type { Command } from "../../model/state/index.ts";
+import { areGroupsVerified } from "../../model/state/replication/extension-loss.ts";
 import { upgradeGraceMs } from "../../model/state/task-lease.ts";
 import type { NodeContext } from "../context.ts";
 
-type Options = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
+type Options = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "submit" | "clock" | "logger"
+> & {
   /** Whether the watchdog may still have a deadline that an earlier daemon has extended. */
   readonly isInUse: () => boolean;
 };
@@ -34,7 +38,7 @@ const pollMs = 1_000;
  * before it uses it, and only a daemon that has never used it ends it.
  */
 export function startLeaseExtension(options: Options): LeaseExtension {
-  const { self, state, submit, isInUse, clock, logger } = options;
+  const { self, state, observations, submit, isInUse, clock, logger } = options;
   const isRequested = new Cell(false);
   let grantedMs = 0;
   const recorded = () => state.get().nodes.get(self)?.leaseExtension;
@@ -54,7 +58,8 @@ export function startLeaseExtension(options: Options): LeaseExtension {
     }
     const id = recorded()?.id;
     if (id === undefined) return;
-    if (isInUse()) controller.wakeAfter(pollMs);
+    const cluster = { state: state.get(), observations: observations.get() };
+    if (isInUse() || !areGroupsVerified(cluster, self)) controller.wakeAfter(pollMs);
     else await commit({ kind: "end_lease_extension", nodeId: self, id }, pass);
   }
 

@@ -14,6 +14,7 @@ import {
 } from "../../model/state/index.ts";
 import { usersOfGroup } from "../../model/state/replication/desired-groups.ts";
 import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
+import { mayExceedMaxLoss } from "../../model/state/replication/extension-loss.ts";
 import { minFencedVoters } from "../../model/state/replication/failover-rules.ts";
 import {
   describePinnedStorage,
@@ -100,6 +101,8 @@ export function failoverProblem(cluster: Cluster, group: VolumeGroup): string | 
   if (standby === undefined) return "no standby is in sync";
   if (fence === undefined) return `the cluster has fewer than ${minFencedVoters} voters`;
   if (!fence.isConfirmed) return "its primary has not confirmed the fencing lease";
+  if (mayExceedMaxLoss(cluster, group))
+    return "a restart of its primary's daemon may have left more than max_loss of writes unreplicated";
   if (failoverCandidates(cluster, group).length > 0) return undefined;
   const name = cluster.state.nodes.get(standby)?.name;
   return `the standby ${name} cannot take over: ${standbyProblem(cluster, group, standby)}`;

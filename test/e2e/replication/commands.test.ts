@@ -48,6 +48,7 @@ t.test("the commands of the replication guide", { skip, timeout: 900_000 }, asyn
     (await cluster.trySkein("why db")).stdout.includes("volume failover shop_data"),
   );
   await t.rejects(run("skein volume failover shop_data"), /--primary-is-off/);
+  await t.rejects(run("skein volume failover shop_data --accept-loss"), /--primary-is-off/);
   await run("skein volume failover shop_data --primary-is-off");
   t.strictSame(await files(), ["a", "b"]);
 

@@ -238,6 +238,10 @@ t.test("a primary under an extended lease is degraded, and down only after it", 
   t.strictSame(reasonsOf(cluster, { nowMs: 200_000 }), ["node_lost", "volume_degraded"]);
   t.match(textOf(cluster), "A failover would lose the writes since it stopped");
   t.strictSame(reasonsOf(cluster, { nowMs: 301_000 }), ["node_lost", "primary_down"]);
+  const alerts = JSON.stringify(alertsOf(cluster, { nowMs: 301_000 }));
+  t.match(alerts, /no standby takes over by itself, because .* longer than max_loss/);
+  t.match(alerts, "Start the daemon on n1, which loses nothing");
+  t.match(alerts, "skein volume failover data --accept-loss");
 });
 
 t.test("a sharp drop in a backup's size is an alert that names the backup before it", async (t) => {

@@ -86,7 +86,8 @@ t.test(
     cluster.observations.members.set(n1, { status: "left", sinceMs: Date.now() });
     await t.rejects(failOver({}), /may write to data for another .* add --primary-is-off/);
     t.equal(cluster.group.operation, undefined);
-    await failOver({ primaryIsOff: true });
+    await t.rejects(failOver({ primaryIsOff: true }), /more than max_loss .* add --accept-loss/);
+    await failOver({ primaryIsOff: true, acceptLoss: true });
     t.equal(cluster.group.primary, n2);
     t.equal(cluster.group.leaseExtension, undefined, "the new primary does not inherit it");
   },

@@ -1,6 +1,7 @@
 // Begins automatic failovers, and takes every failover through fencing and the choice of a standby.
 
 import { memberStatus } from "../../../model/state/index.ts";
+import { mayExceedMaxLoss } from "../../../model/state/replication/extension-loss.ts";
 import { isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
 import type { GroupChange } from "../../../model/state/replication/group-commands.ts";
 import { compareSnapshots } from "../../../model/state/replication/groups.ts";
@@ -33,6 +34,9 @@ export function planFailover(input: PlanInput, group: VolumeGroup): GroupChange 
   const failover = { ...operation, request: operation.request };
   if (operation.isAutomatic && hasReturned(input, group))
     return { kind: "abort", operation: operation.id, error: "The primary came back in time." };
+  // The extension may have been committed while this failover was being proposed.
+  if (operation.isAutomatic && mayExceedMaxLoss(input, group))
+    return { kind: "abort", operation: operation.id, error: "It could lose more than max_loss." };
   if (operation.phase === "choosing") return choose(input, group, failover);
   if (!isFenced(input, group, failover, isExtended)) return undefined;
   return { kind: "fenced", operation: operation.id };

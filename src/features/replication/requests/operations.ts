@@ -13,6 +13,7 @@ import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { NodeId } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { type ClusterState, memberStatus, nodeName } from "../../../model/state/index.ts";
+import { mayExceedMaxLoss } from "../../../model/state/replication/extension-loss.ts";
 import { remainingExtensionMs } from "../../../model/state/replication/failover-rules.ts";
 import { updateGroup } from "../../../model/state/replication/group-commands.ts";
 import { groupOfVolume, isPromotable } from "../../../model/state/replication/groups.ts";
@@ -101,6 +102,10 @@ export async function beginFailover(deps: RequestDeps, request: RouteRequest<"fa
     !group.inSync.includes(node) &&
       !acceptLoss &&
       `The standby ${plan.to} is not in sync: its copy of ${volume} is ${formatDuration(deps.clock.now() - atMs)} old. To give up all later writes, add --accept-loss.`,
+    group.inSync.includes(node) &&
+      mayExceedMaxLoss(subject, group) &&
+      !acceptLoss &&
+      `The tasks on ${from} may have kept writing to ${volume} without their daemon, so ${plan.to} may lack more than max_loss (${formatDuration(group.policy.copies.maxLossMs)}) of writes. To give them up, add --accept-loss.`,
     isSilent &&
       group.isActive &&
       !group.fence?.isConfirmed &&

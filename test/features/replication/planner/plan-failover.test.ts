@@ -1,4 +1,6 @@
 import t from "tap";
+import { planFailover } from "../../../../src/features/replication/planner/plan-failover.ts";
+import { OperatedCluster } from "../operator.ts";
 import { database, n1, n2, n3, PlannedCluster, snapshot } from "./planned-cluster.ts";
 
 const hourMs = 3_600_000;
@@ -113,4 +115,45 @@ t.test("an automatic failover ends if the primary returns before the promotion",
   cluster.plan();
   t.equal(cluster.group.primary, n1);
   t.equal(cluster.group.outcome?.error, "The primary came back in time.");
+});
+
+t.test("a primary whose lease is extended", async (t) => {
+  const extend = {
+    restart: (cluster: PlannedCluster) =>
+      cluster.change({ kind: "extend_lease", durationMs: 300_000 }),
+    upgrade: (cluster: PlannedCluster) =>
+      cluster.commit({ kind: "extend_leases", nodeId: n1, durationMs: 60_000 }),
+  };
+  /** Whether a failover begins once the wait for a stopped daemon is over. */
+  const failsOver = (cluster: PlannedCluster) => {
+    cluster.setStatus(n1, "left");
+    return planFailover({ ...cluster, hasLasted: () => true }, cluster.group)?.kind === "begin";
+  };
+  const withLag = (lagMs: number | undefined, maxLossMs = 60_000) => {
+    const cluster = new OperatedCluster(database({ maxLossMs })).protect();
+    cluster.reportPool(n1, { standbys: [{ node: n2, ...(lagMs !== undefined && { lagMs }) }] });
+    return cluster;
+  };
+
+  t.ok(failsOver(withLag(0)), "without an extension, as after a shutdown, a standby takes over");
+  for (const [name, extendLease] of Object.entries(extend)) {
+    for (const [lagMs, maxLossMs, isAutomatic] of [
+      [0, 60_000, false],
+      [0, 600_000, true],
+      [550_000, 600_000, false],
+      [undefined, 600_000, false],
+    ] as const) {
+      const cluster = withLag(lagMs, maxLossMs);
+      extendLease(cluster);
+      t.equal(failsOver(cluster), isAutomatic, `${name}, lag ${lagMs}, max_loss ${maxLossMs}`);
+    }
+  }
+
+  const raced = withLag(0);
+  extend.restart(raced);
+  raced.setStatus(n1, "left");
+  raced.change({ kind: "begin", request, isAutomatic: true });
+  raced.plan(hourMs);
+  t.equal(raced.group.primary, n1);
+  t.match(raced.group.outcome?.error, "max_loss", "a failover that was already proposed aborts");
 });
