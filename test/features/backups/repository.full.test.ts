@@ -101,7 +101,8 @@ for (const program of programs) {
     );
     await repository.forget([id, unread.id], options);
     await repository.prune(options);
-    t.strictSame(await repository.snapshots({}, options), [{ ...labels, id: next.id }]);
+    const remaining = await repository.snapshots({}, options);
+    t.strictSame(remaining, [{ ...labels, id: next.id, parent: id }]);
     await repository.check({ part: 1, parts: 1 }, options);
 
     sh(
