@@ -43,4 +43,12 @@ export const plantedStaleDiskBugs: readonly PlantedStorageBug[] = [
     find: "if (await this.#originalProbe)",
     replace: "if (false)",
   },
+  {
+    name: "goes on with a Raft log that lacks acknowledged entries",
+    section: "lost change",
+    seeds: 60,
+    file: "node/identity/stale-disk/disk-check.ts",
+    find: 'this.#standBack("its Raft log lacks entries that it has acknowledged");',
+    replace: "",
+  },
 ];
