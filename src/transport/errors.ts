@@ -17,6 +17,7 @@ import {
  * - `not_admitted`: the peer does not accept this node as a member.
  * - `no_quorum`: the cluster cannot commit the join now.
  * - `bad_token`: the join token is malformed, wrong, expired or used up.
+ * - `removal_unconfirmed`: the join would remove a node, and the operator has not confirmed that.
  */
 export type NetworkErrorCode =
   | "unreachable"
@@ -25,7 +26,8 @@ export type NetworkErrorCode =
   | "too_large"
   | "not_admitted"
   | "no_quorum"
-  | "bad_token";
+  | "bad_token"
+  | "removal_unconfirmed";
 
 export class NetworkError extends CodedError<NetworkErrorCode> {
   /** With `refused`: the code that the peer's handler failed with. */

@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { Keepalived } from "../../features/public-address/io/keepalived.ts";
-import { messageOf } from "../../lib/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
 import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { stopWatchdog } from "../../node/fencing/watchdog-client.ts";
@@ -56,7 +56,7 @@ export async function rejoin(
   if (!isStale && !isRemoved(paths.data)) await confirmLeaving(session, settings, yes);
   // Use the daemon's engine, not the caller's.
   if (installed) process.env["DOCKER_HOST"] = installed["DOCKER_HOST"] ?? "";
-  const replace = () => replaceMembership(session, settings);
+  const replace = () => replaceMembership(session, settings, { yes });
   await (installed ? withServiceStopped(replace) : replace());
   const outcome = settings.join.length > 0 ? "has rejoined" : "is the first node of a new cluster";
   session.print(`${settings.name} ${outcome}, with its volumes and pools.\n`);
@@ -133,10 +133,14 @@ async function withServiceStopped(work: () => Promise<void>): Promise<void> {
   }
 }
 
-async function replaceMembership(session: Session, settings: Settings): Promise<void> {
+async function replaceMembership(
+  session: Session,
+  settings: Settings,
+  { yes }: YesFlag,
+): Promise<void> {
   const paths = resolveNodePaths(settings.dataDirectory);
   if (isDirectoryInUse(paths.log)) throw daemonRunningError(paths.data);
-  if (!isRejoinPending(paths.data)) await prepareRejoin(settings, session.signal);
+  if (!isRejoinPending(paths.data)) await joinAsNewMember(session, settings, { yes });
   await new Keepalived(paths).stop(session);
   await stopProxyAt(paths.proxySocket);
   await removeFormerTasks(session, settings).catch((error: unknown) => {
@@ -144,6 +148,36 @@ async function replaceMembership(session: Session, settings: Settings): Promise<
     session.note(`warning: the former containers were not removed: ${messageOf(error)}\n`);
   });
   await finishRejoin(paths.data);
+}
+
+/** Only the cluster knows whether the join would remove a node, so the question follows its answer. */
+async function joinAsNewMember(
+  session: Session,
+  settings: Settings,
+  { yes }: YesFlag,
+): Promise<void> {
+  const { signal } = session;
+  try {
+    await prepareRejoin(settings, { signal });
+  } catch (error) {
+    if (codeOf(error) !== "removal_unconfirmed") throw error;
+    await confirmRemoval(session, settings, { yes });
+    await prepareRejoin(settings, { signal, mayRemoveFormer: true });
+  }
+}
+
+/** A reverted node and a clone hold the same key, so only the operator can tell them apart. */
+function confirmRemoval(session: Session, { name }: Settings, { yes }: YesFlag): Promise<void> {
+  const effect = [
+    `The cluster still has a node ${name}, which does not respond. This removes it for good, and puts this host in its place.`,
+    `If this host is a clone, the real ${name} may only be switched off or cut off, and have newer data. In that case, rejoin with another --name.`,
+  ].join("\n");
+  return confirm(session, {
+    yes,
+    preview: `${effect}\n`,
+    question: `Replace ${name} with this host?`,
+    refusal: `${effect}\nTo replace ${name} without a terminal, add --yes.`,
+  });
 }
 
 /** The new identity would not recognize these containers. Their volumes are kept. */

@@ -63,6 +63,8 @@ type EnterOptions = {
   readonly identity: Identity;
   /** In a rejoin, the identity whose place the new one takes. */
   readonly formerIdentity?: Identity | undefined;
+  /** Whether the operator has confirmed the removal of the node with that identity. */
+  readonly mayRemoveFormer?: boolean | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly signal: AbortSignal;
@@ -194,10 +196,11 @@ export function requireJoinToken(settings: Settings, preface = ""): string {
 }
 
 async function join(options: EnterOptions): Promise<ClusterMembership> {
-  const { settings, identity, formerIdentity, signal } = options;
+  const { settings, identity, formerIdentity, mayRemoveFormer, signal } = options;
   const { credentials, address } = await joinCluster({
     identity,
     formerIdentity,
+    mayRemoveFormer,
     seeds: settings.join,
     token: requireJoinToken(settings),
     name: settings.name,

@@ -72,7 +72,10 @@ export function loadFormerClusterId(dataDirectory: string): string | undefined {
  * until {@link finishRejoin}, so a refused join changes nothing. No daemon may use the directory.
  * @throws NetworkError, SettingsError
  */
-export async function prepareRejoin(settings: Settings, signal: AbortSignal): Promise<void> {
+export async function prepareRejoin(
+  settings: Settings,
+  options: { readonly signal: AbortSignal; readonly mayRemoveFormer?: boolean },
+): Promise<void> {
   const { dataDirectory } = settings;
   const staging = join(dataDirectory, stagingName);
   createDirectorySync(staging);
@@ -81,7 +84,14 @@ export async function prepareRejoin(settings: Settings, signal: AbortSignal): Pr
   const formerIdentity = await loadFormerIdentity(dataDirectory);
   const former = listFormerIdentities(dataDirectory, formerIdentity);
   await openGenerationFile(staging).save({ ...noGenerations, former });
-  await enterAsNewMember(staging, { settings, identity, formerIdentity, clock, random, signal });
+  await enterAsNewMember(staging, {
+    ...options,
+    settings,
+    identity,
+    formerIdentity,
+    clock,
+    random,
+  });
 }
 
 /** The new identity uses these to find out whether the volumes on this disk are current. */

@@ -46,6 +46,11 @@ export function createNodeAdmitter(
     if (replaced !== undefined) {
       if (!(await isDown(replaced.id, { signal })))
         throw new CodedError("name_taken", describeRunningOriginal(name));
+      // This host may be a clone, and the original only switched off or cut off with newer data.
+      if (rest.mayRemoveFormer !== true) {
+        const text = `Joining as ${name} would remove the node of that name, which needs confirmation.`;
+        throw new CodedError("removal_unconfirmed", text);
+      }
       // This is rejected only if someone has removed that node meanwhile.
       await submit({ kind: "remove_node", nodeId: replaced.id }, { signal });
     }

@@ -109,7 +109,10 @@ t.test(
     });
 
     await t.test("it rejoins with its data, which only the operator can put to use", async (t) => {
-      const joined = await rejoin(2);
+      const unconfirmed = await rejoin(2);
+      t.equal(unconfirmed.status, 2, "the cluster cannot tell this host from a clone of m2");
+      t.match(unconfirmed.stderr, /still has a node m2.*--yes/s);
+      const joined = await rejoin(2, "--yes");
       t.equal(joined.status, 0, joined.stderr);
       t.comment(joined.stdout + joined.stderr);
       t.equal(readFileSync(join(hosts.dataPath(2), "skein-pools/kept"), "utf8"), "a pool");

@@ -16,7 +16,7 @@ async function createStaleNode(t: Test) {
   const data = shortDirectory(t);
   const flags = { dataDir: data, listen: "127.0.0.1:7946", names: "off" };
   const settings = readSettings(flags, {});
-  await prepareRejoin(settings, signal);
+  await prepareRejoin(settings, { signal });
   await finishRejoin(data);
   for (const name of ["raft", "skein-pools"]) {
     mkdirSync(join(data, name));
@@ -30,7 +30,7 @@ async function createStaleNode(t: Test) {
 t.test("a rejoin that the cluster does not accept changes nothing", async (t) => {
   const { data, flags, readId, formerId } = await createStaleNode(t);
   const settings = readSettings({ ...flags, join: "127.0.0.1:1", token: "no token" }, {});
-  await t.rejects(prepareRejoin(settings, signal), { code: "bad_token" });
+  await t.rejects(prepareRejoin(settings, { signal }), { code: "bad_token" });
   await finishRejoin(data);
   t.equal(await readId(), formerId);
   t.ok(isMarkedStale(data));
@@ -39,7 +39,7 @@ t.test("a rejoin that the cluster does not accept changes nothing", async (t) =>
 
 t.test("a rejoin keeps the pools, archives the log, and remembers the stale disk", async (t) => {
   const { data, settings, readId, formerId } = await createStaleNode(t);
-  await prepareRejoin(settings, signal);
+  await prepareRejoin(settings, { signal });
   await finishRejoin(data);
   t.not(await readId(), formerId);
   t.notOk(isMarkedStale(data));
@@ -53,7 +53,7 @@ t.test("a rejoin keeps the pools, archives the log, and remembers the stale disk
 
 t.test("a rejoin that a crash has interrupted is finished at the next start", async (t) => {
   const { data, settings, readId } = await createStaleNode(t);
-  await prepareRejoin(settings, signal);
+  await prepareRejoin(settings, { signal });
   const { nodeId } = await loadOrCreateIdentity(join(data, "skein-rejoin"));
   renameSync(join(data, "identity.key"), join(data, "already archived"));
   await finishRejoin(data);

@@ -52,7 +52,7 @@ t.test("a node joins only if its version and its routes suit the cluster", async
 });
 
 t.test(
-  "a rejoining host replaces its former node only if that is down and has its name",
+  "a rejoining host replaces its former node only if that is down, has its name, and may be removed",
   async (t) => {
     const token = { id: "t1", role: "node", secretHash: hashSecret("s") } as const;
     const formerId = nodeId("n2");
@@ -76,15 +76,20 @@ t.test(
       isDown: async () => isFormerDown,
       now: () => 0,
     });
-    const rejoin = (id: string, name: string, secret = "s") => {
+    const rejoin = (id: string, name: string, { secret = "s", mayRemoveFormer = true } = {}) => {
       const node = { nodeId: nodeId(id), name, address: `${id}:1`, labels: {}, formerId };
       const { rules } = state.get();
-      return admit({ ...node, tokenId: "t1", secret, rules }, new AbortController());
+      return admit(
+        { ...node, tokenId: "t1", secret, rules, mayRemoveFormer },
+        new AbortController(),
+      );
     };
     await t.rejects(rejoin("new", "n2"), { code: "name_taken" }, "the original is running");
     isFormerDown = true;
-    await t.rejects(rejoin("new", "n2", "wrong"), { code: "token_invalid" });
-    await rejoin("clone", "n3");
+    await t.rejects(rejoin("new", "n2", { secret: "wrong" }), { code: "token_invalid" });
+    const unconfirmed = { mayRemoveFormer: false };
+    await t.rejects(rejoin("new", "n2", unconfirmed), { code: "removal_unconfirmed" });
+    await rejoin("clone", "n3", unconfirmed);
     t.ok(state.get().nodes.has(formerId), "none of these has removed the original");
     await rejoin("new", "n2");
     t.ok(state.get().removedNodes.has(formerId));

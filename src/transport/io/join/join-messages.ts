@@ -62,6 +62,8 @@ export const sealedJoinSchema = z.object({
   routes: z.array(routeSchema).max(joinRoutesMax).optional(),
   /** Sent by a host that rejoins. Absent before 0.5. */
   former: formerIdentityProofSchema.optional(),
+  /** Whether the operator has confirmed that the former node is to be removed. */
+  mayRemoveFormer: z.boolean().optional(),
 });
 
 export type SealedJoin = z.infer<typeof sealedJoinSchema>;
@@ -88,6 +90,7 @@ export type NodeAdmission = {
   readonly routes?: readonly JoinRoute[] | undefined;
   /** A node whose key the joining host has proven to hold. */
   readonly formerId?: NodeId | undefined;
+  readonly mayRemoveFormer?: boolean | undefined;
 };
 
 export function joinPurpose(clusterId: string): string {

@@ -38,8 +38,10 @@ const packr = new PeerCodec();
 
 export type JoinOptions = {
   readonly identity: Identity;
-  /** The member that this host was. The cluster replaces it if it is down and has this name. */
+  /** The member that this host was, or is a copy of. */
   readonly formerIdentity?: Identity | undefined;
+  /** Lets the cluster remove that member, if it is down and has this name. */
+  readonly mayRemoveFormer?: boolean | undefined;
   /** `HOST:PORT` of members, tried in turn. */
   readonly seeds: readonly string[];
   readonly token: string;
@@ -57,14 +59,20 @@ export type JoinOptions = {
   readonly signal: AbortSignal;
 };
 
-const finalCodes: ReadonlySet<NetworkErrorCode> = new Set(["bad_token", "not_admitted", "refused"]);
+const finalCodes: ReadonlySet<NetworkErrorCode> = new Set([
+  "bad_token",
+  "not_admitted",
+  "refused",
+  "removal_unconfirmed",
+]);
 
 export type JoinResult = { readonly credentials: Credentials; readonly address: string };
 
 /**
  * Joins this node to a cluster.
  * @throws NetworkError `unreachable` with every address tried, `no_quorum`, `bad_token` with the
- * seed's reason, or `not_admitted` if a seed does not belong to the token's cluster.
+ * seed's reason, `not_admitted` if a seed does not belong to the token's cluster, or
+ * `removal_unconfirmed` if the join needs `mayRemoveFormer`.
  */
 export async function joinCluster(options: JoinOptions): Promise<JoinResult> {
   const token = decodeToken(options.token);
@@ -115,7 +123,7 @@ async function joinThrough(
   options: Omit<JoinOptions, "token"> & { readonly seed: string; readonly token: ClusterToken },
 ): Promise<JoinResult> {
   const { identity, token, seed, signal, name, labels, rules, hosts = [], routes = [] } = options;
-  const { formerIdentity } = options;
+  const { formerIdentity, mayRemoveFormer } = options;
   const { clusterPublicKey } = token;
   const callSeed = async (request: JoinRequest): Promise<unknown> =>
     packr.unpack(await sendUnaryRequest(connection, joinProtocol, packr.pack(request), signal));
@@ -145,6 +153,7 @@ async function joinThrough(
         .slice(0, joinRoutesMax)
         .map(({ first, size, device }) => ({ first, size, device })),
       ...(formerIdentity && { former: proveFormerIdentity(formerIdentity, identity.nodeId) }),
+      ...(mayRemoveFormer && { mayRemoveFormer }),
     };
     const clusterKey = Buffer.from(clusterPublicKey, "base64url");
     const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));
@@ -184,6 +193,8 @@ function toJoinError(seed: string, error: unknown): unknown {
   }
   if (code !== "refused") return error;
   if (remoteCode === "no_quorum") return new NetworkError("no_quorum", message, { cause: error });
+  if (remoteCode === "removal_unconfirmed")
+    return new NetworkError(remoteCode, message, { cause: error });
   const mappedCode = retryableCodes.has(remoteCode)
     ? "unreachable"
     : remoteCode === "token_invalid"

@@ -1,0 +1,117 @@
+import t, { type Test } from "tap";
+import { rejoin } from "../../../src/cli/install/rejoin.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { Cell, type NodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { apply } from "../../../src/model/state/index.ts";
+import { finishRejoin, prepareRejoin } from "../../../src/node/identity/rejoin.ts";
+import { isMarkedStale, markStale } from "../../../src/node/identity/stale-disk/stale-marker.ts";
+import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
+import { hashSecret } from "../../../src/node/pki/tokens.ts";
+import { readSettings } from "../../../src/node/settings.ts";
+import { encodeToken } from "../../../src/transport/index.ts";
+import { startLibp2pNetwork } from "../../../src/transport/io/libp2p-network.ts";
+import {
+  caFingerprint,
+  createClusterCredentials,
+} from "../../../src/transport/io/pki/credentials.ts";
+import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
+import { applyAll, clusterOf } from "../../builders.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { newIdentity, startJoinService } from "../../transport/real-nodes.ts";
+import { quietSession } from "../views.ts";
+
+const secret = "the-secret-of-the-token";
+const expiresAtMs = 4e12;
+
+/** Starts a voter on loopback that admits nodes, and takes every other node for down. */
+async function startSeed(t: Test) {
+  const identity = await newIdentity(t);
+  const self = identity.nodeId;
+  const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
+  const network = await startLibp2pNetwork({
+    identity,
+    credentials,
+    listen: { host: "127.0.0.1", port: 0 },
+    addressOf: () => undefined,
+    members: new Cell<ReadonlySet<NodeId>>(new Set([self])),
+    clock: systemClock,
+    random: seededRandom(1),
+    logger: silentLogger,
+  });
+  t.teardown(() => network[Symbol.asyncDispose]());
+  const secretHash = hashSecret(secret);
+  const stored = { id: "ab", role: "node", secretHash, expiresAtMs, createdAtMs: 0 } as const;
+  const state = new Cell(applyAll([{ kind: "put_token", token: stored }], clusterOf("n1")));
+  const admit = createNodeAdmitter({
+    state,
+    submit: async (command) => {
+      const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
+      state.set(next);
+      return outcome;
+    },
+    isDown: async () => true,
+    now: () => 0,
+  });
+  startJoinService(network, { identity, holds: credentials, admit });
+  const token = encodeToken({
+    clusterId: "c1",
+    role: "node",
+    tokenId: stored.id,
+    secret,
+    clusterPublicKey: credentials.clusterPublicKey,
+    caFingerprint: caFingerprint(credentials.caPem),
+    expiresAtMs,
+  });
+  return { state, token, address: `127.0.0.1:${network.listenPort}` };
+}
+
+/** A host that stands back with the key of n2, while the cluster gets no response from n2. */
+async function createClone(t: Test) {
+  const { state, token, address } = await startSeed(t);
+  const dataDir = shortDirectory(t);
+  const host = { dataDir, listen: "127.0.0.1:7946", names: "off", runtime: "process" };
+  const flags = { ...host, name: "n2", join: address, token };
+  await prepareRejoin(readSettings(flags, {}), new AbortController());
+  await finishRejoin(dataDir);
+  markStale(dataDir, "a test says so");
+  const { nodeId } = await loadOrCreateIdentity(dataDir);
+  return {
+    dataDir,
+    hasOriginal: () => state.get().nodes.has(nodeId),
+    listNames: () => [...state.get().nodes.values()].map(({ name }) => name).sort(),
+    run: (more: { yes?: boolean; name?: string }, terminal: Partial<Session> = {}) => {
+      const session = quietSession({} as Session["client"], terminal);
+      return rejoin(session, { ...flags, ...more }, { root: "", options: [] });
+    },
+  };
+}
+
+t.test("a rejoin removes a silent node of the same name only when confirmed", async (t) => {
+  const { dataDir, hasOriginal, listNames, run } = await createClone(t);
+  await t.rejects(run({}), { code: "usage", message: /still has a node n2.*--name.*--yes/s });
+
+  const notes: string[] = [];
+  const note = (text: string) => void notes.push(text);
+  await t.rejects(run({}, { note, ask: async () => "n" }), { code: "interrupted" });
+  t.match(notes.join(""), /removes it for good.*may only be switched off or cut off/s);
+  t.ok(hasOriginal());
+  t.ok(isMarkedStale(dataDir), "the host is unchanged too");
+
+  await run({}, { ask: async () => "y" });
+  t.notOk(hasOriginal());
+  t.strictSame(listNames(), ["n1", "n2"]);
+});
+
+t.test("a script confirms the removal with --yes", async (t) => {
+  const { hasOriginal, listNames, run } = await createClone(t);
+  await run({ yes: true });
+  t.notOk(hasOriginal());
+  t.strictSame(listNames(), ["n1", "n2"]);
+});
+
+t.test("a clone with another name needs no confirmation, and removes nothing", async (t) => {
+  const { listNames, run } = await createClone(t);
+  await run({ name: "n3" });
+  t.strictSame(listNames(), ["n1", "n2", "n3"]);
+});
