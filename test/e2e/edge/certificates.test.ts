@@ -134,8 +134,12 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
       t.equal((await untilServed("own.test", trust)).serial, serial);
       await store("shop_key", next.keyPem);
       await untilServed("own.test", { ...trust, not: serial });
-      const planned = await node.skein("plan", "-f", file("compose.yaml"));
-      t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
+      const plan = async () => (await node.skein("plan", "-f", file("compose.yaml"))).stderr;
+      t.match(await plan(), /secret shop_chain keeps version 2/, "the former file is outdated");
+      const third = await certificateCrypto.sign(company, "own.test", Date.now());
+      writeFileSync(file("chain.pem"), third.chainPem);
+      writeFileSync(file("key.pem"), third.keyPem);
+      t.match(await plan(), /secret shop_chain of a certificate would be replaced/);
     },
   );
 
