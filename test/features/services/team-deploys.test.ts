@@ -1,4 +1,5 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { parseImageInspection } from "../../../src/agent/runtime/io/image-fingerprint.ts";
@@ -81,7 +82,7 @@ async function startTeam(t: Test) {
   const firstMs = clock.now();
 
   /** Deploys as `skein up` does, and returns its notices. */
-  async function up(host: Host, flags: Partial<PrepareOptions> = {}): Promise<string> {
+  async function up(host: string, flags: Partial<PrepareOptions> = {}): Promise<string> {
     await clock.advance(1_000);
     const text = JSON.stringify({
       name: "shop",
@@ -92,10 +93,12 @@ async function startTeam(t: Test) {
     const parsed = parseManifest(files);
     assert(parsed.kind === "valid", "the file is valid");
     const notes: string[] = [];
-    const ENGINE_TIME = new Date(startMs + clock.now() - firstMs).toISOString();
+    const nowMs = startMs + clock.now() - firstMs;
+    const ENGINE_TIME = new Date(nowMs).toISOString();
     const session = quietSession(client, {
       workingDirectory: join(root, host),
       environment: { PATH: join(root, host), ENGINE_TIME },
+      now: () => nowMs,
       note: (note) => notes.push(note),
     });
     const options = { files, isDryRun: false, registryAuth: false, ...flags };
@@ -185,4 +188,134 @@ t.test("a password from before cluster version 9 is recognised after it is erase
     "keeps version 2, because the file db.txt holds the value of version 1",
   );
   t.match(readDeployed(), { password: 2 });
+});
+
+const gitProgram = execFileSync("sh", ["-c", "command -v git"], { encoding: "utf8" }).trim();
+
+/** Runs Git in a host's folder, at a time before the first deploy. */
+function git(host: string, hoursAgo: number, ...args: string[]): void {
+  const env = {
+    PATH: process.env["PATH"],
+    GIT_CONFIG_NOSYSTEM: "1",
+    GIT_COMMITTER_DATE: new Date(startMs - hoursAgo * hourMs).toISOString(),
+  };
+  const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  execFileSync(gitProgram, [...identity, ...args], { cwd: join(root, host), env, stdio: "pipe" });
+}
+
+/** Changes the code, whose build is the number that it holds. */
+function editCode(host: string, build: number): void {
+  writeFileSync(join(root, host, "code"), `${build}\n`);
+}
+
+function commitCode(host: string, build: number, hoursAgo: number): void {
+  editCode(host, build);
+  git(host, hoursAgo, "add", "code");
+  git(host, hoursAgo, "commit", "--message", `build ${build}`);
+}
+
+// The branch `v1` ends three days ago, `v2` a day later, and `v3` yesterday.
+git(".", 72, "init", "origin");
+for (const build of [1, 2, 3]) {
+  commitCode("origin", build, (4 - build) * 24);
+  git("origin", 24, "branch", `v${build}`);
+}
+
+type CloneOptions = {
+  readonly flags?: readonly string[];
+  readonly hasGit?: boolean;
+  /** Whether the engine has an image of the branch, which was built just before the first deploy. */
+  readonly isBuilt?: boolean;
+};
+let cloneCount = 0;
+
+/** Makes a host with a checkout. Without `isBuilt`, each of its deploys has to build. */
+function clone(build: number, { flags = [], hasGit = true, isBuilt }: CloneOptions = {}): string {
+  const host = `clone-${++cloneCount}`;
+  git(".", 12, "clone", `--branch=v${build}`, ...flags, `file://${join(root, "origin")}`, host);
+  const folder = join(root, host);
+  writeFileSync(join(folder, "db.txt"), "password-1");
+  if (hasGit) symlinkSync(gitProgram, join(folder, "git"));
+  const Metadata = { LastTagTime: new Date(startMs - 1_000).toISOString() };
+  const inspections = [1, 2, 3].map(
+    (each) => `${each}) echo '${JSON.stringify([{ ...inspect(each), Metadata }])}' ;;`,
+  );
+  const script = `#!/bin/sh
+case "$1" in
+  buildx) read built < code; echo "$built" > image ;;
+  info) echo "{\\"SystemTime\\": \\"$ENGINE_TIME\\"}" ;;
+  image)
+    read built < image
+    ${isBuilt ? "" : ": > image"}
+    case "$built" in
+      ${inspections.join("\n")}
+      *) echo "No such image" >&2; exit 1 ;;
+    esac ;;
+esac
+`;
+  writeFileSync(join(folder, "docker"), script, { mode: 0o755 });
+  writeFileSync(join(folder, "image"), isBuilt ? `${build}\n` : "");
+  return host;
+}
+
+t.test(
+  "in any order, new builds of three checkouts never go back to an older commit",
+  async (t) => {
+    // Neither workstation has fetched a later commit, and the CI job has no history.
+    const flags = ["--single-branch"];
+    const checkouts = {
+      laptop: clone(1, { flags }),
+      desktop: clone(2, { flags }),
+      ci: clone(3, { flags: ["--depth=1"] }),
+    };
+    for (const order of orders) {
+      const { up, readDeployed } = await startTeam(t);
+      let newest = 0;
+      for (const host of order) {
+        const { build } = hosts[host];
+        const notes = await up(checkouts[host], host === "ci" ? { build: true } : {});
+        const notice = /is from an older commit \(\w{7} of 2025-12-\d\d, against .* add --build/;
+        t.equal(notice.test(notes), build < newest, `notice for ${host} of ${order}`);
+        newest = Math.max(newest, build);
+        t.equal(readDeployed().build, newest, `after ${host} of ${order}`);
+      }
+    }
+  },
+);
+
+t.test("a recent `skein build` counts as the commit that was checked out then", async (t) => {
+  const { up, readDeployed } = await startTeam(t);
+  await up(clone(3, { isBuilt: true }));
+  const old = clone(1, { isBuilt: true });
+  t.match(await up(old), "is from an older commit");
+  git(old, 0, "merge", "origin/v3");
+  t.match(await up(old), "is from an older commit", "pulling does not renew the image");
+  t.equal(readDeployed().build, 3);
+});
+
+t.test("what a new build does to a deployed commit", async (t) => {
+  const cases = [
+    { name: "--build on an old commit", host: clone(1), flags: { build: true }, runs: 1 },
+    { name: "an old commit without the git program", host: clone(1, { hasGit: false }), runs: 1 },
+    { name: "an old shallow clone", host: clone(1, { flags: ["--depth=1"] }), runs: 2 },
+    { name: "edits on the deployed commit", host: clone(2), edit: 3, runs: 3 },
+    { name: "edits on an old commit", host: clone(1), edit: 3, runs: 2 },
+    { name: "a feature branch with later work", host: clone(1), commitHoursAgo: 1, runs: 3 },
+    {
+      name: "a feature branch with only earlier work",
+      host: clone(1),
+      commitHoursAgo: 60,
+      runs: 2,
+    },
+    { name: "a descendant with a wrong date", host: clone(2), commitHoursAgo: 60, runs: 3 },
+  ];
+  const deployer = clone(2);
+  for (const { name, host, flags, edit, commitHoursAgo, runs } of cases) {
+    const { up, readDeployed } = await startTeam(t);
+    await up(deployer);
+    if (edit !== undefined) editCode(host, edit);
+    if (commitHoursAgo !== undefined) commitCode(host, 3, commitHoursAgo);
+    await up(host, flags);
+    t.equal(readDeployed().build, runs, name);
+  }
 });

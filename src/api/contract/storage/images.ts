@@ -69,6 +69,22 @@ const contentAddressedImage = image.refine(
   "must end in @content: and a fingerprint",
 );
 
+/** The latest time that JavaScript can format as a date. */
+const maxDateMs = 8.64e15;
+
+/** The Git commit that was checked out when an image was built. */
+export const buildCommitSchema = z.object({
+  id: z.string().regex(/^[0-9a-f]{40,64}$/),
+  committedAtMs: z.int().nonnegative().max(maxDateMs),
+});
+
+export type BuildCommit = z.infer<typeof buildCommitSchema>;
+
+const deployedImageSchema = z.object({
+  image: z.string(),
+  platformImages: z.record(z.string(), z.string()).optional(),
+});
+
 export const routes = {
   listImages: {
     method: "GET",
@@ -93,22 +109,20 @@ export const routes = {
   compareBuild: {
     method: "POST",
     path: "/v1/images/compare",
-    summary: "Record the age of a build, and find a newer deployed image of the same name",
+    summary: "Record the age and commit of a build, and compare it with deployed images",
     body: z.strictObject({
       namespace: namespaceName,
       image: contentAddressedImage,
       /** How long ago the build last ran. */
       ageMs: z.int().nonnegative(),
+      commit: buildCommitSchema.optional(),
       dryRun: z.boolean(),
     }),
     response: z.object({
-      newer: z
-        .object({
-          image: z.string(),
-          platformImages: z.record(z.string(), z.string()).optional(),
-          ageMs: z.number(),
-        })
-        .nullable(),
+      /** The deployed image of the same name that was built last, if that was after this build. */
+      newer: deployedImageSchema.extend({ ageMs: z.number() }).nullable(),
+      /** The deployed images of the same name whose commits are known, latest commit first. */
+      commits: z.array(deployedImageSchema.extend({ commit: buildCommitSchema })),
     }),
   },
   offerImage: {

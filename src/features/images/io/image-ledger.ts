@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
+import { type BuildCommit, buildCommitSchema } from "../../../api/contract/storage/images.ts";
 import { codeOf, type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { type ImageRecord, imageRecordSchema } from "../index.ts";
@@ -11,7 +12,7 @@ const fileSchema = z.object({
   images: z.array(imageRecordSchema),
   refreshes: z.array(z.tuple([z.string(), z.number()])),
   /** Absent before 0.5. */
-  builds: z.array(z.tuple([z.string(), z.number()])).default([]),
+  builds: z.array(z.tuple([z.string(), z.number(), buildCommitSchema.optional()])).default([]),
 });
 
 /**
@@ -22,7 +23,8 @@ export class ImageLedger {
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
   #refreshes: readonly (readonly [image: string, atMs: number])[] = [];
-  #builds: readonly (readonly [image: string, atMs: number])[] = [];
+  #builds: readonly (readonly [image: string, atMs: number, commit?: BuildCommit | undefined])[] =
+    [];
 
   constructor(file: string, logger: Logger) {
     this.#file = file;
@@ -68,20 +70,22 @@ export class ImageLedger {
   }
 
   /** Returns how long ago a client last built this pinned image, if one has told this node. */
-  buildAgeMs(image: string, nowMs: number): number | undefined {
-    const atMs = this.#builtAtMs(image);
-    return atMs === undefined ? undefined : Math.max(0, nowMs - atMs);
+  findBuild(image: string, nowMs: number) {
+    const [, atMs, commit] = this.#builds.find(([each]) => each === image) ?? [];
+    if (atMs === undefined) return undefined;
+    return { ageMs: Math.max(0, nowMs - atMs), ...(commit && { commit }) };
   }
 
-  #builtAtMs(image: string): number | undefined {
-    return this.#builds.find(([each]) => each === image)?.[1];
-  }
-
-  /** Keeps the latest time, since another client may have an earlier build with the same content. */
-  recordBuild(image: string, atMs: number): void {
-    const latestMs = Math.max(atMs, this.#builtAtMs(image) ?? atMs);
+  /** Keeps the latest time and commit, since several builds may have the same content. */
+  recordBuild(image: string, atMs: number, commit: BuildCommit | undefined): void {
+    const [, knownAtMs = atMs, knownCommit] = this.#builds.find(([each]) => each === image) ?? [];
+    const latestMs = Math.max(atMs, knownAtMs);
+    const latestCommit = findLatestCommit([commit, knownCommit]);
     const others = this.#builds.filter(([each]) => each !== image);
-    this.#builds = [...others.slice(1 - maxBuilds), [image, latestMs]];
+    this.#builds = [
+      ...others.slice(1 - maxBuilds),
+      latestCommit === undefined ? [image, latestMs] : [image, latestMs, latestCommit],
+    ];
     this.#save();
   }
 
@@ -108,4 +112,9 @@ export class ImageLedger {
       "cannot access image ledger; some images may never be cleaned up; check the file and its disk",
     );
   }
+}
+
+export function findLatestCommit(commits: readonly (BuildCommit | undefined)[]) {
+  const known = commits.filter((commit) => commit !== undefined);
+  return known.sort((a, b) => b.committedAtMs - a.committedAtMs).at(0);
 }

@@ -1,7 +1,11 @@
 // The peer RPC through which nodes find, transfer, list and prune each other's images.
 
 import { z } from "zod";
-import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
+import {
+  buildCommitSchema,
+  imageCopySchema,
+  imageTransferSchema,
+} from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
@@ -55,8 +59,8 @@ const responseSchemas = {
   take: z.number(),
   /** Ends the backoff of an image whose pulls fail. Nodes before 0.5 refuse it. */
   retry: z.null(),
-  /** How many milliseconds ago an image was built, if the node knows. Nodes before 0.5 refuse it. */
-  age: z.number().nullable(),
+  /** What clients have told the node about an image's build. Nodes before 0.5 refuse it. */
+  build: z.object({ ageMs: z.number(), commit: buildCommitSchema.optional() }).nullable(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),
   unused: z.array(imageCopySchema),

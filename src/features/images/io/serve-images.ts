@@ -23,7 +23,7 @@ export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {
       fetcher.endBackoff(image);
       return null;
     },
-    age: async (image) => deps.ledger.buildAgeMs(image, deps.clock.now()) ?? null,
+    build: async (image) => deps.ledger.findBuild(image, deps.clock.now()) ?? null,
     list: (_, options) => listLocalImageCopies(deps, options),
     transfers: async () => fetcher.transfers(),
     unused: (_, options) => pruneLocalImages(deps, { ...options, which: "unused", isDryRun: true }),

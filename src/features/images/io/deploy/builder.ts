@@ -74,6 +74,11 @@ export class ImageBuilder {
     return nodes.length > 0 && supportsVariants(nodes);
   }
 
+  /** Returns the path of the build context, unless that is a URL. */
+  findDirectory({ keys }: BuildSpec): string | undefined {
+    return isLocalContext(keys.context) ? this.#resolvePath(keys.context) : undefined;
+  }
+
   /** Returns a variant for each platform that was built. */
   async build(build: BuildSpec, { isQuiet = false } = {}): Promise<readonly LocalVariant[]> {
     const context = this.#context;

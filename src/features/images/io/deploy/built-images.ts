@@ -59,6 +59,8 @@ export async function withBuiltImages(
       service: build.service,
       image: pinned.image,
       reused: needsBuild ? undefined : local[0],
+      directory: builder.findDirectory(build),
+      isRequested: options.build === true,
       isDryRun: options.isDryRun,
     });
     pins.set(image, newer ?? (builder.canStoreVariants ? pinned : { image: pinned.image }));
