@@ -29,4 +29,10 @@ export interface ValueSets {
     set: ValueSet,
     client: Abortable & { readonly proof?: string | undefined },
   ): Promise<ValueSetContent>;
+  /** Returns the keys of `values` with a value that the Secret had before, and no longer has. */
+  listSupersededKeys(
+    set: ValueSet,
+    values: ValueSetContent["values"],
+    client: Abortable & { readonly proof?: string | undefined },
+  ): Promise<readonly string[]>;
 }

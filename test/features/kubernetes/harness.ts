@@ -144,6 +144,8 @@ export class KubeHarness implements AsyncDisposable {
         write: async (...args) => (await this.valueSetNode()).sets.write(...args),
         open: async (...args) => (await this.valueSetNode()).sets.open(...args),
         read: async (...args) => (await this.valueSetNode()).sets.read(...args),
+        listSupersededKeys: async (...args) =>
+          (await this.valueSetNode()).sets.listSupersededKeys(...args),
       },
       readApiAuthority: async () => "the certificate",
       recordAudit: (record) => void this.audit.push(record),

@@ -4,8 +4,10 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { parseImageInspection } from "../../../src/agent/runtime/io/image-fingerprint.ts";
 import type { ApiClient } from "../../../src/api/client/client.ts";
+import { upKubernetes } from "../../../src/cli/commands/deploy/kubernetes.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { startImages } from "../../../src/features/images/io/start-images.ts";
+import { openLocalTransport } from "../../../src/features/kubernetes/io/local-transport.ts";
 import { startSecrets } from "../../../src/features/secrets/io/start-secrets.ts";
 import {
   type PrepareOptions,
@@ -16,6 +18,7 @@ import { findValueVersion } from "../../../src/model/state/index.ts";
 import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
 import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
+import { KubeHarness } from "../kubernetes/harness.ts";
 
 // Two workstations and a CI job deploy one project. A higher number is a newer build or password.
 // The cluster has had passwords 1 and 2, and only the laptop has the new password 3.
@@ -188,6 +191,46 @@ t.test("a password from before cluster version 9 is recognised after it is erase
     "keeps version 2, because the file db.txt holds the value of version 1",
   );
   t.match(readDeployed(), { password: 2 });
+});
+
+t.test("up keeps a rotated value of a Kubernetes Secret, but other clients do not", async (t) => {
+  await using kube = await KubeHarness.start();
+  const caller = { grant: { role: "admin" }, author: "", signal: kube.deps.signal } as const;
+  using transport = openLocalTransport(kube.deps, caller, { isDryRun: false });
+  const call = async (name: string) => (name === "status" ? statusWith({ hasQuorum: true }) : []);
+  const manifest = (password: string, host: string) => ({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "db" },
+    stringData: { password, host },
+  });
+  const up = async (object: object, flags = {}) => {
+    let output = "";
+    const write = (text: string) => {
+      output += text;
+    };
+    const client = { call, transport } as unknown as ApiClient;
+    const session = quietSession(client, { note: write, print: write });
+    const files = [{ name: "db.yaml", text: JSON.stringify(object) }];
+    await upKubernetes(session, { detach: true, ...flags }, { files, names: [] });
+    return output;
+  };
+  const readDeployed = async () => {
+    const { data } = await kube.get("Secret", "db");
+    return [atob(data.password), atob(data.host)];
+  };
+  await up(manifest("old", "a"));
+  await up(manifest("new", "a"));
+  const warning = /data\[password\]: keeps the deployed value.* add --revert-secrets/;
+  const plan = await up(manifest("old", "a"), { dryRun: true });
+  t.match(plan, warning);
+  t.match(plan, "unchanged Secret default/db");
+  t.match(await up(manifest("old", "b")), warning);
+  t.strictSame(await readDeployed(), ["new", "b"], "the other change is deployed");
+  t.notMatch(await up(manifest("old", "b"), { revertSecrets: true }), warning);
+  t.strictSame(await readDeployed(), ["old", "b"]);
+  await kube.apply(manifest("new", "a"));
+  t.strictSame(await readDeployed(), ["new", "a"], "as with kubectl");
 });
 
 const gitProgram = execFileSync("sh", ["-c", "command -v git"], { encoding: "utf8" }).trim();

@@ -26,6 +26,7 @@ type Options = YesFlag & {
   readonly waitTimeout?: number;
   readonly volumes?: boolean;
   readonly ifDeployed?: boolean;
+  readonly revertSecrets?: boolean | undefined;
 };
 
 type Input = {
@@ -96,14 +97,15 @@ async function applyAll(session: Session, options: Options, items: readonly Item
     session.note(
       `warning: objects in new namespaces are not checked: ${[...missing.keys()].join(", ")}\n`,
     );
+  const keepNewerValues = !options.revertSecrets;
   const plan = await forEach(items, async (item) => {
     const isNew = item.object.kind === "Namespace" && missing.has(nameOf(item.object));
     const isUnchecked = options.dryRun && missing.has(namespaceOf(item.object));
-    const checked = isUnchecked ? undefined : await planItem(api, item);
+    const checked = isUnchecked ? undefined : await planItem(api, item, keepNewerValues);
     const action = isNew ? "create" : (checked?.action ?? "create");
     return { ...item, action, warnings: checked?.warnings ?? [] };
   });
-  const apply = stopAtRefusedRoute((item) => api.apply(item));
+  const apply = stopAtRefusedRoute((item) => api.apply(item, { keepNewerValues }));
   const printed = await forEach(plan, async ({ action, ...item }) => {
     // The dry run did not see the objects before this one, so its warnings may no longer apply.
     const { warnings } = options.dryRun ? item : await apply(item);
@@ -237,9 +239,9 @@ async function findMissingNamespaces(api: ObjectClient, items: readonly Item[]) 
   return missing;
 }
 
-async function planItem(api: ObjectClient, item: Item) {
+async function planItem(api: ObjectClient, item: Item, keepNewerValues: boolean) {
   const live = await api.find(item.path);
-  const { object, warnings } = await api.apply(item, { isDryRun: true });
+  const { object, warnings } = await api.apply(item, { isDryRun: true, keepNewerValues });
   if (live === undefined) return { action: "create", warnings } as const;
   const content = ({ metadata, ...rest }: KubeObject) => [
     { ...rest, status: undefined },

@@ -78,7 +78,10 @@ export class ObjectClient {
   }
 
   /** Server-side apply. The file wins over changes made by others, as with a Compose file. */
-  async apply({ path, object }: Located, { isDryRun = false, manager = "skein" } = {}) {
+  async apply(
+    { path, object }: Located,
+    { isDryRun = false, manager = "skein", keepNewerValues = false } = {},
+  ) {
     const {
       uid: _uid,
       resourceVersion: _version,
@@ -86,7 +89,12 @@ export class ObjectClient {
       ...metadata
     } = object.metadata ?? {};
     const query = `fieldManager=${manager}&force=true&fieldValidation=Strict${isDryRun ? "&dryRun=All" : ""}`;
-    return await this.#send("PATCH", `${path}?${query}`, JSON.stringify({ ...object, metadata }));
+    const keep = keepNewerValues ? "&keepNewerValues=true" : "";
+    return await this.#send(
+      "PATCH",
+      `${path}?${query}${keep}`,
+      JSON.stringify({ ...object, metadata }),
+    );
   }
 
   /** Fails if the object has changed since its resource version. */

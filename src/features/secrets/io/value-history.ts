@@ -1,4 +1,4 @@
-// Tracks which values of a Kubernetes Secret an earlier cluster key could read, across its changes.
+// Tracks the earlier values of a Kubernetes Secret, and which an earlier cluster key could read.
 
 import { hash } from "node:crypto";
 
@@ -37,6 +37,16 @@ export function extendHistory(previous: PreviousContent, next: Values): ValueHis
 export function listExposedKeys(values: Values, { exposed }: ValueHistory): string[] {
   const digests = new Set(exposed);
   return [...values].filter(([, value]) => digests.has(digestOf(value))).map(([key]) => key);
+}
+
+/** Returns the keys of `next` with a value that the Secret had before, and no longer has. */
+export function listSupersededKeys(
+  { values, history }: Pick<PreviousContent, "values" | "history">,
+  next: Values,
+): string[] {
+  const { earlier = [], exposed = [] } = history ?? {};
+  const replaced = new Set([...earlier, ...exposed]).difference(new Set(listDigests(values)));
+  return [...next].filter(([, value]) => replaced.has(digestOf(value))).map(([key]) => key);
 }
 
 function listDigests(values: Values): string[] {

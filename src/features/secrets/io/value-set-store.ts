@@ -85,6 +85,15 @@ export class ValueSetStore implements ValueSets {
     return content;
   }
 
+  async listSupersededKeys(
+    set: ValueSet,
+    values: ValueSetContent["values"],
+    client: Abortable & { readonly proof?: string | undefined },
+  ) {
+    const { listSupersededKeys } = await import("./value-history.ts");
+    return listSupersededKeys(await this.#decode(set, "openForClient", client), values);
+  }
+
   async #extendHistory(
     values: ValueSetContent["values"],
     { replaces, ...client }: WriteOptions,
