@@ -88,9 +88,13 @@ function toCase(line: string, printed: PrintedCommand): CommandCase {
     const { name, services } = read(manifest);
     return [name, ...Object.keys(services)].some((each) => words.includes(each));
   };
+  // Only the testbed with real engines can build an image.
+  const isDeployable = (manifest: string) =>
+    testbed === "engines" ||
+    !Object.values(read(manifest).services).some((each) => "build" in each);
   const manifest =
     situation.manifest ??
-    printed.manifests.find((each) => readsFile || isAbout(each)) ??
+    printed.manifests.find((each) => readsFile || (isAbout(each) && isDeployable(each))) ??
     (testbed === "changes" ? smallShop : shop);
   // Docs and the demo assume the project's folder. A hint must work from any folder.
   const isHint = !/\.md$|^scripts\/demo/.test(printed.file) && !readsFile;

@@ -82,9 +82,9 @@ async function findRunning(
     if (problem !== undefined) throw new Error(`Its command cannot run. ${problem}`);
     return { id: running.id, slot: task.slot };
   }
-  const { name, service } = container;
+  const { name, service: key } = container;
   throw new Error(
-    `Its command cannot run, because the volume is in use but ${name} is not running. See: skein why ${service}`,
+    `Its command cannot run, because the volume is in use but ${name} is not running. See: skein why ${key}`,
   );
 }
 
