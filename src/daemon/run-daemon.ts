@@ -17,6 +17,8 @@ import { startDaemon } from "./start-daemon.ts";
 
 /** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
+/** The limit for a daemon that first extends the leases of its volumes. */
+const extendedStopTimeoutMs = stopTimeoutMs + extensionTimeoutMs;
 /** Before its host goes down, the daemon also waits for the requests in its proxy. */
 const hostShutdownTimeoutMs = 15_000;
 
@@ -39,13 +41,13 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   let signalled: NodeJS.Signals | undefined;
   let isHostShuttingDown = () => false;
   let extendsLeases = () => false;
-  const stopLimitMs = () => stopTimeoutMs + (extendsLeases() ? extensionTimeoutMs : 0);
   const stop = (signal: NodeJS.Signals) => {
     // A second signal forces an immediate exit.
     if (signalled !== undefined) process.exit(1);
     signalled = signal;
     stopping.abort(new Error(`stopped by ${signal}`));
-    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : stopLimitMs();
+    const daemonTimeoutMs = extendsLeases() ? extendedStopTimeoutMs : stopTimeoutMs;
+    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : daemonTimeoutMs;
     setTimeout(() => process.exit(0), timeoutMs).unref();
   };
   // A stop signal takes precedence over the relaunch.
@@ -58,7 +60,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   };
   const relaunch = () => {
     stopping.abort(new Error("stopped for an upgrade"));
-    setTimeout(launchUnlessSignalled, stopLimitMs());
+    setTimeout(launchUnlessSignalled, extendsLeases() ? extendedStopTimeoutMs : stopTimeoutMs);
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);

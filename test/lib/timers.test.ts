@@ -110,6 +110,10 @@ function findUpperBound(
     const [, policy] = expression.arguments;
     return policy && bound(policy);
   }
+  if (ts.isConditionalExpression(expression)) {
+    const [first, second] = [bound(expression.whenTrue), bound(expression.whenFalse)];
+    return first === undefined || second === undefined ? undefined : Math.max(first, second);
+  }
   if (ts.isObjectLiteralExpression(expression)) {
     const cap = expression.properties
       .filter(ts.isPropertyAssignment)
