@@ -10,6 +10,8 @@ import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
 import { formatPart, pathEndsWith } from "../../lib/outline.ts";
+import { listVariants, withImageOf } from "../../model/spec/images/platform-images.ts";
+import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import { isDispensable } from "../../model/spec/releases/dispensable.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
@@ -67,7 +69,8 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       // Without its owner, a repository only needs an admin's approval again.
       const kinds = outlineFor(release, "backup", "owners", "kind");
       const owners = backup.owners?.filter(({ kind }) => kinds.allows(kind));
-      const view = { ...backup, ...(owners && { owners }) };
+      const services = backup.services.map(withoutLookedUpPlatforms);
+      const view = { ...backup, services, ...(owners && { owners }) };
       // A backup is submitted again, so dropping fields would lose settings.
       const subject = findUnreadable(view, release) ?? findUnreadableSetting(view, release);
       if (subject === undefined) return view;
@@ -83,6 +86,25 @@ export const backupHandlers: Handlers<"backup", Deps> = {
     handle: restoreStorageRecords,
   },
 };
+
+/**
+ * The platforms of a single image are no setting: a deploy looks them up in the image. A table with
+ * several images stays, since the other variants of a build cannot be found again.
+ */
+function withoutLookedUpPlatforms(spec: ServiceSpec): ServiceSpec {
+  const strip = <Container extends Pick<TaskTemplate, "image" | "platformImages">>(
+    container: Container,
+  ) =>
+    listVariants(container).length > 1
+      ? container
+      : withImageOf(container, { image: container.image });
+  const template = strip(spec.template);
+  const { pod } = template;
+  return {
+    ...spec,
+    template: pod ? { ...template, pod: { ...pod, others: pod.others.map(strip) } } : template,
+  };
+}
 
 function findUnreadable(
   { services, storage, groups, hasObjects }: RouteResponse<"backup">,
