@@ -133,12 +133,12 @@ t.test(
         "containers/ID/start",
       ].sort(),
     );
-    // Two pin the image and two precede the start. The periodic check of its copies adds one, or
-    // more during a slow deploy, so the fewest of several deploys count.
+    // Three pin the image and find its platforms, and two precede the start. The periodic check of
+    // its copies adds one, or more during a slow deploy, so the fewest of several deploys count.
     const count = (calls: string[]) => calls.filter((call) => call === inspectImage).length;
     let inspections = count(engineCalls);
     for (const name of ["blog", "wiki"])
       inspections = Math.min(inspections, count((await deploy(name)).engineCalls));
-    t.ok(inspections <= 5, `the image is inspected ${inspections} times`);
+    t.ok(inspections <= 6, `the image is inspected ${inspections} times`);
   },
 );

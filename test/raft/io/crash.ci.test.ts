@@ -148,7 +148,7 @@ t.test(
       else if (bit === bits[0]) {
         const { message } = error as Error;
         t.match(message, `${path} at offset ${headerStart}`);
-        t.match(message, "join the cluster again");
+        t.match(message, "skein node rejoin");
       }
     }
     t.strictSame(undetected, []);
