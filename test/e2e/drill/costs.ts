@@ -50,8 +50,13 @@ export const costs = {
       "data_diverged",
     ],
   },
-  /** Running tasks keep serving. A job that starts there before the node has noticed may fail. */
-  "a full engine disk": { alerts: ["disk_unwritable", "start_failed", "job_failed"] },
+  /**
+   * Running tasks keep serving. A job that starts there before the node has noticed may fail.
+   * The node can start no database, so a volume whose standby it holds cannot fail over.
+   */
+  "a full engine disk": {
+    alerts: ["disk_unwritable", "start_failed", "job_failed", "failover_unavailable"],
+  },
   /** Containers and the proxy keep running, but the node ships and receives no snapshots. */
   "restarting a daemon": {
     degradesCopies: true,
