@@ -50,7 +50,9 @@ export class MemoryTestbed implements Testbed {
     for (const [name, script] of Object.entries(stubs)) {
       writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     }
-    const here = ["localhost", "shop.localhost"].map((name) => `connect-to ${name}::10.0.0.1:\n`);
+    const here = ["localhost", "shop.localhost", "n1"].map(
+      (name) => `connect-to ${name}::10.0.0.1:\n`,
+    );
     writeFileSync(
       join(this.directory, ".curlrc"),
       `${here.join("")}fail\nretry 6\nretry-all-errors\n`,

@@ -264,7 +264,11 @@ const serviceSituations: readonly Situation[] = [
     before: ["skein ca --pem | tee skein-ca.crt >../elsewhere/skein-ca.crt"],
     shows: /hello/,
   },
-  { pattern: /^curl (?:http:\/\/)?(?:localhost|10\.0\.0\.\d)\b/, readsFile: true, shows: /hello/ },
+  {
+    pattern: /^curl (?:http:\/\/)?(?:localhost|n1|10\.0\.0\.\d)\b/,
+    readsFile: true,
+    shows: /hello/,
+  },
   { pattern: /^skein (?:job run|cron trigger) / },
   { pattern: /^skein cron suspend /, after: ["skein cron resume shop/backup"] },
   { pattern: /^skein cron resume /, before: ["skein cron suspend shop/backup"] },
