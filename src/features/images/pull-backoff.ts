@@ -24,7 +24,10 @@ const minuteMs = 60_000;
  */
 const rationedDelaysMs = [500, 5 * minuteMs, 26 * minuteMs];
 const maxRationedDelayMs = 30 * minuteMs;
-/** While a layer is seen to be missing. The engine may still get it, as from a mirror. */
+/**
+ * The delay after the second failure at a layer, unless the layers are seen to be served. It ends
+ * even while one is missing, because the engine may get it another way, as from a mirror.
+ */
 const missingLayerDelayMs = 60 * minuteMs;
 /** For a missing image or an unreachable registry. Such a pull downloads nothing. */
 const freeBackoff = { initialMs: 500, maxMs: 30_000 };
@@ -102,7 +105,7 @@ export class PullBackoff {
       failure.layers ??= await watchLayers();
       const verdict = await failure.layers.check({ signal });
       if (verdict === "recovered") return true;
-      if (verdict === "missing")
+      if (verdict === "missing" || verdict === "unknown")
         return this.#clock.monotonic() >= failure.failedAtMs + missingLayerDelayMs;
     }
     return this.#clock.monotonic() >= failure.retryAtMs;

@@ -19,12 +19,11 @@ const failures = {
   missing: () => imageNotFoundError(image, "manifest unknown", undefined),
 };
 
+/** What the daemon finds when it asks the registry for the layer itself. */
+type LayerState = "served" | "refused" | "stalled" | "slow" | "unreachable";
+
 /** One node with the real agent, scheduler and image fetcher, and three replicas whose pull fails. */
-async function deployFailing(
-  t: Test,
-  fault: keyof typeof failures,
-  { isLayerMissing = false } = {},
-) {
+async function deployFailing(t: Test, fault: keyof typeof failures, layer: LayerState = "served") {
   const cluster = virtualCluster(t, "a");
   const { clock, state, observations, submit, signal } = cluster;
   const context = await cluster.open("a");
@@ -37,14 +36,21 @@ async function deployFailing(
   Object.assign(runtime, { images: { find } });
   const images = startImages(context, {
     pin: async () => image,
-    openLayers: async () => ({
+    openLayers: async (_image, check) => ({
       listBlobs: async () => {
+        if (layer === "unreachable") throw new Error("connect ETIMEDOUT");
         registry.listings += 1;
         return ["config", "layer"];
       },
-      servesBlob: async (digest) => {
+      servesBlob: async (digest, onProgress) => {
         registry.blobChecks += 1;
-        return digest === "config" || !(isLayerMissing && registry.isFailing);
+        if (digest === "config" || !registry.isFailing) return true;
+        if (layer === "stalled") await clock.sleep(24 * 60 * minuteMs, check);
+        for (let chunk = 0; layer === "slow" && chunk < 12; chunk++) {
+          await clock.sleep(10_000, check);
+          onProgress();
+        }
+        return layer !== "refused";
       },
     }),
     pull: async () => {
@@ -85,41 +91,55 @@ async function deployFailing(
   return { clock, state, submit, signal, registry, images, countRunning };
 }
 
-t.test("a missing layer costs two pulls and one listing in its first hour", async (t) => {
-  const { clock, registry } = await deployFailing(t, "layer", { isLayerMissing: true });
-  await clock.advance(60 * minuteMs);
-  t.match(registry, { pulls: 2, listings: 1 });
-  t.ok(registry.blobChecks <= 61, `${registry.blobChecks} requests for blobs`);
-  await clock.advance(10 * minuteMs);
-  t.match(registry, { pulls: 3, listings: 1 }, "the engine may have another way to the layer");
-});
-
-t.test("a layer that returns is pulled within minutes", async (t) => {
-  const deployed = await deployFailing(t, "layer", { isLayerMissing: true });
-  await deployed.clock.advance(20 * minuteMs);
-  deployed.registry.isFailing = false;
-  await deployed.clock.advance(4 * minuteMs);
-  t.equal(deployed.countRunning(), 3);
-  t.equal(deployed.registry.pulls, 3);
-});
-
-t.test(
-  "a pull that fails although the layers are served is tried four times an hour",
-  async (t) => {
-    const { clock, state, registry, countRunning } = await deployFailing(t, "layer");
-    const tasks = new Set<string>();
-    state.subscribe(() => {
-      for (const id of state.get().tasks.keys()) tasks.add(id);
-    });
+for (const layer of ["refused", "stalled"] as const) {
+  t.test(`a ${layer} layer costs two pulls and one listing in its first hour`, async (t) => {
+    const { clock, registry } = await deployFailing(t, "layer", layer);
     await clock.advance(60 * minuteMs);
-    t.equal(registry.pulls, 4);
-    t.ok(tasks.size > 30, `the backoff has outlived ${tasks.size} tasks`);
-    registry.isFailing = false;
-    await clock.advance(5 * minuteMs);
-    t.equal(countRunning(), 3);
-    t.equal(registry.pulls, 5);
-  },
-);
+    t.match(registry, { pulls: 2, listings: 1 });
+    t.ok(registry.blobChecks <= 61, `${registry.blobChecks} requests for blobs`);
+    await clock.advance(10 * minuteMs);
+    t.match(registry, { pulls: 3, listings: 1 }, "the engine may have another way to the layer");
+  });
+
+  t.test(`a ${layer} layer that returns is pulled within minutes`, async (t) => {
+    const deployed = await deployFailing(t, "layer", layer);
+    await deployed.clock.advance(20 * minuteMs);
+    deployed.registry.isFailing = false;
+    await deployed.clock.advance(4 * minuteMs);
+    t.equal(deployed.countRunning(), 3);
+    t.equal(deployed.registry.pulls, 3);
+  });
+}
+
+t.test("a registry that only the engine reaches gets two pulls in the first hour", async (t) => {
+  const { clock, registry, countRunning } = await deployFailing(t, "layer", "unreachable");
+  await clock.advance(60 * minuteMs);
+  t.equal(registry.pulls, 2);
+  registry.isFailing = false;
+  await clock.advance(5 * minuteMs);
+  t.equal(countRunning(), 3);
+});
+
+for (const layer of ["served", "slow"] as const) {
+  t.test(
+    `a pull that fails although the layer is ${layer} is tried four times an hour`,
+    async (t) => {
+      const { clock, state, registry, countRunning } = await deployFailing(t, "layer", layer);
+      const tasks = new Set<string>();
+      state.subscribe(() => {
+        for (const id of state.get().tasks.keys()) tasks.add(id);
+      });
+      await clock.advance(60 * minuteMs);
+      t.equal(registry.pulls, 4);
+      t.equal(registry.blobChecks, 2, "each blob is downloaded once");
+      t.ok(tasks.size > 30, `the backoff has outlived ${tasks.size} tasks`);
+      registry.isFailing = false;
+      await clock.advance(5 * minuteMs);
+      t.equal(countRunning(), 3);
+      t.equal(registry.pulls, 5);
+    },
+  );
+}
 
 t.test("an image that is pushed late is pulled soon", async (t) => {
   const { clock, registry, countRunning } = await deployFailing(t, "missing");

@@ -106,10 +106,25 @@ t.test(
     await using _server = server;
     const source = await accessWith([]).access.openLayers(image, options);
     t.strictSame(await source.listBlobs("linux/aarch64"), [config, layer]);
-    t.equal(await source.servesBlob(config), true);
-    t.equal(await source.servesBlob(layer), false);
+    t.equal(await source.servesBlob(config, () => undefined), true);
+    t.equal(await source.servesBlob(layer, () => undefined), false);
   },
 );
+
+t.test("a blob whose download stalls or breaks off is not served", async (t) => {
+  const [stalled = "", broken = ""] = [..."23"].map((c) => `sha256:${c.repeat(64)}`);
+  const { server, image } = await serveRegistry(({ url = "" }, response) => {
+    response.writeHead(200, { "content-length": 1_000 });
+    response.write("the first part", () => {
+      if (url.endsWith(broken)) response.destroy();
+    });
+  });
+  await using _server = server;
+  const stall = new AbortController();
+  const source = await accessWith([]).access.openLayers(image, { signal: stall.signal });
+  t.equal(await source.servesBlob(broken, () => undefined), false);
+  t.equal(await source.servesBlob(stalled, () => stall.abort()), false);
+});
 
 t.test("attestations are no platform, and an entry without one lifts the limit", async (t) => {
   const arm = { os: "linux", architecture: "arm64" };

@@ -1,6 +1,7 @@
 // Reads documents and blobs from an OCI registry or a plain HTTP server, and logs in when asked to.
 
 import type { IncomingMessage } from "node:http";
+import { finished } from "node:stream/promises";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/index.ts";
 import { readBounded, TooLongError } from "../../../lib/io/bounded-stream.ts";
@@ -61,11 +62,18 @@ export class RegistryClient {
     return await readBody(await this.#open(url, accept), maxBytes);
   }
 
-  /** Begins a download and ends it at once. A HEAD request would not be redirected to the CDN. */
-  async isServed(url: URL): Promise<boolean> {
+  /**
+   * Downloads the whole body and discards it. A HEAD request would not be redirected to the CDN,
+   * and the first bytes would not show a download that stalls later.
+   */
+  async isServed(url: URL, onProgress: () => void): Promise<boolean> {
     const { status, response } = await this.#open(url, "*/*");
-    response.destroy();
-    return status === 200;
+    if (status !== 200) return false;
+    response.on("data", onProgress);
+    return await finished(response).then(
+      () => true,
+      () => false,
+    );
   }
 
   async readJson<T>(url: URL, schema: z.ZodType<T>, accept: string): Promise<T> {

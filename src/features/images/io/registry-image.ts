@@ -97,9 +97,11 @@ export class RegistryImage {
   }
 
   /** Costs no manifest request. False also if the registry or its CDN is unreachable. */
-  async servesBlob(digest: string): Promise<boolean> {
+  async servesBlob(digest: string, onProgress: () => void): Promise<boolean> {
     try {
-      return await this.#request(`blobs/${digest}`, (url) => this.#client.isServed(url));
+      return await this.#request(`blobs/${digest}`, (url) =>
+        this.#client.isServed(url, onProgress),
+      );
     } catch (error) {
       if (error instanceof RegistryRequestError) return false;
       throw error;
