@@ -3,6 +3,7 @@ import { join } from "node:path";
 import ts from "typescript";
 import { root } from "../../scripts/run.ts";
 import { aliasTables } from "../../src/cli/compat/table/tools.ts";
+import { findTranscriptsInPage } from "./transcripts/find.ts";
 
 /** A command that appears in the docs or in a message. */
 export type PrintedCommand = {
@@ -60,13 +61,18 @@ function findAliasReplacements(): readonly PrintedCommand[] {
     }));
 }
 
+/** Leaves out the blocks of the page's transcripts, which run in order and with their output. */
 export function findInPage(file: string, page: string): readonly PrintedCommand[] {
   const shown = [...page.matchAll(/^```yaml\n(.*?)^```/gms)]
     .map(({ 1: text = "", index }) => ({ text, line: page.slice(0, index).split("\n").length }))
     .filter(({ text }) => /^services:/m.test(text));
+  const transcribed = findTranscriptsInPage(file, page)
+    .flatMap(({ blocks }) => blocks)
+    .filter(({ savedAs }) => savedAs === undefined);
   let fence: string | undefined;
   let continued = "";
   return page.split("\n").flatMap((raw, index) => {
+    if (transcribed.some(({ line, lastLine }) => line <= index + 1 && index < lastLine)) return [];
     const row = continued + raw.trim();
     continued = fence !== undefined && row.endsWith("\\") ? row.slice(0, -1) : "";
     if (continued !== "") return [];

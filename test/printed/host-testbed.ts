@@ -24,7 +24,7 @@ export class HostTestbed implements Testbed {
   readonly directory: string;
   readonly #hosts: TestHosts;
 
-  constructor(hosts: TestHosts, directory: string) {
+  constructor(hosts: TestHosts, directory: string, hostCount = 3) {
     this.directory = directory;
     this.#hosts = hosts;
     mkdirSync(join(directory, "bin"));
@@ -36,7 +36,7 @@ export class HostTestbed implements Testbed {
       tar -cf ../image.tar .`;
     execFileSync("sh", ["-ec", script], { cwd: directory });
     const command = `CMD ${JSON.stringify(["sh", "-c", serve])}`;
-    for (const number of [1, 2, 3]) {
+    for (let number = 1; number <= hostCount; number += 1) {
       const id = hosts.docker(number, "import", "-c", command, join(directory, "image.tar")).stdout;
       hosts.docker(
         number,
@@ -48,6 +48,10 @@ export class HostTestbed implements Testbed {
       );
       for (const image of images) hosts.docker(number, "tag", id.trim(), image);
     }
+  }
+
+  addressOf(node: string): string {
+    return this.#hosts.address(numberOf(node));
   }
 
   async type(line: string, { folder, on, reply }: RunOptions): Promise<Outcome> {
@@ -71,7 +75,7 @@ export class HostTestbed implements Testbed {
       "timeout",
       "90",
       ...shell,
-      `set -o pipefail; ${line}`,
+      `exec 2>&1; set -o pipefail; ${line}`,
     ]);
     child.stdin.on("error", () => undefined);
     child.stdout.on("data", (text) => {

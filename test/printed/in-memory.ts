@@ -7,7 +7,7 @@ import { Operator } from "./testbed.ts";
 /** Runs as pid 1 of new namespaces: reads cases from stdin and prints one result per line. */
 
 const cases = (await json(process.stdin)) as readonly CommandCase[];
-const testbed = new MemoryTestbed();
+const testbed = new MemoryTestbed({ labels: "disk=ssd" });
 const operator = new Operator(testbed, testbed.directory);
 await operator.must("skein daemon --voters 1");
 await operator.join("n2", "n3");

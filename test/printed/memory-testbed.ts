@@ -10,7 +10,7 @@ import { silentLogger } from "../../src/lib/index.ts";
 import { DaemonLog } from "../../src/node/log-output.ts";
 import { type DaemonFlags, readSettings } from "../../src/node/settings.ts";
 import { collect } from "../e2e/test-hosts.ts";
-import { memoryEngine } from "./memory-engine.ts";
+import { memoryEngine, type Simulation } from "./memory-engine.ts";
 import { runInProcess } from "./terminal.ts";
 import { Operator, type Outcome, type RunOptions, type Testbed } from "./testbed.ts";
 
@@ -23,7 +23,13 @@ const launch = {
 };
 
 /** Matches lines that need no shell. `skein proxy` is parsed by the entry point. */
-const plain = /^(?:sudo )?((?:[A-Z_]+=\S+ )*)(?:bin\/)?skein (?!proxy )([^|<>$&;'"]+)$/;
+const plain = /^(?:sudo )?((?:[A-Z_]+=\S+ )*)(?:bin\/)?skein (?!proxy )([^|<>$&;'"~\n]+)$/;
+
+type MemoryTestbedOptions = {
+  /** The labels of every node. */
+  readonly labels?: string;
+  readonly simulation?: Simulation | undefined;
+};
 
 /**
  * A testbed of real daemons in this process, with real proxies and in-memory engines. The process
@@ -33,8 +39,10 @@ export class MemoryTestbed implements Testbed {
   readonly directory = "/run/stage";
   readonly #daemons = new Map<string, Daemon>();
   readonly #engines = new Map<string, ReturnType<typeof memoryEngine>>();
+  readonly #options: MemoryTestbedOptions;
 
-  constructor() {
+  constructor(options: MemoryTestbedOptions = {}) {
+    this.#options = options;
     if (process.pid !== 1)
       throw new Error("This changes the network: it needs namespaces of its own.");
     const steps =
@@ -59,12 +67,16 @@ export class MemoryTestbed implements Testbed {
     );
   }
 
+  addressOf(node: string): string {
+    return `10.0.0.${node.slice(1)}`;
+  }
+
   async type(line: string, options: RunOptions): Promise<Outcome> {
     const env = this.#environmentOf(options.on);
     const [, variables = "", words] = plain.exec(line) ?? [];
     if (words === undefined) {
       const { status, stdout, stderr } = await collect(
-        spawn("bash", ["-o", "pipefail", "-c", line], {
+        spawn("bash", ["-o", "pipefail", "-c", `exec 2>&1; ${line}`], {
           cwd: options.folder,
           env,
           stdio: ["ignore", "pipe", "pipe"],
@@ -101,7 +113,9 @@ export class MemoryTestbed implements Testbed {
     const daemon = await startDaemon({
       ...launch,
       settings,
-      openRuntime: this.#engines.getOrInsertComputed(node, memoryEngine),
+      openRuntime: this.#engines.getOrInsertComputed(node, () =>
+        memoryEngine(this.#options.simulation),
+      ),
       logger: silentLogger,
       daemonLog: new DaemonLog(settings.logLevel),
       // Called when the node is removed. The step that removed it also stops it.
@@ -122,8 +136,8 @@ export class MemoryTestbed implements Testbed {
       NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
       SKEIN_NAME: node,
       SKEIN_DATA_DIR: join(this.directory, node),
-      SKEIN_LISTEN: `10.0.0.${node.slice(1)}`,
-      SKEIN_LABELS: "disk=ssd",
+      SKEIN_LISTEN: this.addressOf(node),
+      SKEIN_LABELS: this.#options.labels,
       SKEIN_NAMES: "off",
       SKEIN_ISSUER: "local",
     };

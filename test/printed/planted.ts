@@ -1,4 +1,6 @@
 import { findInPage, findInSource, type PrintedCommand } from "./find.ts";
+import type { Transcript } from "./transcripts/find.ts";
+import { parseBlocks } from "./transcripts/parse.ts";
 
 const hints = [
   ["See: skein history {name}", /several namespaces/],
@@ -56,3 +58,32 @@ export const planted: ReadonlyMap<PrintedCommand, RegExp> = new Map([
     return [printed, failure];
   }),
 ]);
+
+const plantedPage = `Save this as \`compose.yaml\`:
+~~~yaml
+services: {web: {image: "example/web:1"}}
+~~~
+~~~console
+$ skein up -d
+…
++ shop/web …
+…
+n2$ skein ls -q
+shop/api
+$ skein ps shop/api
+skein: …
+…
+~~~`.replaceAll("~~~", "```");
+
+/** A page with a right output, a wrong output, and a failure that it does not announce. */
+export const plantedTranscript: Transcript = {
+  name: "planted.md",
+  setup: { page: "planted.md", sharesCluster: true, rules: [{ command: /./, repeatMs: 0 }] },
+  blocks: parseBlocks(plantedPage),
+};
+
+export const plantedProblems = [
+  undefined,
+  "it prints something else",
+  "it exits with 6 instead of 0",
+];

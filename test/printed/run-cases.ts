@@ -1,13 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ServiceView } from "../../src/api/contract/index.ts";
-import { messageOf } from "../../src/lib/index.ts";
-import { WaitTimeoutError } from "../until.ts";
 import type { CommandCase } from "./plan.ts";
 import { read, shop, speedUp, writeFixtures } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
 import { settle } from "./steps.ts";
 import { Operator, type Testbed } from "./testbed.ts";
+import { describeError } from "./transcripts/run.ts";
 
 export type Result = {
   readonly testCase: CommandCase;
@@ -41,8 +40,7 @@ export async function* runCases(
       await runCase(operator, testCase, situation);
       yield { testCase, tookMs: performance.now() - from };
     } catch (error) {
-      const problem = error instanceof WaitTimeoutError ? String(error) : messageOf(error);
-      yield { testCase, problem, tookMs: performance.now() - from };
+      yield { testCase, problem: describeError(error), tookMs: performance.now() - from };
     }
   }
 }

@@ -32,7 +32,10 @@ export async function runInProcess(
     if (isEndless && !isPressed) isPressed = process.emit("SIGINT");
   });
   const stderr = screen((text) => {
-    if (reply !== undefined && /[:?\]] $/.test(text)) stdin.write(`${reply}\n`);
+    if (reply === undefined || !/[:?\]] $/.test(text)) return;
+    // A terminal shows what is typed.
+    output += `${reply}\n`;
+    stdin.write(`${reply}\n`);
   });
   using undo = new DisposableStack();
   for (const [name, value] of Object.entries({ stdin, stdout, stderr, env })) {

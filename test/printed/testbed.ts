@@ -18,6 +18,7 @@ export type RunOptions = {
 export interface Testbed {
   /** Contains the working folders and each node's data directory. */
   readonly directory: string;
+  addressOf(node: string): string;
   /** `skein daemon` resolves once its node is a member, and keeps running until stopped. */
   type(line: string, options: RunOptions): Promise<Outcome>;
   /** Stops a node's daemon. */

@@ -2,23 +2,35 @@ import t, { type Test } from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { findPrinted } from "../../printed/find.ts";
 import { HostTestbed } from "../../printed/host-testbed.ts";
-import { runCasesIsolated, whyNoTestbed } from "../../printed/isolated.ts";
+import { runCasesIsolated, runIsolated, whyNoTestbed } from "../../printed/isolated.ts";
 import { type CommandCase, oncePerLine, plan } from "../../printed/plan.ts";
-import { planted } from "../../printed/planted.ts";
+import { planted, plantedProblems, plantedTranscript } from "../../printed/planted.ts";
 import { type Result, runCases } from "../../printed/run-cases.ts";
 import { Operator } from "../../printed/testbed.ts";
+import { findTranscripts, type Transcript } from "../../printed/transcripts/find.ts";
+import { runOnTestbed, startCluster } from "../../printed/transcripts/on-testbed.ts";
+import { checkTranscript } from "../../printed/transcripts/report.ts";
+import type { CommandResult } from "../../printed/transcripts/run.ts";
 import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
+import { findKubeTool } from "../kubernetes/tools.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
-/** Runs every command in the docs and messages. `SKEIN_PRINTED=PATTERN` selects files or lines. */
+/**
+ * Runs every command in the docs and messages, and compares the output that the docs show.
+ * `SKEIN_PRINTED=PATTERN` selects files or lines, and `transcript.*PAGE` only a page's transcript.
+ */
 
 const only = new RegExp(process.env["SKEIN_PRINTED"] ?? "");
 const all = plan(findPrinted()).cases;
 const cases = [...(isLong ? all : oncePerLine(all)), ...plan([...planted.keys()]).cases].filter(
   ({ testbed, line, locations }) => [testbed, line, ...locations].some((each) => only.test(each)),
 );
+const transcripts = [...findTranscripts(), plantedTranscript].filter(
+  ({ name, setup }) => setup.runBy === undefined && only.test(`transcript ${name}`),
+);
 const timeout = 600_000;
+t.setTimeout(3 * timeout);
 
 function checkResult(t: Test, { testCase: { line, locations }, problem, tookMs }: Result): void {
   const [, failure] = [...planted].find(([{ file }]) => locations[0]?.startsWith(file)) ?? [];
@@ -36,9 +48,34 @@ async function runOnHosts(t: Test, some: readonly CommandCase[]): Promise<void> 
   for await (const result of runCases(testbed, some)) checkResult(t, result);
 }
 
+async function runTranscriptOnHosts(t: Test, transcript: Transcript): Promise<void> {
+  const { nodes = 3 } = transcript.setup;
+  await using hosts = await TestHosts.start(nodes);
+  const testbed = new HostTestbed(hosts, shortDirectory(t), nodes);
+  await startCluster(testbed, transcript.setup);
+  checkTranscript(t, transcript, await runOnTestbed(testbed, transcript));
+}
+
+async function runTranscriptsInMemory(t: Test, some: readonly Transcript[]): Promise<void> {
+  const names = some.map(({ name }) => ({ name }));
+  const all = await runIsolated<readonly CommandResult[]>("transcripts/in-memory.ts", names);
+  for (const [index, transcript] of some.entries()) {
+    const results = all[index] ?? [];
+    if (transcript === plantedTranscript) {
+      const problems = results.map(({ problem }) => problem);
+      t.strictSame(problems, plantedProblems, "the planted mistakes are found", { results });
+    } else checkTranscript(t, transcript, results);
+  }
+}
+
+function whyNoKubectl(some: readonly Transcript[]): string | false {
+  const isMissing = some.some(({ setup }) => setup.kubectl) && !findKubeTool("helm");
+  return isMissing && "needs kubectl and Helm: npm run setup:test";
+}
+
 const byTestbed = Map.groupBy(cases, ({ testbed }) => testbed);
 // The testbeds mostly wait, so run them in parallel.
-t.jobs = byTestbed.size;
+t.jobs = Math.max(byTestbed.size, 3);
 for (const [testbed, some] of byTestbed) {
   const name = `the printed commands about ${testbed} work as printed`;
   if (testbed === "engines") {
@@ -55,4 +92,16 @@ for (const [testbed, some] of byTestbed) {
       for (const result of results.flat()) checkResult(t, result);
     });
   }
+}
+
+const byCluster = Map.groupBy(transcripts, ({ name, setup }) =>
+  setup.sharesCluster ? "the pages that share a cluster" : name,
+);
+for (const [cluster, some] of byCluster) {
+  const name = `the output shown in ${cluster} is real`;
+  const onHosts = some.find(({ setup }) => setup.engines);
+  const skip = whyNoKubectl(some) || (onHosts ? (testHostsUnavailable() ?? false) : whyNoTestbed());
+  t.test(name, { skip, timeout }, (t) =>
+    onHosts ? runTranscriptOnHosts(t, onHosts) : runTranscriptsInMemory(t, some),
+  );
 }

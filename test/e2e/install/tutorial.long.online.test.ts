@@ -1,16 +1,19 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
+import t from "tap";
 import { root } from "../../../scripts/run.ts";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { NodeView } from "../../../src/api/contract/index.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
 import { FakeInternet, noPebble } from "../../features/certificates/outside.ts";
 import { noHaproxy, startRedirectingProxy } from "../../features/certificates/redirecting-proxy.ts";
+import { findTranscriptRunBy } from "../../printed/transcripts/find.ts";
+import { checkTranscript } from "../../printed/transcripts/report.ts";
+import { type Rule, runTranscript } from "../../printed/transcripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { untilValue } from "../../until.ts";
-import { type DebianHost, DebianHosts, type Outcome } from "../debian-host.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { addForeignWorkstation, screenFile, typeCommand } from "./foreign-workstation.ts";
 import { grantLogin, notAmd64 } from "./workstation.ts";
@@ -92,32 +95,6 @@ async function unlockAptOnceAwaited(workstation: DebianHost, server: DebianHost)
   await server.must("systemctl stop first-boot");
 }
 
-/** Ignores column widths. `…` matches any text within a line or, alone, any number of lines. */
-function matchesOutput(actual: string, expected: string): boolean {
-  const splitLines = (text: string) =>
-    text.split("\n").flatMap((line) => line.trim().replaceAll(/ +/g, " ") || []);
-  const pattern = splitLines(expected).map((line) =>
-    line === "…" ? "(?:[^\\n]*\\n)*" : `${line.split("…").map(RegExp.escape).join(".*")}\\n`,
-  );
-  return new RegExp(`^${pattern.join("")}$`).test([...splitLines(actual), ""].join("\n"));
-}
-
-async function runCommands(t: Test, block: string, workstation: DebianHost, repeats: boolean) {
-  for (const step of block.split(/^(?=\$ )/m)) {
-    const [, command = "", expected = ""] = /^\$ (.*?)\n(.*)/s.exec(step) ?? [];
-    const run = () => typeCommand(workstation, command);
-    const isExpected = ({ stdout }: Outcome) => matchesOutput(stdout, expected);
-    const result = repeats
-      ? await untilValue(command, run, isExpected, { pollMs: 1_000, timeoutMs: 180_000 })
-      : await run();
-    if (result.status !== 0)
-      throw new Error(`${command}: status ${result.status}\n${result.stdout}`);
-    t.ok(isExpected(result), command);
-    // Carriage returns stall the TAP parser.
-    t.comment(result.stdout.replaceAll("\r", ""));
-  }
-}
-
 t.test("the tutorial's commands succeed and print the expected output", options, async (t) => {
   await using pool = new DebianHosts("server", { privateMtu });
   const directory = shortDirectory(t);
@@ -131,9 +108,7 @@ t.test("the tutorial's commands succeed and print the expected output", options,
   }
   const { outside, resources } = await startInternet(pool, { workstation, servers }, directory);
   await using _internet = resources;
-  const page = readFileSync(join(root, "docs/tutorial.md"), "utf8")
-    .replaceAll(exampleAddress, pool.spareAddress)
-    .replaceAll(exampleName, publicName);
+  const page = readFileSync(join(root, "docs/tutorial.md"), "utf8");
   const query = async (command: string) => (await typeCommand(workstation, command)).stdout;
   const findPrimary = async () => {
     const name = /(\w+) +primary/.exec(await query("skein volume ls"))?.[1];
@@ -145,31 +120,42 @@ t.test("the tutorial's commands succeed and print the expected output", options,
 
   let poweredOff: DebianHost | undefined;
   let firstSerial = "";
-  for (const [, prose = "", block = ""] of page.matchAll(/(.*?)^```\w*\n(.*?)^```$/gms)) {
-    if (prose.includes("Power off the primary")) {
-      poweredOff = await findPrimary();
-      await poweredOff?.cutPower();
-    }
-    if (prose.includes("Power it on")) await poweredOff?.reboot();
-    if (block.includes("skein certificate renew")) firstSerial = (await requestOrigin()).serial;
-    const file = /[Ss]ave this as `(.+?)`/.exec(prose)?.[1];
-    if (file !== undefined) {
-      await typeCommand(workstation, `printf %s ${shellQuote(block)} >${file}`);
-      continue;
-    }
-    const locked = block.includes("skein node add ") ? servers : [];
-    await Promise.all([
-      runCommands(t, block, workstation, /\bRepeat\b/.test(prose)),
+  const losePrimary = async () => {
+    poweredOff = await findPrimary();
+    await poweredOff?.cutPower();
+  };
+  const rememberCertificate = async () => {
+    firstSerial = (await requestOrigin()).serial;
+  };
+  const untilRenewed = () =>
+    untilValue(
+      "the cluster serves another certificate from Pebble",
+      requestOrigin,
+      ({ status, serial }) => status === 200 && serial !== firstSerial,
+    );
+  const rules: readonly Rule<undefined>[] = [
+    { prose: /Power off the primary/, before: [losePrimary] },
+    { prose: /Power it on/, before: [async () => await poweredOff?.reboot()] },
+    { command: /^skein certificate renew /, before: [rememberCertificate], after: [untilRenewed] },
+  ];
+  const type = async (line: string) => {
+    const locked = line.startsWith("skein node add ") ? servers : [];
+    const [{ status, stdout }] = await Promise.all([
+      typeCommand(workstation, line),
       ...locked.map((server) => unlockAptOnceAwaited(workstation, server)),
     ]);
-    if (block.includes("skein certificate renew"))
-      await untilValue(
-        "the cluster serves another certificate from Pebble",
-        requestOrigin,
-        ({ status, serial }) => status === 200 && serial !== firstSerial,
-      );
-  }
-  t.equal(t.count, page.match(/^ *\$ /gm)?.length, "no command was skipped");
+    return { status, output: stdout };
+  };
+  const transcript = findTranscriptRunBy(import.meta.filename, "docs/tutorial.md");
+  const replace = { [exampleAddress]: pool.spareAddress, [exampleName]: publicName };
+  const results = await runTranscript(transcript.blocks, {
+    type,
+    context: undefined,
+    rules,
+    replace,
+  });
+  checkTranscript(t, transcript, results);
+  t.equal(results.length, page.match(/^ *\$ /gm)?.length, "no command was skipped");
   t.ok(poweredOff, "a node lost power");
   t.not(firstSerial, "", "a certificate from Pebble was served, and then renewed");
   const viaProxy = { address: pool.neighbourAddress, host: publicName };

@@ -1,9 +1,12 @@
 // Runs the commands of the guide as they are printed, on one node.
 
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
 import { root, skein } from "../../../scripts/run.ts";
+import { findTranscriptRunBy } from "../../printed/transcripts/find.ts";
+import { checkTranscript } from "../../printed/transcripts/report.ts";
+import { runTranscript } from "../../printed/transcripts/run.ts";
 import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
 import { findKubeTool } from "./tools.ts";
 
@@ -19,24 +22,24 @@ t.test(
     await cluster.loadImage("skein-test/postgres:1", "postgres:17");
     hosts.docker(1, "tag", "skein-test/web:1", "busybox:1.37");
     cpSync(join(root, "examples"), join(directory, "examples"), { recursive: true });
-    const page = readFileSync(join(root, "docs/kubernetes/guide.md"), "utf8");
-    const script = page.match(/(?<=```sh\n).*?(?=```)/gs)?.join("") ?? "";
     const path = [dirname(skein), dirname(findKubeTool("kubectl") ?? ""), process.env["PATH"]].join(
       ":",
     );
     const environment = ["env", "-i", "-C", directory, `HOME=${directory}`, `PATH=${path}`];
-    const { status, stdout, stderr } = await hosts.execAsync(1, [
-      ...environment,
-      "bash",
-      "-exc",
-      script,
-    ]);
-    t.equal(status, 0, "every command succeeds", { stderr });
+    const type = async (line: string) => {
+      const shell = ["bash", "-o", "pipefail", "-c", `exec 2>&1; ${line}`];
+      const { status, stdout } = await hosts.execAsync(1, [...environment, ...shell]);
+      return { status, output: stdout };
+    };
+    const transcript = findTranscriptRunBy(import.meta.filename, "docs/kubernetes/guide.md");
+    const results = await runTranscript(transcript.blocks, { type, context: undefined });
+    checkTranscript(t, transcript, results);
+    const output = results.map((result) => result.output).join("");
     // Helm sometimes logs that it has cancelled a watch of its own.
     const cancelledWatch = /^.*watch ended with error.*context canceled.*$/gm;
-    t.notMatch(stderr.replace(cancelledWatch, ""), /warning/i);
+    t.notMatch(output.replace(cancelledWatch, ""), /warning/i);
     t.match(
-      stdout,
+      output,
       /m1 +Ready.*namespace: shop.*hello from hello-.*removed Deployment.*Succeeded.*uninstalled/s,
     );
   },
