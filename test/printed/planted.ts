@@ -70,12 +70,15 @@ $ skein up -d
 …
 n2$ skein ls -q
 shop/api
+$ test -w /etc
+$ echo $?
+1
 $ skein ps shop/api
 skein: …
 …
 ~~~`.replaceAll("~~~", "```");
 
-/** A page with a right output, a wrong output, and a failure that it does not announce. */
+/** A page with a right output, a wrong one, and two failures of which it announces one. */
 export const plantedTranscript: Transcript = {
   name: "planted.md",
   setup: { page: "planted.md", sharesCluster: true, rules: [{ command: /./, repeatMs: 0 }] },
@@ -85,5 +88,7 @@ export const plantedTranscript: Transcript = {
 export const plantedProblems = [
   undefined,
   "it prints something else",
+  undefined,
+  undefined,
   "it exits with 6 instead of 0",
 ];

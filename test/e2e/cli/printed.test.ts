@@ -49,8 +49,8 @@ async function runOnHosts(t: Test, some: readonly CommandCase[]): Promise<void> 
 }
 
 async function runTranscriptOnHosts(t: Test, transcript: Transcript): Promise<void> {
-  const { nodes = 3 } = transcript.setup;
-  await using hosts = await TestHosts.start(nodes);
+  const { nodes = 3, engineDiskSize } = transcript.setup;
+  await using hosts = await TestHosts.start(nodes, engineDiskSize ? { engineDiskSize } : {});
   const testbed = new HostTestbed(hosts, shortDirectory(t), nodes);
   await startCluster(testbed, transcript.setup);
   checkTranscript(t, transcript, await runOnTestbed(testbed, transcript));

@@ -11,9 +11,18 @@ import type { PageSetup } from "./setup.ts";
 const nodeNames = ["n1", "n2", "n3"];
 const repeatReadOnlyMs = 20_000;
 
+/**
+ * A testbed has mounts of its own, but this host's files, and a page may hold any command. So one
+ * that installs or configures something must fail instead of changing this host.
+ */
+const protectHostFiles = `for folder in /etc /usr /opt /srv /var/lib; do
+  [ ! -d $folder ] || { mount --rbind $folder $folder && mount -o remount,bind,ro $folder; } || exit
+done`;
+
 /** Starts a cluster with the default settings, and waits until its voters have settled. */
 export async function startCluster(testbed: Testbed, { nodes }: PageSetup): Promise<void> {
   const operator = new Operator(testbed, testbed.directory);
+  for (const node of nodeNames.slice(0, nodes)) await operator.must(protectHostFiles, node);
   await operator.must("skein daemon");
   await operator.join(...nodeNames.slice(1, nodes));
   if (nodes !== undefined) return;
@@ -25,7 +34,9 @@ export async function runOnTestbed(
   testbed: Testbed,
   transcript: Transcript,
 ): Promise<readonly CommandResult[]> {
-  const { setup, blocks } = transcript;
+  const { setup } = transcript;
+  // A file such as /etc/rsyslog.d/skein.conf is for another program on the reader's host.
+  const blocks = transcript.blocks.filter(({ savedAs }) => !savedAs?.startsWith("/"));
   const folder = join(testbed.directory, "shop");
   const operator = new Operator(testbed, folder);
   try {

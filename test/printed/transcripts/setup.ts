@@ -15,6 +15,8 @@ export type PageSetup = {
 
   /** Each node is a test host with a real Docker engine. */
   readonly engines?: true;
+  /** Such as `512M`: each real engine gets a disk of its own, which a step may fill. */
+  readonly engineDiskSize?: string;
   /** How the containers of the in-memory engines behave. */
   readonly simulate?: Simulation;
   /** The size of the cluster, if not 3. */
