@@ -39,6 +39,19 @@ function checkResult(t: Test, { testCase: { line, locations }, problem, tookMs }
   else t.match(problem, failure, `fails as expected: ${name}`);
 }
 
+let hostsAreFree: Promise<unknown> = Promise.resolve();
+
+/**
+ * Runs `use` after all earlier users of test hosts. A process can have only one set of them, because
+ * their network namespaces are named after it.
+ */
+function whenHostsAreFree(use: () => Promise<void>): Promise<void> {
+  const used = hostsAreFree.then(use);
+  // The test that has failed reports the error itself.
+  hostsAreFree = used.catch(() => undefined);
+  return used;
+}
+
 async function runOnHosts(t: Test, some: readonly CommandCase[]): Promise<void> {
   await using hosts = await TestHosts.start(3);
   const testbed = new HostTestbed(hosts, shortDirectory(t));
@@ -80,7 +93,7 @@ for (const [testbed, some] of byTestbed) {
   const name = `the printed commands about ${testbed} work as printed`;
   if (testbed === "engines") {
     const skip = notLong ?? testHostsUnavailable() ?? longPackagesMissing() ?? false;
-    t.test(name, { skip, timeout }, (t) => runOnHosts(t, some));
+    t.test(name, { skip, timeout }, (t) => whenHostsAreFree(() => runOnHosts(t, some)));
   } else {
     const needsManyDaemons = testbed === "nodes" || testbed === "quorum";
     const skip = (needsManyDaemons && notLong) || whyNoTestbed();
@@ -102,6 +115,8 @@ for (const [cluster, some] of byCluster) {
   const onHosts = some.find(({ setup }) => setup.engines);
   const skip = whyNoKubectl(some) || (onHosts ? (testHostsUnavailable() ?? false) : whyNoTestbed());
   t.test(name, { skip, timeout }, (t) =>
-    onHosts ? runTranscriptOnHosts(t, onHosts) : runTranscriptsInMemory(t, some),
+    onHosts
+      ? whenHostsAreFree(() => runTranscriptOnHosts(t, onHosts))
+      : runTranscriptsInMemory(t, some),
   );
 }
