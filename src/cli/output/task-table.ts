@@ -149,7 +149,7 @@ export function formatTaskStatus(task: TaskView): string {
   if (hasStopped) return "stopped";
   if (isPaused && status === "running") return "paused";
   if (desired === "stopped" && status === "running") return "draining";
-  if (isStandby && status === "running") return "standby";
+  if (isStandby && status === "running") return "inactive";
   // Completion is a success only for a job.
   return status === "completed" && run !== null ? "succeeded" : status;
 }

@@ -92,7 +92,7 @@ export type PauseCause = "failed" | "canary" | "asked";
  * every node switches at the same log index.
  */
 export type TrafficState = {
-  /** Tasks equivalent to one of these revisions get traffic. The others are on standby. */
+  /** Tasks equivalent to one of these revisions get traffic. The others are inactive. */
   readonly revisions: readonly number[];
   /** The revisions that got traffic before the last switch. */
   readonly before: readonly number[];

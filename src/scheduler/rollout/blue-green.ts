@@ -21,7 +21,7 @@ type Reconcile = (service: Service) => void;
 /**
  * Plans a service whose revisions must not mix. The old and new tasks are each reconciled as if
  * they were the whole service. Once all new ones are established, traffic switches and the old ones
- * stay on standby.
+ * stay, inactive.
  */
 export function planBlueGreen(
   draft: PlanDraft,
@@ -62,7 +62,7 @@ function maintainOldTasks(draft: PlanDraft, service: Service, reconcile: Reconci
   draft.withFilter(isOld, () => reconcile(old));
 }
 
-/** Stops the old tasks after `keepMs` on standby. Those that never had traffic do not wait. */
+/** Stops the old tasks after `keepMs` without traffic. Those that never had traffic do not wait. */
 function retireOldTasks(draft: PlanDraft, key: ServiceKey, service: Service, keepMs: number): void {
   const { view } = draft;
   const old = draft.runningTasks(key).filter((task) => !isUpToDate(service, task.revision));

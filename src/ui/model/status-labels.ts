@@ -136,7 +136,7 @@ export function describeTaskState(task: LiveTask, service: LiveService | undefin
   if (status !== "running" || health === "starting") {
     return { mark: "starting", text: status === "running" ? "starting" : status, tone: "plain" };
   }
-  if (task.isStandby) return idle("standby");
+  if (task.isStandby) return idle("inactive");
   // After a rollback, tasks with an earlier revision number can be up to date.
   const isOlder =
     service !== undefined && task.revision < service.revision && service.updated < service.running;

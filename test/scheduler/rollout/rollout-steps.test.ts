@@ -257,7 +257,7 @@ t.test("blue-green", async (t) => {
   });
 
   t.test(
-    "keeps old tasks on standby for keepMs, and while the new ones are not ready",
+    "keeps old tasks inactive for keepMs, and while the new ones are not ready",
     async (t) => {
       const tasks = { blue: {}, green };
       const { steps, wakesInMs } = planOnce(switchedAgo(8_999), {
@@ -275,7 +275,7 @@ t.test("blue-green", async (t) => {
     },
   );
 
-  t.test("keeps no failed, lost or draining task on standby", async (t) => {
+  t.test("keeps no failed, lost or draining task as an inactive one", async (t) => {
     const tasks = { blue: {}, green };
     t.strictSame(
       planSteps(switchedAgo(0, { revisions: [{ revision: 3, index: 1, cause: "failed" }] }), tasks),

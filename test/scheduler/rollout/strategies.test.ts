@@ -144,7 +144,7 @@ t.test("blue-green", async (t) => {
     t.equal(imagesOf(cluster, receiving(cluster)), "web:1");
     t.equal(receiving(cluster).length, 3);
     cluster.run(5_000);
-    t.equal(cluster.running().length, 3, "failed tasks are not kept on standby");
+    t.equal(cluster.running().length, 3, "failed tasks are not kept as inactive ones");
   });
 
   t.test("lost old tasks are replaced while the new ones have no traffic", async (t) => {

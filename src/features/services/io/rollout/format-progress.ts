@@ -11,7 +11,7 @@ export function formatRolloutProgress(service: ServiceView): string {
   ];
   if (service.spec.isStopped) parts.push("stopped");
   if (completed > 0) parts.push(`${completed} completed`);
-  if (standby > 0) parts.push(`${standby} on standby`);
+  if (standby > 0) parts.push(`${standby} inactive`);
   if (old > 0) parts.push(`${old} of the old version`);
   if (stopping > 0) parts.push(`${stopping} stopping`);
   return parts.join(", ");
