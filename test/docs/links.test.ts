@@ -63,7 +63,7 @@ t.test("the basic guides exist, and no how-to is for contributors", async (t) =>
   const read = (page: string) => readFileSync(join(root, page), "utf8");
   for (const [name, shown] of Object.entries({
     install: /^sudo skein install$.*^sudo skein uninstall$/ms,
-    upgrade: /^skein upgrade /m,
+    upgrade: /^\$ skein upgrade /m,
     "connect-services": /^ {2}web:$.*^ {2}db:$/ms,
   })) {
     const page = `docs/how-to/${name}.md`;
