@@ -3,15 +3,18 @@
 
 import {
   type Clock,
+  deadline,
   type Logger,
   messageOf,
   type NodeId,
   type Random,
   type ReadableCell,
   raceAbort,
+  randomBelow,
   Wakeup,
 } from "../../lib/index.ts";
 import type { PeerStream } from "../../transport/index.ts";
+import { decodeLeaderResponse, encodeLeaderRpc } from "../proposal.ts";
 import type { Raft } from "../raft.ts";
 import { malformedMessageError, RaftError } from "../raft-error.ts";
 import { SnapshotReceiver } from "../runner/snapshot-transfer.ts";
@@ -20,14 +23,19 @@ import type { RaftTransport } from "../transport.ts";
 import { decodeFeed, encodeFollow, type FeedFrame } from "./feed-codec.ts";
 import type { AcceptResult } from "./following.ts";
 import { maxSourceBackoffMs, type SourceCandidates, SourceSelector } from "./source-selector.ts";
+import { TimeoutBackoff } from "./timeout-backoff.ts";
 
 /** Election timeouts to wait for the first response to a subscription. */
 const openElectionTimeouts = 2;
 /** Election timeouts without a known leader after which the source may be partitioned. */
 const leaderlessElectionTimeouts = 2;
 const missedHeartbeats = 3;
+/** Heartbeat intervals after a frame during which the subscription needs no tick. */
+const quietHeartbeats = 2.5;
 /** How long this node and its source may stay behind the rest of the cluster. */
 const lagMs = 2_000;
+/** A candidate that takes longer to report its log position is no better than a lagging source. */
+const positionTimeoutMs = 2_000;
 /** Jittered delay between attempts, so that a list of dead sources causes no busy loop. */
 const attemptPauseMs = 20;
 const leaderlessPauseMs = 500;
@@ -49,6 +57,8 @@ export type FollowLoopOptions = {
   readonly knownHead: ReadableCell<number> | undefined;
   readonly open: RaftTransport["openStream"];
   readonly request: RaftTransport["request"];
+  /** Called before a frame is handled, to deliver the ticks that have passed since the last. */
+  readonly catchUp: () => void;
   /** Called when entries or a snapshot were accepted, or the source changed. */
   readonly onChange: () => void;
   /** Called when accepting data violated an invariant, which stops the log. */
@@ -84,6 +94,8 @@ type Attempt = {
   readonly abort: AbortController;
   lastFrameTick: number;
   timeoutTicks: number;
+  /** Ticks after a frame in which the next one normally arrives. */
+  quietTicks: number;
   leaderAtTick: number;
   /** The commit index that the source last reported. */
   sourceCommitIndex: number;
@@ -103,9 +115,13 @@ export class FollowLoop {
   readonly #selector: SourceSelector;
   readonly #snapshots: SnapshotReceiver;
   readonly #wakeup = new Wakeup();
+  readonly #silenceBackoff: TimeoutBackoff;
+  readonly #lagBackoff: TimeoutBackoff;
   #attempt: Attempt | undefined;
   #tick = 0;
   #lag: { readonly head: number; readonly sinceTick: number } | undefined;
+  /** The voters that were asked for their position since this node fell behind `head`. */
+  #asked = { head: 0, nodes: new Set<NodeId>() };
   #fetched: PromiseWithResolvers<void> | undefined;
   #rebalanceTicks: number;
 
@@ -113,6 +129,8 @@ export class FollowLoop {
     const { clock, logger, signal, snapshotAttemptMs, checkSnapshot, request } = options;
     this.#options = options;
     this.#selector = new SourceSelector(options.random);
+    this.#silenceBackoff = new TimeoutBackoff(options.timing.tickMs);
+    this.#lagBackoff = new TimeoutBackoff(options.timing.tickMs);
     this.#rebalanceTicks = rebalanceElectionTimeouts * options.timing.electionTicks;
     this.#snapshots = new SnapshotReceiver({
       clock,
@@ -144,6 +162,14 @@ export class FollowLoop {
     return this.#attempt !== undefined;
   }
 
+  /** Ticks until the subscription must be checked. While frames arrive, those deliver the ticks. */
+  get ticksUntilDue(): number {
+    const attempt = this.#attempt;
+    if (attempt === undefined) return Number.POSITIVE_INFINITY;
+    const quietTicksLeft = attempt.lastFrameTick + attempt.quietTicks - this.#tick;
+    return Math.max(quietTicksLeft, this.#options.timing.heartbeatTicks);
+  }
+
   /** Starts or ends the subscription according to `shouldFollow`. */
   reconcile(): void {
     const shouldFollow = this.#options.shouldFollow();
@@ -157,11 +183,16 @@ export class FollowLoop {
     const attempt = this.#attempt;
     if (attempt === undefined || attempt.isFetching) return;
     const { timing } = this.#options;
-    if (this.#tick - attempt.lastFrameTick > attempt.timeoutTicks) {
+    // A source that has never responded is more likely dead than slow.
+    const factor = attempt.isServed ? this.#silenceBackoff.factorAt(this.#tick) : 1;
+    if (this.#tick - attempt.lastFrameTick > factor * attempt.timeoutTicks) {
+      if (attempt.isServed && !attempt.abort.signal.aborted)
+        this.#silenceBackoff.recordExpiry(this.#tick);
       this.#unsubscribe({ kind: "failed", why: "it stopped responding" });
     }
     if (this.#options.raft.leader !== undefined) attempt.leaderAtTick = this.#tick;
-    if (this.#tick - attempt.leaderAtTick > leaderlessElectionTimeouts * timing.electionTicks) {
+    const leaderlessTicks = factor * leaderlessElectionTimeouts * timing.electionTicks;
+    if (this.#tick - attempt.leaderAtTick > leaderlessTicks) {
       this.#unsubscribe({ kind: "failed", why: "it knows no leader", pauseMs: leaderlessPauseMs });
     }
     this.#checkLag(attempt);
@@ -215,6 +246,7 @@ export class FollowLoop {
       abort,
       lastFrameTick: this.#tick,
       timeoutTicks: openElectionTimeouts * timing.electionTicks,
+      quietTicks: 0,
       leaderAtTick: this.#tick,
       sourceCommitIndex: 0,
       isServed: false,
@@ -253,6 +285,7 @@ export class FollowLoop {
     signal.addEventListener("abort", abortStream, { once: true });
     try {
       for await (const frame of stream.frames()) {
+        this.#options.catchUp();
         signal.throwIfAborted();
         attempt.lastFrameTick = this.#tick;
         const endReason = await this.#handleFrame(attempt, decodeFeed(frame), signal);
@@ -309,6 +342,7 @@ export class FollowLoop {
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
     // Ticks may be delivered up to one heartbeat interval late.
     attempt.timeoutTicks = allowedTicks + timing.heartbeatTicks;
+    attempt.quietTicks = Math.ceil((quietHeartbeats * frame.heartbeatMs) / timing.tickMs);
     if (attempt.isServed) return;
     attempt.isServed = true;
     this.#selector.recordSuccess(source);
@@ -378,19 +412,72 @@ export class FollowLoop {
     this.#unsubscribe({ kind: "rebalance" });
   }
 
-  /** Uses gossip to detect a source that responds normally but lags behind the cluster. */
+  /**
+   * Uses gossip to detect a source that responds normally but lags behind the cluster. A source that
+   * has more to send does not lag: then this node is the slow one.
+   */
   #checkLag(attempt: Attempt): void {
     const { raft, knownHead, timing } = this.#options;
-    const head = knownHead?.get() ?? 0;
-    const { commitIndex } = raft;
-    if (this.#lag === undefined || commitIndex >= this.#lag.head) {
-      this.#lag = head > commitIndex ? { head, sinceTick: this.#tick } : undefined;
-    } else if (
-      this.#tick - this.#lag.sinceTick > lagMs / timing.tickMs &&
-      attempt.sourceCommitIndex <= commitIndex
-    ) {
-      this.#lag = undefined;
-      this.#unsubscribe({ kind: "failed", why: "it lags behind the cluster" });
+    if (this.#lag === undefined || raft.commitIndex >= this.#lag.head) {
+      const head = knownHead?.get() ?? 0;
+      this.#lag = head > raft.commitIndex ? { head, sinceTick: this.#tick } : undefined;
+      return;
+    }
+    const allowedTicks = (lagMs / timing.tickMs) * this.#lagBackoff.factorAt(this.#tick);
+    if (this.#tick - this.#lag.sinceTick <= allowedTicks || !this.#isStuck(attempt)) return;
+    const { head } = this.#lag;
+    this.#lag = undefined;
+    this.#lagBackoff.recordExpiry(this.#tick);
+    void this.#switchIfAhead(attempt, head);
+  }
+
+  /** Whether this node has all that its source has reported as committed. */
+  #isStuck({ isServed, sourceCommitIndex }: Attempt): boolean {
+    return isServed && sourceCommitIndex <= this.#options.raft.commitIndex;
+  }
+
+  /**
+   * Asks another voter for its log position, and switches to it only if it has `head`. In an
+   * overloaded cluster every source lags, and a new subscription would only add to the load.
+   */
+  async #switchIfAhead(attempt: Attempt, head: number): Promise<void> {
+    const { raft } = this.#options;
+    const voter = this.#selectVoterToAsk(attempt.source, head);
+    if (voter === undefined) return;
+    const lastIndex = await this.#fetchLastIndex(voter);
+    if (lastIndex === undefined || lastIndex < head) return;
+    // If this node was the slow one, it has read the source's waiting frames by now.
+    const isStillLagging = raft.commitIndex < head && this.#isStuck(attempt);
+    if (this.#attempt !== attempt || !isStillLagging) return;
+    this.#selector.suggest([voter]);
+    this.#unsubscribe({ kind: "failed", why: "it lags behind the cluster" });
+  }
+
+  /** Takes the voters in turn while this node stays behind, and the leader last. */
+  #selectVoterToAsk(source: NodeId, head: number): NodeId | undefined {
+    const { raft, candidates, random } = this.#options;
+    const { voters, leader } = candidates();
+    const others = voters.filter((node) => node !== source);
+    const hasAskedAll = others.every((node) => this.#asked.nodes.has(node));
+    if (hasAskedAll || raft.commitIndex >= this.#asked.head)
+      this.#asked = { head, nodes: new Set() };
+    const unasked = others.filter((node) => !this.#asked.nodes.has(node));
+    const preferred = unasked.filter((node) => node !== leader);
+    const voter = preferred[randomBelow(random, preferred.length)] ?? unasked[0];
+    if (voter !== undefined) this.#asked.nodes.add(voter);
+    return voter;
+  }
+
+  /** Returns undefined if the node does not respond promptly. */
+  async #fetchLastIndex(node: NodeId): Promise<number | undefined> {
+    const { request, clock, signal } = this.#options;
+    using limit = deadline(clock, { timeoutMs: positionTimeoutMs, signal });
+    try {
+      const body = encodeLeaderRpc({ kind: "position" });
+      const response = decodeLeaderResponse(await request(node, body, { signal: limit.signal }));
+      return response.kind === "position" ? response.index : undefined;
+    } catch {
+      return undefined;
     }
   }
 }

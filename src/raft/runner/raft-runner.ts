@@ -393,6 +393,7 @@ class Runner implements RaftRunner {
       knownHead,
       open: (to, options) => transport.openStream(to, options),
       request,
+      catchUp: () => this.#ticker.catchUp(),
       onChange: () => this.#wake(),
       onFatal: (error) => this.#fail(error),
       timing,
@@ -443,10 +444,14 @@ class Runner implements RaftRunner {
 
   #ticksUntilDue(): number {
     if (this.#proposals.isWaiting || this.#reads.isWaiting) return 1;
-    const ticks = Math.min(this.#raft.ticksUntilDue, this.#feedServer.ticksUntilDue);
-    // Tick regularly while there is no leader or a subscription needs monitoring.
-    const isIdle = this.#raft.leader !== undefined && !this.#followLoop.isFollowing;
-    return isIdle ? ticks : Math.min(ticks, this.#options.timing.heartbeatTicks);
+    const ticks = Math.min(
+      this.#raft.ticksUntilDue,
+      this.#feedServer.ticksUntilDue,
+      this.#followLoop.ticksUntilDue,
+    );
+    // Tick regularly while there is no leader.
+    const hasLeader = this.#raft.leader !== undefined;
+    return hasLeader ? ticks : Math.min(ticks, this.#options.timing.heartbeatTicks);
   }
 
   /**

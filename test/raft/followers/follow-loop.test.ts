@@ -84,6 +84,7 @@ async function startFollower(t: Test, options: Partial<FollowLoopOptions> = {}) 
       return pair.opener;
     },
     request: async () => encodeLeaderRpc({ kind: "chunk", data: Uint8Array.of(1) }),
+    catchUp: () => undefined,
     onChange: () => {
       world.changes += 1;
     },
@@ -250,25 +251,116 @@ t.test("the only source is retried with a backoff that resets on success", async
   await pausesFor(150);
 });
 
+/** Plays other nodes whose logs end at `index`, and records which of them are asked. */
+function reportPosition(index: number, asked: string[] = []): FollowLoopOptions["request"] {
+  return async (to) => {
+    asked.push(to);
+    return encodeLeaderRpc({ kind: "position", index, term: 1 });
+  };
+}
+
 for (const [name, head, commitIndex, expected] of [
-  ["is dropped after lagging behind the cluster for two seconds", 2, 1, 22],
+  ["is dropped after lagging behind another for two seconds", 2, 1, 22],
   ["is kept while it has more to send", 5, 2, undefined],
   ["is kept while no node is ahead", 1, 1, undefined],
 ] as const) {
   t.test(`a source ${name}`, async (t) => {
-    const { feed, ticksUntilDropped } = await startFollower(t, { knownHead: new Cell(head) });
+    const { feed, ticksUntilDropped } = await startFollower(t, {
+      knownHead: new Cell(head),
+      request: reportPosition(head),
+    });
     await feed({ ...heartbeat, commitIndex });
     t.equal(await ticksUntilDropped(), expected);
   });
 }
 
+t.test("a source is kept while the others lag too, and those are asked ever less", async (t) => {
+  const asked: string[] = [];
+  const { feed, loop, clock, subscriptions } = await startFollower(t, {
+    knownHead: new Cell(2),
+    request: reportPosition(1, asked),
+  });
+  await feed(heartbeat);
+  for (let ticks = 0; ticks < 300; ticks += 1) {
+    loop.tick();
+    await clock.advance(timing.tickMs);
+  }
+  t.strictSame(subscriptions, ["a 1@1"]);
+  t.equal(asked.length, 4, "after 2, 6, 14 and 22 of the 30 seconds");
+});
+
+t.test("the leader replaces a lagging source only after the other voters were asked", async (t) => {
+  const asked: string[] = [];
+  const { feed, world, ticksUntilDropped, clock, subscriptions } = await startFollower(t, {
+    knownHead: new Cell(2),
+    request: (to, ...rest) => reportPosition(to === c ? 2 : 1, asked)(to, ...rest),
+  });
+  world.voters = [a, b, c];
+  await feed(heartbeat);
+  await ticksUntilDropped();
+  await clock.advance(100);
+  t.strictSame(asked, ["b", "c"]);
+  t.strictSame(subscriptions, ["a 1@1", "c 1@1"]);
+});
+
+t.test("a lagging source is kept if the next candidate does not respond", async (t) => {
+  const { feed, ticksUntilDropped, clock, subscriptions } = await startFollower(t, {
+    knownHead: new Cell(2),
+    request: (_to, _body, options) => hang(options),
+  });
+  await feed(heartbeat);
+  await ticksUntilDropped(30);
+  await clock.advance(10_000);
+  t.strictSame(subscriptions, ["a 1@1"]);
+});
+
+t.test("a slow follower keeps its source, whose entries it had not read yet", async (t) => {
+  const response = Promise.withResolvers<Uint8Array>();
+  const { feed, ticksUntilDropped, clock, reasons } = await startFollower(t, {
+    knownHead: new Cell(2),
+    request: () => response.promise,
+  });
+  await feed(heartbeat);
+  await ticksUntilDropped(30);
+  await feed({ ...heartbeat, entries: [entry(2)], commitIndex: 2 });
+  response.resolve(encodeLeaderRpc({ kind: "position", index: 2, term: 1 }));
+  await clock.advance(100);
+  t.strictSame(reasons(), []);
+});
+
 t.test("the lag timer restarts once the previously known head is reached", async (t) => {
   const knownHead = new Cell(2);
-  const { feed, ticksUntilDropped, reasons } = await startFollower(t, { knownHead });
+  const { feed, ticksUntilDropped, reasons } = await startFollower(t, {
+    knownHead,
+    request: reportPosition(3),
+  });
   await ticksUntilDropped(10);
   knownHead.set(3);
   await feed({ ...heartbeat, entries: [entry(2)], commitIndex: 2 });
   t.strictSame([await ticksUntilDropped(), reasons()], [22, ["it lags behind the cluster"]]);
+});
+
+t.test("sources that fall silent in a row get more time, until a minute is calm", async (t) => {
+  const { feed, ticksUntilDropped, clock } = await startFollower(t);
+  const countTicksOfSilence = async () => {
+    await feed({ ...heartbeat, heartbeatMs: 250 });
+    const ticks = await ticksUntilDropped();
+    await clock.advance(10_000);
+    return ticks;
+  };
+  for (const expected of [11, 21, 41, 41]) t.equal(await countTicksOfSilence(), expected);
+  await feed(heartbeat);
+  await ticksUntilDropped(601);
+  t.equal(await countTicksOfSilence(), 11);
+});
+
+t.test("a subscription needs no tick while its heartbeats arrive", async (t) => {
+  const { feed, loop, ticksUntilDropped } = await startFollower(t);
+  t.equal(loop.ticksUntilDue, timing.heartbeatTicks, "before the first frame");
+  await feed({ ...heartbeat, heartbeatMs: 1_000 });
+  t.equal(loop.ticksUntilDue, 25, "after a frame");
+  await ticksUntilDropped(25);
+  t.equal(loop.ticksUntilDue, timing.heartbeatTicks, "once frames are overdue");
 });
 
 t.test(

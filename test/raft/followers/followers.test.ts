@@ -1,6 +1,7 @@
 import t, { type Test } from "tap";
-import { Cell, nodeId } from "../../../src/lib/index.ts";
+import { Cell, type NodeId, nodeId } from "../../../src/lib/index.ts";
 import type { RaftRunnerOptions } from "../../../src/raft/index.ts";
+import type { PeerStream } from "../../../src/transport/index.ts";
 import {
   findLeader,
   MemoryRaftNetwork,
@@ -282,33 +283,48 @@ t.test("without a leader the hint is forgotten and proposals fail with no_quorum
   t.strictSame(g.stateMachine.texts.at(-1), "works again");
 });
 
-t.test("a source that lags behind the cluster is dropped", async (t) => {
-  const knownHead = new Cell(0);
-  const { network, members, all, overrides } = await startWorld(t, {
-    voters: ["a"],
-    followers: ["f"],
-    // Leaves the relay as the only source with capacity.
-    options: { feedLimits: { member: 1, relay: 2 } },
+/** Once `isFrozen`, repeats the last frame of a stream in place of each new one. */
+function freezable(stream: PeerStream, isFrozen: () => boolean): PeerStream {
+  return {
+    send: (frame, options) => stream.send(frame, options),
+    close: (options) => stream.close(options),
+    abort: (reason) => stream.abort(reason),
+    async *frames() {
+      let last: Uint8Array | undefined;
+      for await (const frame of stream.frames()) {
+        if (last === undefined || !isFrozen()) last = frame;
+        yield last;
+      }
+    },
+  };
+}
+
+t.test("a source that lags behind a voter is dropped", async (t) => {
+  const { network, members, overrides } = await startWorld(t, {
+    voters: ["a", "b", "c"],
+    followers: [],
   });
-  await first(members).runner.propose(toBytes("one"), soon());
-  await whenEqual(all);
-  const relay = first(all.slice(1));
-  const voter = first(members);
-  const follower = await startNode(network, "g", {
+  const leader = await findLeader(members);
+  const knownHead = new Cell(0);
+  const transport = network.transport(nodeId("f"));
+  let lagging: NodeId | undefined;
+  const follower = await startNode(network, "f", {
     ...overrides,
     knownHead,
-    // The relay is the only known source at first.
-    extraSources: () => [relay.id],
+    transport: {
+      ...transport,
+      openStream: async (to, options) =>
+        freezable(await transport.openStream(to, options), () => to === lagging),
+    },
   });
   t.teardown(() => follower.runner[Symbol.asyncDispose]());
-  await whenStatus(follower, ({ feeder: source }) => source !== undefined);
-  t.equal(follower.runner.status.get().feeder, relay.id);
-  // Raising the known head is equivalent to a lagging source.
-  knownHead.set(follower.runner.status.get().commitIndex + 5);
-  await whenStatus(follower, ({ feeder: source }) => source !== relay.id);
-  await proposeMany(voter, numbered("more", 5));
-  await whenEqual([voter, follower]);
-  t.strictSame(follower.stateMachine.texts, voter.stateMachine.texts);
+  await whenFollowingVoters([follower], leader);
+  lagging = follower.runner.status.get().feeder;
+  await proposeMany(leader, numbered("more", 5));
+  knownHead.set(leader.runner.status.get().commitIndex);
+  await whenEqual([leader, follower]);
+  t.not(follower.runner.status.get().feeder, lagging);
+  t.strictSame(follower.stateMachine.texts, leader.stateMachine.texts);
 });
 
 t.test("a restarted follower resumes from its stored log", async (t) => {
