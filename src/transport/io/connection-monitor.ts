@@ -2,7 +2,7 @@
 
 import type { GossipSub } from "@chainsafe/libp2p-gossipsub";
 import type { Connection, PeerId } from "@libp2p/interface";
-import type { Clock } from "../../lib/index.ts";
+import { backoffMs, type Clock } from "../../lib/index.ts";
 
 /** How long an unauthenticated peer may stay connected without a handshake or join in progress. */
 const unauthenticatedTimeoutMs = 3_000;
@@ -16,6 +16,7 @@ const maxUnauthenticated = 64;
 const droppedPeerTimeoutMs = 5_000;
 /** The same for a peer to which gossipsub could not open a stream, as in a burst of joins. */
 const missingStreamTimeoutMs = 15_000;
+const maxGossipTimeoutMs = 60_000;
 
 export type ConnectionMonitorOptions = {
   readonly isAdmitted: (peer: string) => boolean;
@@ -35,6 +36,8 @@ export class ConnectionMonitor {
   readonly #openedUnauthenticated = new WeakSet<Connection>();
   readonly #unauthenticated = new Set<Connection>();
   readonly #joining = new WeakSet<Connection>();
+  /** How often in a row each peer was disconnected for lack of gossip. */
+  readonly #hangUps = new Map<string, number>();
 
   constructor(options: ConnectionMonitorOptions) {
     this.#options = options;
@@ -76,19 +79,38 @@ export class ConnectionMonitor {
     return !this.#openedUnauthenticated.has(connection);
   }
 
-  /** Returns the connections whose peer gossipsub has lost. Only reconnecting fixes that. */
-  findWithoutGossip(connections: readonly Connection[], pubsub: GossipSub): readonly Connection[] {
+  /**
+   * Returns the peers that gossipsub has lost, which only reconnecting fixes. Each time in a row
+   * doubles that peer's timeout, because overload also delays gossipsub's streams.
+   */
+  takePeersWithoutGossip(
+    connections: readonly Connection[],
+    pubsub: GossipSub,
+  ): ReadonlySet<string> {
     const now = this.#options.clock.monotonic();
     const gossipPeers = new Set(pubsub.getPeers().map(String));
     const outbound = outboundStreams(pubsub);
-    return connections.filter((connection) => {
-      const ageMs = now - (this.#openedAtMs.get(connection) ?? now);
+    const lost = new Set<string>();
+    for (const connection of connections) {
+      if (this.#unauthenticated.has(connection) || this.isJoining(connection)) continue;
       const peer = connection.remotePeer.toString();
-      if (this.#unauthenticated.has(connection) || this.isJoining(connection)) return false;
-      if (ageMs > missingStreamTimeoutMs && outbound !== undefined && !outbound.has(peer))
-        return true;
-      return ageMs > droppedPeerTimeoutMs && !gossipPeers.has(peer);
-    });
+      const isDropped = !gossipPeers.has(peer);
+      const lacksStream = outbound !== undefined && !outbound.has(peer);
+      if (!isDropped && !lacksStream) {
+        this.#hangUps.delete(peer);
+        continue;
+      }
+      const timeoutMs = backoffMs(this.#hangUps.get(peer) ?? 0, {
+        initialMs: isDropped ? droppedPeerTimeoutMs : missingStreamTimeoutMs,
+        maxMs: maxGossipTimeoutMs,
+      });
+      if (now - (this.#openedAtMs.get(connection) ?? now) > timeoutMs) lost.add(peer);
+    }
+    for (const peer of lost) this.#hangUps.set(peer, (this.#hangUps.get(peer) ?? 0) + 1);
+    for (const peer of this.#hangUps.keys()) {
+      if (!this.#options.isAdmitted(peer)) this.#hangUps.delete(peer);
+    }
+    return lost;
   }
 
   async #enforceDeadline(connection: Connection): Promise<void> {

@@ -96,6 +96,8 @@ const gossipOptions: Parameters<typeof gossipsub>[0] = {
   asyncValidation: true,
   emitSelf: false,
   doPX: false,
+  // Tags only protect connections from pruning, and cost a write to the peer store each.
+  tagMeshPeers: false,
   heartbeatInterval: broadcastSettings.heartbeatMs,
   // Read before the signature is checked, so that a duplicate costs no verification.
   fastMsgIdFn: ({ from, seqno }) =>

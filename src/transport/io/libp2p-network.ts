@@ -32,7 +32,7 @@ import {
   sendBulkRequest,
   sendUnaryRequest,
   serveBulkRequest,
-  serveUnaryRequest,
+  serveUnaryRequests,
   toStreamError,
 } from "./unary-request.ts";
 import { admissionProtocols } from "./unauthenticated-peers.ts";
@@ -64,6 +64,8 @@ export type NetworkOptions = {
   readonly members: ReadableCell<ReadonlySet<NodeId>>;
   /** Removed members, whose certificates are no longer accepted. */
   readonly removed?: ReadableCell<ReadonlySet<NodeId>>;
+  /** Whether members that appear from now on have just joined, as opposed to being replayed. */
+  readonly hasReplayedLog?: () => boolean;
   /** Called when a member reports that this node was removed from the cluster. */
   readonly onRemoved?: (by: NodeId, message: string) => void;
   readonly clock: Clock;
@@ -149,6 +151,7 @@ export class Libp2pNetwork implements PeerNetwork {
         [...members.get()].filter((node) => node !== this.self && !parts.isRemoved(node)),
       isConnected: (node) => this.#connected.get().has(node),
       dial: (node) => this.#dialler.dial(node),
+      hasReplayedLog: options.hasReplayedLog ?? (() => false),
       onReconcile: () => {
         this.#update();
         this.#hangUpWithoutGossip();
@@ -158,12 +161,11 @@ export class Libp2pNetwork implements PeerNetwork {
       logger,
       signal,
     });
-    // Reconcile on gossipsub's heartbeat, which saves an idle node a separate wakeup.
-    this.#host.services.pubsub.addEventListener("gossipsub:heartbeat", () =>
-      this.#connector.wake(),
-    );
     this.#unsubscribe = [
-      members.subscribe(update),
+      members.subscribe(() => {
+        this.#update();
+        this.#connector.wake();
+      }),
       removed?.subscribe(update) ?? (() => undefined),
     ];
   }
@@ -236,8 +238,11 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#bulkHandlers.set(protocol, (from, stream) =>
       serveBulkRequest(stream, (body, signal) => handler(from, body, { signal })),
     );
-    this.#register(protocol, (stream, from) =>
-      serveUnaryRequest(stream, (body, signal) => handler(from, body, { signal })),
+    this.#register(protocol, (stream, from, connection) =>
+      serveUnaryRequests(stream, (body, signal) => handler(from, body, { signal }), {
+        connection,
+        isAdmitted: () => this.#parts.isAdmitted(from),
+      }),
     );
   }
 
@@ -353,10 +358,13 @@ export class Libp2pNetwork implements PeerNetwork {
     return await this.#bulk?.open(to, protocol, { signal });
   }
 
-  #register(protocol: string, serve: (stream: Stream, from: NodeId) => Promise<void>): void {
-    const handler = async (stream: Stream, { remotePeer }: Connection): Promise<void> => {
-      const peer = remotePeer.toString();
-      if (this.#parts.isAdmitted(peer)) await serve(stream, nodeId(peer));
+  #register(
+    protocol: string,
+    serve: (stream: Stream, from: NodeId, connection: Connection) => Promise<void>,
+  ): void {
+    const handler = async (stream: Stream, connection: Connection): Promise<void> => {
+      const peer = connection.remotePeer.toString();
+      if (this.#parts.isAdmitted(peer)) await serve(stream, nodeId(peer), connection);
       else
         stream.abort(
           new NetworkError(
@@ -376,7 +384,7 @@ export class Libp2pNetwork implements PeerNetwork {
   /** Updates `connected` and disconnects removed nodes. */
   #update(): void {
     const peers = new Set<NodeId>();
-    // This runs every second, so avoid `getPeers()`, which decodes every peer id again.
+    // This runs every few seconds, so avoid `getPeers()`, which decodes every peer id again.
     const peerIds = this.#host.getConnections().map(({ remotePeer }) => remotePeer.toString());
     for (const peer of new Set(peerIds)) {
       const wasMember = this.#connected.get().has(nodeId(peer));
@@ -406,11 +414,10 @@ export class Libp2pNetwork implements PeerNetwork {
   /** Disconnects peers that gossipsub dropped, since only a new connection restores them. */
   #hangUpWithoutGossip(): void {
     const connections = this.#host.getConnections();
-    for (const { remotePeer } of this.#monitor.findWithoutGossip(
+    for (const peer of this.#monitor.takePeersWithoutGossip(
       connections,
       this.#host.services.pubsub,
     )) {
-      const peer = remotePeer.toString();
       this.#options.logger.debug({ peer }, "peer dropped by gossipsub, reconnecting");
       this.#hangUp(peer);
     }

@@ -6,6 +6,12 @@ type Muxer = ReturnType<ReturnType<Muxers>["createStreamMuxer"]>;
 type Frame = Parameters<Muxer["send"]>[0];
 
 /**
+ * The dialling side keeps a connection alive, within libp2p's inactivity timeout of two minutes.
+ * The other side pings only to measure the round trip, from which Yamux sizes its windows.
+ */
+const keepAliveMs = { outbound: 50_000, inbound: 3_600_000 };
+
+/**
  * Patches Yamux to survive a lost connection and to batch window updates.
  *
  * Yamux sends a new stream's first frame in its own microtask. If the connection is gone by then,
@@ -15,9 +21,9 @@ type Frame = Parameters<Muxer["send"]>[0];
 export function patchedYamux(init: Parameters<typeof yamux>[0]): Muxers {
   return () => {
     const factory = yamux(init)();
-    const create = factory.createStreamMuxer.bind(factory);
     factory.createStreamMuxer = (connection) => {
-      const muxer = create(connection);
+      const keepAliveInterval = keepAliveMs[connection.direction];
+      const muxer = yamux({ ...init, keepAliveInterval })().createStreamMuxer(connection);
       const send: Muxer["send"] = muxer.send.bind(muxer);
       const batcher = new WindowUpdateBatcher(() => muxer.streams.map(({ id }) => Number(id)));
       muxer.send = (frame) => {

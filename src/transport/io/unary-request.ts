@@ -1,10 +1,18 @@
-// Sends and serves one request and its response over a libp2p stream or a bulk stream.
+// Sends and serves requests with one response each, over a libp2p stream or a bulk stream.
 
 import type { Connection, Stream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
 import { z } from "zod";
-import { codeOf, messageOf, type NodeId, nodeId, onAbort } from "../../lib/index.ts";
-import { timeoutSignal } from "../../lib/io/system.ts";
+import {
+  type Abortable,
+  codeOf,
+  deadline,
+  messageOf,
+  type NodeId,
+  nodeId,
+  onAbort,
+} from "../../lib/index.ts";
+import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import { NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxBodyBytes } from "../limits.ts";
 import { PeerCodec } from "../peer-codec.ts";
@@ -20,20 +28,36 @@ const maxWaitMs = 30_000;
 /** Time allowed for the request to arrive once its stream is open. */
 const maxReceiveMs = 10_000;
 
+/** Whether the server waits for another request on the stream. Releases before 0.5 ignore it. */
+const keptOpenSchema = z.boolean().optional();
+
 const envelopeSchema = z.union([
-  z.object({ ok: z.literal(true), body: z.instanceof(Uint8Array) }),
+  z.object({ ok: z.literal(true), body: z.instanceof(Uint8Array), isKeptOpen: keptOpenSchema }),
   z.object({
     ok: z.literal(false),
     code: z.string().max(maxCodeLength),
     message: z.string().max(maxErrorLength),
+    isKeptOpen: keptOpenSchema,
   }),
 ]);
 
-type Envelope =
-  | { readonly ok: true; readonly body: Uint8Array }
-  | { readonly ok: false; readonly code: string; readonly message: string };
+type Envelope = Readonly<
+  ({ ok: true; body: Uint8Array } | { ok: false; code: string; message: string }) & {
+    isKeptOpen?: boolean | undefined;
+  }
+>;
 
-/** Sends one request on a new stream and returns the response. @throws NetworkError */
+type RequestStream = { readonly stream: Stream; readonly frames: ReturnType<typeof lpStream> };
+
+/**
+ * The streams that their servers keep open for another request, by protocol. Opening and closing a
+ * stream takes twice as many packets as the request itself, and several times the CPU time.
+ */
+const idleStreams = new WeakMap<Connection, Map<string, RequestStream>>();
+/** The protocols of which this node keeps a stream open as the server. One each is the limit. */
+const keptProtocols = new WeakMap<Connection, Set<string>>();
+
+/** Sends one request and returns the response. @throws NetworkError */
 export async function sendUnaryRequest(
   connection: Connection,
   protocol: string,
@@ -43,25 +67,41 @@ export async function sendUnaryRequest(
   checkSize(body, { what: "request", maxBytes: maxBodyBytes });
   const peer = nodeId(connection.remotePeer.toString());
   if (signal.aborted) throw toAbortError(signal, peer);
-  const bounded = timeoutSignal(maxWaitMs, signal);
-  let stream: Stream | undefined;
+  using limit = deadline(systemClock, { timeoutMs: maxWaitMs, signal });
+  const bounded = { signal: limit.signal };
+  let open = takeIdleStream(connection, protocol);
+  let envelope: Envelope;
   try {
-    stream = await connection.newStream(protocol, {
-      signal: bounded,
-      negotiateFully: false,
-      maxOutboundStreams: 1_000,
-    });
-    const frames = lpStream(stream, { maxDataLength: maxEnvelopeBytes });
-    await frames.write(body, { signal: bounded });
-    const response = await frames.read({ signal: bounded });
-    stream.close({ signal: bounded }).catch(() => undefined);
-    return unwrapResult(response.subarray());
+    open ??= await openRequestStream(connection, protocol, bounded);
+    await open.frames.write(body, bounded);
+    envelope = decodeEnvelope((await open.frames.read(bounded)).subarray());
   } catch (error) {
+    open?.stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
     if (error instanceof NetworkError) throw error;
-    stream?.abort(error instanceof Error ? error : new Error(messageOf(error)));
-    if (bounded.aborted) throw toAbortError(bounded, peer);
+    if (limit.signal.aborted) throw toAbortError(limit.signal, peer);
     throw toStreamError(error, { peer, protocol });
   }
+  const idle = idleStreams.getOrInsertComputed(connection, () => new Map());
+  if (envelope.isKeptOpen === true && !idle.has(protocol)) idle.set(protocol, open);
+  else open.stream.close().catch(() => undefined);
+  return unwrapResult(envelope);
+}
+
+function takeIdleStream(connection: Connection, protocol: string): RequestStream | undefined {
+  const idle = idleStreams.get(connection);
+  const open = idle?.get(protocol);
+  idle?.delete(protocol);
+  return open?.stream.status === "open" ? open : undefined;
+}
+
+async function openRequestStream(
+  connection: Connection,
+  protocol: string,
+  { signal }: Abortable,
+): Promise<RequestStream> {
+  const options = { signal, negotiateFully: false, maxOutboundStreams: 1_000 };
+  const stream = await connection.newStream(protocol, options);
+  return { stream, frames: lpStream(stream, { maxDataLength: maxEnvelopeBytes }) };
 }
 
 /** Converts a libp2p stream failure to a {@link NetworkError}. */
@@ -84,27 +124,99 @@ export function toStreamError(
   });
 }
 
+type Handler = (body: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
+
 /**
  * Reads one request and sends the handler's result or error. Never rejects. `limits` tightens the
  * defaults for unauthenticated peers.
  */
 export async function serveUnaryRequest(
   stream: Stream,
-  handler: (body: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
-  limits?: { readonly maxBytes: number; readonly receiveMs: number },
+  handler: Handler,
+  { maxBytes, receiveMs } = { maxBytes: maxBodyBytes, receiveMs: maxReceiveMs },
 ): Promise<void> {
-  const disconnected = new AbortController();
-  stream.addEventListener("close", () => disconnected.abort(new Error("the caller disconnected")));
-  const frames = lpStream(stream, { maxDataLength: limits?.maxBytes ?? maxBodyBytes });
-  const signal = timeoutSignal(maxWaitMs, disconnected.signal);
+  const server = new RequestServer(stream, handler, maxBytes);
   try {
-    const receiveTimeout = timeoutSignal(limits?.receiveMs ?? maxReceiveMs);
-    const body = await frames.read({ signal: AbortSignal.any([signal, receiveTimeout]) });
-    const envelope = await wrapResult(() => handler(body.subarray(), signal));
-    await frames.write(packr.pack(envelope), { signal });
-    await stream.close({ signal });
+    await server.respond(await server.receiveWithin(receiveMs), { isKeptOpen: false });
+    await server.close();
   } catch (error) {
     stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+  }
+}
+
+/**
+ * Serves a member's requests on one stream until the member closes it, as releases before 0.5 do
+ * after the first. Further streams of the same protocol serve one request each. Never rejects.
+ */
+export async function serveUnaryRequests(
+  stream: Stream,
+  handler: Handler,
+  caller: { readonly connection: Connection; readonly isAdmitted: () => boolean },
+): Promise<void> {
+  const kept = keptProtocols.getOrInsertComputed(caller.connection, () => new Set());
+  if (kept.has(stream.protocol)) return await serveUnaryRequest(stream, handler);
+  kept.add(stream.protocol);
+  const server = new RequestServer(stream, handler, maxBodyBytes);
+  try {
+    await server.respond(await server.receiveWithin(maxReceiveMs), { isKeptOpen: true });
+    while (await server.serveNext(caller.isAdmitted));
+    await server.close();
+  } catch (error) {
+    stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+  } finally {
+    kept.delete(stream.protocol);
+  }
+}
+
+/** The serving side of a request stream. */
+class RequestServer {
+  readonly #stream: Stream;
+  readonly #frames: RequestStream["frames"];
+  readonly #handler: Handler;
+  readonly #disconnected = new AbortController();
+
+  constructor(stream: Stream, handler: Handler, maxBytes: number) {
+    this.#stream = stream;
+    this.#frames = lpStream(stream, { maxDataLength: maxBytes });
+    this.#handler = handler;
+    stream.addEventListener("close", () =>
+      this.#disconnected.abort(new Error("the caller disconnected")),
+    );
+  }
+
+  async receiveWithin(timeoutMs: number): Promise<Uint8Array> {
+    using limit = this.#limit(timeoutMs);
+    return (await this.#frames.read({ signal: limit.signal })).subarray();
+  }
+
+  async respond(body: Uint8Array, { isKeptOpen }: { readonly isKeptOpen: boolean }): Promise<void> {
+    using limit = this.#limit(maxWaitMs);
+    const envelope = await wrapResult(() => this.#handler(body, limit.signal));
+    const response = packr.pack(isKeptOpen ? { ...envelope, isKeptOpen } : envelope);
+    await this.#frames.write(response, { signal: limit.signal });
+  }
+
+  /** Waits for another request, however long. Returns false if the caller has closed its side. */
+  async serveNext(isAdmitted: () => boolean): Promise<boolean> {
+    let body: Uint8Array;
+    try {
+      body = (await this.#frames.read()).subarray();
+    } catch (error) {
+      if (this.#stream.remoteWriteStatus === "closed") return false;
+      throw error;
+    }
+    if (!isAdmitted()) throw new Error("the caller is no longer a member");
+    await this.respond(body, { isKeptOpen: true });
+    return true;
+  }
+
+  async close(): Promise<void> {
+    using limit = this.#limit(maxWaitMs);
+    await this.#stream.close({ signal: limit.signal });
+  }
+
+  #limit(timeoutMs: number): Abortable & Disposable {
+    return deadline(systemClock, { timeoutMs, signal: this.#disconnected.signal });
   }
 }
 
@@ -122,7 +234,7 @@ export async function sendBulkRequest(
     let response: Uint8Array = new Uint8Array();
     // Reading to the end frees the connection for the caller's next request.
     for await (const frame of stream.frames()) response = frame;
-    return unwrapResult(response);
+    return unwrapResult(decodeEnvelope(response));
   } catch (error) {
     throw bounded.aborted ? toAbortError(bounded, peer) : error;
   } finally {
@@ -148,8 +260,11 @@ export async function serveBulkRequest(
   await stream.close({ signal });
 }
 
-function unwrapResult(bytes: Uint8Array): Uint8Array {
-  const envelope = envelopeSchema.parse(packr.unpack(bytes));
+function decodeEnvelope(bytes: Uint8Array): Envelope {
+  return envelopeSchema.parse(packr.unpack(bytes));
+}
+
+function unwrapResult(envelope: Envelope): Uint8Array {
   if (envelope.ok) return envelope.body;
   throw new NetworkError("refused", envelope.message, { remoteCode: envelope.code });
 }
