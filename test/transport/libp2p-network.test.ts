@@ -218,7 +218,7 @@ t.test("a rejected join reports the reason", async (t) => {
       "an unreachable seed",
       ["127.0.0.1:1"],
       good,
-      { code: "unreachable", message: /127\.0\.0\.1:1/ },
+      { code: "unreachable", message: /127\.0\.0\.1:1/, failures: [{ kind: "refused" }] },
     ],
   ];
   for (const [name, seeds, token, expected] of cases) {

@@ -67,6 +67,7 @@ export function startJoinService(
     findKey: () => key,
     voters: () => [network.self],
     isMember: () => true,
+    hasLeader: () => true,
     now: Date.now,
     lifetimeMs: 3_600_000,
     ...rest,

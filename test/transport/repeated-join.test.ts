@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
+import { Cell, CodedError, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { encodeToken } from "../../src/transport/index.ts";
 import { joinCluster } from "../../src/transport/io/join/join.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
@@ -14,7 +14,7 @@ type Seed = {
 };
 
 /** Joins a node that the seed already lists as a member. `commit` runs before the seed responds. */
-async function joinAgain(t: Test, commit: (seed: Seed) => unknown) {
+async function joinAgain(t: Test, commit: (seed: Seed) => unknown, hasLeader = true) {
   const [identity, joiner] = [await newIdentity(t), await newIdentity(t)];
   const self = identity.nodeId;
   const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
@@ -33,6 +33,7 @@ async function joinAgain(t: Test, commit: (seed: Seed) => unknown) {
   startJoinService(network, {
     identity,
     holds: credentials,
+    hasLeader: () => hasLeader,
     admit: async () => {
       await commit({ network, clock, joiner: joiner.nodeId });
       return [{ nodeId: self, address }];
@@ -70,6 +71,13 @@ t.test("a repeated join survives the failure detector dropping the member", asyn
 t.test("the connection of a repeated join still has a deadline", async (t) => {
   await t.rejects(
     joinAgain(t, ({ clock }) => clock.advance(31_000)),
-    { code: "unreachable" },
+    { code: "unreachable", failures: [{ kind: "interrupted" }] },
   );
+});
+
+t.test("a commit that times out means a slow cluster, unless there is no leader", async (t) => {
+  const timeOut = () => Promise.reject(new CodedError("no_quorum", "The commit timed out."));
+  const slow = { code: "unreachable", failures: [{ kind: "interrupted" }] };
+  await t.rejects(joinAgain(t, timeOut), slow);
+  await t.rejects(joinAgain(t, timeOut, false), { code: "no_quorum" });
 });

@@ -156,13 +156,14 @@ async function joinAsNewMember(
   settings: Settings,
   { yes }: YesFlag,
 ): Promise<void> {
-  const { signal } = session;
+  const { signal, note } = session;
+  const options = { signal, onRetry: (message: string) => note(`${message}\n`) };
   try {
-    await prepareRejoin(settings, { signal });
+    await prepareRejoin(settings, options);
   } catch (error) {
     if (codeOf(error) !== "removal_unconfirmed") throw error;
     await confirmRemoval(session, settings, { yes });
-    await prepareRejoin(settings, { signal, mayRemoveFormer: true });
+    await prepareRejoin(settings, { ...options, mayRemoveFormer: true });
   }
 }
 

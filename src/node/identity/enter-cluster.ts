@@ -20,7 +20,7 @@ import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts
 import { readAllRoutes } from "../../proxy/discovery/io/local-range.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
-import { joinCluster } from "../../transport/io/join/join.ts";
+import { type JoinOptions, joinCluster } from "../../transport/io/join/join.ts";
 import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import {
   type KeyFile,
@@ -42,6 +42,7 @@ import {
   configuredAddress,
   listListeningHosts,
 } from "./advertise-address.ts";
+import { retryJoinWhileSlow } from "./retry-join.ts";
 
 /** The node's membership, and how this daemon obtained it. */
 export type ClusterMembership = {
@@ -67,6 +68,8 @@ type EnterOptions = {
   readonly mayRemoveFormer?: boolean | undefined;
   readonly clock: Clock;
   readonly random: Random;
+  /** Called when a join is repeated because the cluster is slow. */
+  readonly onRetry: (message: string) => void;
   readonly signal: AbortSignal;
 };
 
@@ -76,7 +79,7 @@ type EnterOptions = {
  * @throws NetworkError, SettingsError
  */
 export async function enterCluster(
-  options: EnterOptions & { readonly logger: Logger },
+  options: Omit<EnterOptions, "onRetry"> & { readonly logger: Logger },
 ): Promise<ClusterMembership> {
   const { settings, logger } = options;
   const saved = loadCredentials(settings.dataDirectory);
@@ -97,7 +100,8 @@ export async function enterCluster(
   await stopProxyAt(resolveNodePaths(settings.dataDirectory).proxySocket);
   // Check first, so that an unreachable node neither becomes a member nor uses up a token.
   await assertPortFree(settings);
-  return await enterAsNewMember(settings.dataDirectory, options);
+  const onRetry = (why: string) => logger.warn({ why }, "join is not complete yet; will retry");
+  return await enterAsNewMember(settings.dataDirectory, { ...options, onRetry });
 }
 
 /** Joins a cluster or creates one, and saves the keys in `directory`, the credentials last. */
@@ -197,7 +201,7 @@ export function requireJoinToken(settings: Settings, preface = ""): string {
 
 async function join(options: EnterOptions): Promise<ClusterMembership> {
   const { settings, identity, formerIdentity, mayRemoveFormer, signal } = options;
-  const { credentials, address } = await joinCluster({
+  const request: JoinOptions = {
     identity,
     formerIdentity,
     mayRemoveFormer,
@@ -211,7 +215,8 @@ async function join(options: EnterOptions): Promise<ClusterMembership> {
     rules: maxClusterVersion,
     routes: settings.names === "off" ? [] : await readAllRoutes(),
     signal,
-  });
+  };
+  const { credentials, address } = await retryJoinWhileSlow(() => joinCluster(request), options);
   return { kind: "joined", isFounder: false, credentials, clusterKey: undefined, address };
 }
 

@@ -74,7 +74,11 @@ export function loadFormerClusterId(dataDirectory: string): string | undefined {
  */
 export async function prepareRejoin(
   settings: Settings,
-  options: { readonly signal: AbortSignal; readonly mayRemoveFormer?: boolean },
+  options: {
+    readonly signal: AbortSignal;
+    readonly mayRemoveFormer?: boolean;
+    readonly onRetry?: (message: string) => void;
+  },
 ): Promise<void> {
   const { dataDirectory } = settings;
   const staging = join(dataDirectory, stagingName);
@@ -85,6 +89,7 @@ export async function prepareRejoin(
   const former = listFormerIdentities(dataDirectory, formerIdentity);
   await openGenerationFile(staging).save({ ...noGenerations, former });
   await enterAsNewMember(staging, {
+    onRetry: () => undefined,
     ...options,
     settings,
     identity,

@@ -36,6 +36,7 @@ export function startTrust(context: Context): Trust {
     findKey: (publicKey) => clusterKeys.get().find((key) => key.clusterPublicKey === publicKey),
     voters: () => raft.status.get().voters,
     isMember: (node) => state.get().nodes.has(node),
+    hasLeader: () => raft.status.get().leader !== undefined,
     admit: createNodeAdmitter({
       state,
       submit,

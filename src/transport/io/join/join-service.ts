@@ -88,6 +88,7 @@ export type JoinServiceOptions = {
   /** Returns the voters known to this node. */
   readonly voters: () => readonly NodeId[];
   readonly isMember: (node: NodeId) => boolean;
+  readonly hasLeader: () => boolean;
   /**
    * Commits the admission and returns the members. Rejects with a CodedError such as
    * `token_invalid`.
@@ -167,7 +168,7 @@ export class JoinService {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    const { network, credentials } = this.#options;
+    const { network, credentials, hasLeader } = this.#options;
     const request = joinRequestSchema.parse(packr.unpack(body));
     if (request.kind === "who_are_you") {
       const { membership } = this.#findRoot(request)?.certificates ?? credentials();
@@ -183,12 +184,18 @@ export class JoinService {
     using _permit = this.#limiter.acquire();
     const { sealed, clusterPublicKey } = request;
     const join = { nodeId: joiner, sealed, clusterPublicKey };
-    const admitted =
-      this.#findSigner(join) === undefined
-        ? await this.#forward(join, signal)
-        : await this.#admit(join, signal);
-    network.certify(joiner);
-    return packr.pack(admitted);
+    try {
+      const admitted =
+        this.#findSigner(join) === undefined
+          ? await this.#forward(join, signal)
+          : await this.#admit(join, signal);
+      network.certify(joiner);
+      return packr.pack(admitted);
+    } catch (error) {
+      // A commit that times out under a live leader means overload, and the joiner should wait.
+      if (codeOf(error) !== "no_quorum" || !hasLeader()) throw error;
+      throw new CodedError("busy", "The cluster did not commit the join in time. Try again.");
+    }
   }
 
   async #forward(join: ForwardedJoin, signal: AbortSignal): Promise<unknown> {

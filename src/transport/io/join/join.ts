@@ -34,6 +34,8 @@ import {
 
 /** Timeout for one seed, including the Raft commit. */
 const seedTimeoutMs = 20_000;
+/** A closed port, another program and a proxy without its daemon all fail sooner than this. */
+const stalledAfterMs = 1_500;
 const packr = new PeerCodec();
 
 export type JoinOptions = {
@@ -68,11 +70,43 @@ const finalCodes: ReadonlySet<NetworkErrorCode> = new Set([
 
 export type JoinResult = { readonly credentials: Credentials; readonly address: string };
 
+type SeedFailure = {
+  readonly seed: string;
+  /**
+   * - `refused`: the connection failed at once.
+   * - `stalled`: the connection or its handshake got no response in time.
+   * - `interrupted`: a daemon responded, but was busy or did not finish in time.
+   * - `no_quorum`: the daemon knows no leader.
+   */
+  readonly kind: "refused" | "stalled" | "interrupted" | "no_quorum";
+  readonly message: string;
+};
+
+/** No seed has admitted this node, and none has rejected it. */
+export class IncompleteJoinError extends NetworkError {
+  readonly failures: readonly SeedFailure[];
+  /** Each seed with its failure, as part of a sentence. */
+  readonly problems: string;
+
+  constructor(failures: readonly SeedFailure[]) {
+    const problems = failures.map(({ seed, message }) => `${seed} (${message})`).join(", ");
+    const lacksQuorum = failures.some(({ kind }) => kind === "no_quorum");
+    super(
+      lacksQuorum ? "no_quorum" : "unreachable",
+      lacksQuorum
+        ? `Cannot join, because the cluster has no quorum: ${problems}. Start its other voters, then try again; or see: skein recover`
+        : `Cannot reach a cluster member at ${problems}. Check the address, that its daemon is running, and that the port is open.`,
+    );
+    this.failures = failures;
+    this.problems = problems;
+  }
+}
+
 /**
- * Joins this node to a cluster.
- * @throws NetworkError `unreachable` with every address tried, `no_quorum`, `bad_token` with the
- * seed's reason, `not_admitted` if a seed does not belong to the token's cluster, or
- * `removal_unconfirmed` if the join needs `mayRemoveFormer`.
+ * Tries each seed once to join this node to a cluster.
+ * @throws IncompleteJoinError, or NetworkError `bad_token` with the seed's reason, `not_admitted`
+ * if a seed does not belong to the token's cluster, or `removal_unconfirmed` if the join needs
+ * `mayRemoveFormer`.
  */
 export async function joinCluster(options: JoinOptions): Promise<JoinResult> {
   const token = decodeToken(options.token);
@@ -87,35 +121,37 @@ export async function joinCluster(options: JoinOptions): Promise<JoinResult> {
     listen: undefined,
     isAdmitted: () => false,
   });
-  const problems: string[] = [];
-  let lacksQuorum = false;
+  const failures: SeedFailure[] = [];
   try {
     for (const seed of options.seeds) {
       const signal = timeoutSignal(seedTimeoutMs, options.signal);
+      const startedAtMs = performance.now();
+      let connection: Connection | undefined;
       try {
-        const connection = await host.dial(toMultiaddr(seed), { signal });
+        connection = await host.dial(toMultiaddr(seed), { signal });
         return await joinThrough(connection, { ...options, signal, seed, token });
       } catch (error) {
         options.signal.throwIfAborted();
         // A rejection is final. After any other failure, try the next seed.
         if (error instanceof NetworkError && finalCodes.has(error.code)) throw error;
-        if (error instanceof NetworkError && error.code === "no_quorum") lacksQuorum = true;
-        problems.push(`${seed} (${messageOf(error)})`);
+        const tookMs = performance.now() - startedAtMs;
+        const attempt = { isConnected: connection !== undefined, tookMs };
+        failures.push({ seed, kind: classifyFailure(error, attempt), message: messageOf(error) });
       }
     }
   } finally {
     await host.stop();
   }
-  if (lacksQuorum) {
-    throw new NetworkError(
-      "no_quorum",
-      `Cannot join, because the cluster has no quorum: ${problems.join(", ")}. Start its other voters, then try again; or see: skein recover`,
-    );
-  }
-  throw new NetworkError(
-    "unreachable",
-    `Cannot reach a cluster member at ${problems.join(", ")}. Check the address, that its daemon is running, and that the port is open.`,
-  );
+  throw new IncompleteJoinError(failures);
+}
+
+function classifyFailure(
+  error: unknown,
+  { isConnected, tookMs }: { readonly isConnected: boolean; readonly tookMs: number },
+): SeedFailure["kind"] {
+  if (error instanceof NetworkError && error.code === "no_quorum") return "no_quorum";
+  if (isConnected) return "interrupted";
+  return tookMs < stalledAfterMs ? "refused" : "stalled";
 }
 
 async function joinThrough(
@@ -173,7 +209,12 @@ async function joinThrough(
 }
 
 /** Errors unrelated to this node or its token, so another seed may succeed. */
-const retryableCodes: ReadonlySet<string | undefined> = new Set(["not_served", "busy"]);
+const retryableCodes: ReadonlySet<string | undefined> = new Set([
+  "not_served",
+  "busy",
+  "overloaded",
+  "stopped",
+]);
 
 function toJoinError(seed: string, error: unknown): unknown {
   if (error instanceof z.ZodError) {
