@@ -8,8 +8,10 @@ const framingBytes = 30;
 /** Estimates the bytes on the wire. No two messages share a packet or an acknowledgement. */
 export class WireMeter {
   readonly bytes = { gossip: 0, raft: 0, requests: 0, streams: 0 };
+  readonly messages = { gossip: 0, raft: 0, requests: 0, streams: 0 };
 
   count(kind: keyof WireMeter["bytes"], payloadBytes: number): void {
+    this.messages[kind] += 1;
     const framed = payloadBytes + framingBytes;
     this.bytes[kind] += framed + Math.ceil(framed / segmentBytes) * packetBytes;
   }

@@ -43,6 +43,7 @@ import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import type { DiskCheck } from "../../src/node/identity/stale-disk/disk-check.ts";
 import { gateBarrier, gateTransport } from "../../src/node/identity/stale-disk/raft-gates.ts";
+import { watchMembers } from "../../src/node/members.ts";
 import { decodeObservations, supportsGossipDeltas } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
@@ -115,6 +116,7 @@ export type SimDaemon = {
   readonly store: ClusterStore;
   readonly raft: RaftRunner;
   readonly gossip: Gossip;
+  readonly connected: PeerNetwork["connected"];
   readonly observations: ReadableCell<Observations>;
   readonly isLeader: ReadableCell<boolean>;
   readonly isSettled: ReadableCell<boolean>;
@@ -145,11 +147,7 @@ export async function startSimDaemon(
   const logger = createTraceLogger(context, host);
   const { signal } = new AbortController();
   const store = new ClusterStore();
-  const members = () => {
-    const { nodes } = store.state.get();
-    return new Set<NodeId>(nodes.size > 0 ? nodes.keys() : [self, ...seeds]);
-  };
-  const admitted = new Cell<ReadonlySet<NodeId>>(members());
+  const admitted = watchMembers({ self, seeds, state: store.state });
   const network = links.join(process, (node) => admitted.get().has(node));
   const knownHead = new Cell(0);
   const diskCheck = host.openDiskCheck?.({
@@ -172,7 +170,7 @@ export async function startSimDaemon(
     timing: timing.raft,
     bootstrap: isFirst,
     usesProposeMessages: () => true,
-    extraSources: () => [...members()],
+    extraSources: () => [...admitted.get()],
     knownHead,
     snapshots: timing.snapshots,
     ...(timing.feedLimits && { feedLimits: timing.feedLimits }),
@@ -183,12 +181,7 @@ export async function startSimDaemon(
     nextTurn: (run) => context.queue.after(0, () => process.dispatch(run)),
   });
   diskCheck?.start(() => raft.status.get().voters);
-  store.state.subscribe(() => {
-    const next = members();
-    if (next.symmetricDifference(admitted.get()).size === 0) return;
-    admitted.set(next);
-    links.admissionChanged(self);
-  });
+  admitted.subscribe(() => links.admissionChanged(self));
   const gossip = await startSimGossip(context, host, {
     network,
     admitted,
@@ -345,6 +338,7 @@ export async function startSimDaemon(
     store,
     raft,
     gossip,
+    connected: network.connected,
     observations,
     isLeader,
     isSettled,

@@ -142,20 +142,13 @@ export async function formCluster(
     node: toClusterNode(first),
     ...bootstrap,
   });
-  const token = {
-    id: "t",
-    role: "node",
-    secretHash: "0".repeat(64),
-    expiresAtMs: Date.UTC(2100, 0),
-    createdAtMs: 0,
-  } as const;
-  await submitAndWait(cluster, first, { kind: "put_token", token });
+  await submitAndWait(cluster, first, { kind: "put_token", token: joinToken });
   for (const host of others) {
     const nowMs = first.process.clock.now();
     await submitAndWait(cluster, first, {
       kind: "admit_node",
       node: toClusterNode(host),
-      tokenId: token.id,
+      tokenId: joinToken.id,
       nowMs,
     });
     host.start({ isFirst: false, seeds: [first.id] });
@@ -173,6 +166,14 @@ export async function deploy(cluster: SimCluster, specs: readonly ServiceSpec[])
   if (tookMs === undefined) throw new Error(`after the start ${checkConvergence(cluster)}`);
   return cluster.queue.now - fromMs;
 }
+
+export const joinToken = {
+  id: "t",
+  role: "node",
+  secretHash: "0".repeat(64),
+  expiresAtMs: Date.UTC(2100, 0),
+  createdAtMs: 0,
+} as const;
 
 export function toClusterNode({ id, process }: SimHost) {
   const address = `${id}:7946`;

@@ -1,4 +1,4 @@
-// Counts the bytes that one task's start and stop send between simulated daemons.
+// Counts what one task's start and stop, and one join, send between simulated daemons.
 
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
@@ -11,7 +11,7 @@ import { SimCluster } from "../cluster/cluster.ts";
 import { clusterId } from "../cluster/daemon.ts";
 import type { Behaviour } from "../cluster/services.ts";
 import { drawClusterSwarm } from "../cluster/swarm.ts";
-import { submitAndWait, toClusterNode } from "../cluster/world.ts";
+import { joinToken, submitAndWait, toClusterNode } from "../cluster/world.ts";
 import { WireMeter } from "../wire-meter.ts";
 
 export type Traffic = WireMeter["bytes"] & { readonly total: number };
@@ -27,7 +27,7 @@ export async function measureTraffic(
   nodes: number,
   feedLimits?: FeedLimits,
 ): Promise<Record<"start" | "stop", Traffic>> {
-  const cluster = await startCluster(nodes, feedLimits);
+  const cluster = await startCluster(nodes, { feedLimits });
   const [host] = cluster.hosts;
   assert(host !== undefined, "a cluster has a host");
   const now = () => host.process.clock.now();
@@ -54,11 +54,71 @@ export async function measureTraffic(
   return { start: await scale(2), stop: await scale(1) };
 }
 
+export type JoinCost = {
+  /** Above those of an idle period, without pings, for each of the earlier members. */
+  readonly messagesPerNode: number;
+  /** The connections that the whole cluster has gained. */
+  readonly connections: number;
+};
+
+/** Adds a node to a cluster of `nodes`. @throws if a member does not get to know it */
+export async function measureJoin(nodes: number): Promise<JoinCost> {
+  const cluster = await startCluster(nodes, { spareHosts: 1 });
+  const [first] = cluster.hosts;
+  const joiner = cluster.hosts.at(-1);
+  assert(first !== undefined && joiner !== undefined, "a cluster has hosts");
+  await submitAndWait(cluster, first, { kind: "put_token", token: joinToken });
+  await cluster.advanceTo(cluster.queue.now + windowMs);
+  const measure = async (action?: () => Promise<void>) => {
+    const meter = new WireMeter();
+    cluster.links.meter = meter;
+    const endMs = cluster.queue.now + windowMs;
+    await action?.();
+    await cluster.advanceTo(endMs);
+    const { gossip, raft, requests } = meter.messages;
+    let ends = 0;
+    for (const { daemon } of cluster.hosts) ends += daemon?.connected.get().size ?? 0;
+    return { messages: gossip + raft + requests, connections: ends / 2 };
+  };
+  const idle = await measure();
+  const joined = await measure(async () => {
+    const admission = { node: toClusterNode(joiner), tokenId: joinToken.id };
+    const nowMs = first.process.clock.now();
+    await submitAndWait(cluster, first, { kind: "admit_node", ...admission, nowMs });
+    joiner.start({ isFirst: false, seeds: cluster.hosts.map(({ id }) => id) });
+  });
+  assert(haveConverged(cluster.hosts), "all nodes know each other after the join");
+  return {
+    messagesPerNode: (joined.messages - idle.messages) / nodes,
+    connections: joined.connections - idle.connections,
+  };
+}
+
+function haveConverged(hosts: SimCluster["hosts"]): boolean {
+  return hosts.every(({ daemon }) => {
+    const observed = daemon?.observations.get();
+    return (
+      observed?.reports.size === hosts.length &&
+      observed.members.values().every(({ status }) => status === "alive")
+    );
+  });
+}
+
+type ClusterOptions = {
+  readonly feedLimits?: FeedLimits | undefined;
+  /** Further hosts that are not members, and do not start. */
+  readonly spareHosts?: number;
+};
+
 /** Starts all nodes from one snapshot, since a thousand joins take too long to simulate. */
-async function startCluster(nodes: number, feedLimits?: FeedLimits): Promise<SimCluster> {
+async function startCluster(
+  nodes: number,
+  { feedLimits, spareHosts = 0 }: ClusterOptions,
+): Promise<SimCluster> {
   const gossip = { ...gossipTimings.lan, syncIntervalMs: 3_000 };
-  const cluster = createCluster(nodes, gossip, feedLimits);
-  const members = cluster.hosts.map(toClusterNode);
+  const cluster = createCluster(nodes + spareHosts, gossip, feedLimits);
+  const hosts = cluster.hosts.slice(0, nodes);
+  const members = hosts.map(toClusterNode);
   const [node] = members;
   assert(node !== undefined, "a cluster has a node");
   const bootstrap = { kind: "bootstrap", clusterId, node, rules: maxClusterVersion } as const;
@@ -70,19 +130,11 @@ async function startCluster(nodes: number, feedLimits?: FeedLimits): Promise<Sim
   const seeds = members.map(({ id }) => id);
   const voters = seeds.slice(0, 5);
   const configuration = { voters, votersOutgoing: [], learners: [], learnersNext: [] };
-  for (const host of cluster.hosts) {
+  for (const host of hosts) {
     host.disk.seed({ index: 1, term: 1, configuration }, snapshot);
     host.start({ isFirst: false, seeds });
   }
-  const hasConverged = () =>
-    cluster.leader !== undefined &&
-    cluster.hosts.every(({ daemon }) => {
-      const observed = daemon?.observations.get();
-      return (
-        observed?.reports.size === nodes &&
-        observed.members.values().every(({ status }) => status === "alive")
-      );
-    });
+  const hasConverged = () => cluster.leader !== undefined && haveConverged(hosts);
   assert((await cluster.until(startMs, hasConverged, 500)) !== undefined, "the cluster forms");
   // Periodic anti-entropy does not depend on changes, and its jitter would drown them.
   gossip.syncIntervalMs = 3_600_000;

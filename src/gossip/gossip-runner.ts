@@ -7,6 +7,7 @@ import { nodeWarning } from "../model/reasons/warning.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
+import { introduceSelf } from "./introductions.ts";
 import {
   type Claim,
   isPlausible,
@@ -166,7 +167,15 @@ class RunningGossip implements Gossip {
     ];
     this.#antiEntropy.syncNewPeers(network.connected.get());
     this.#broadcastClaim({ nodeId: network.self, status: "alive", incarnation });
-    this.#loops = [this.#detector.run(signal), this.#antiEntropy.run()];
+    const introduction = introduceSelf({
+      self: network.self,
+      connected: network.connected,
+      admitted: options.admitted,
+      broadcast: () => this.#broadcastSelf(),
+      clock,
+      signal,
+    });
+    this.#loops = [this.#detector.run(signal), this.#antiEntropy.run(), introduction];
   }
 
   get members(): ReadableCell<ReadonlyMap<NodeId, KnownMember>> {
@@ -345,8 +354,17 @@ class RunningGossip implements Gossip {
     }
     this.#update();
     if (!this.#isStarted) return;
-    // Messages that a new member sent before this node admitted it were dropped.
-    for (const node of newMembers.slice(0, maxInitialSyncs)) this.#antiEntropy.syncWith(node);
+    // Messages that a new member sent before this node admitted it were dropped. A member that is
+    // not connected is not dialled: all nodes would do so, and each would keep that connection.
+    const connected = newMembers.filter((node) => network.connected.get().has(node));
+    for (const node of connected.slice(0, maxInitialSyncs)) this.#antiEntropy.syncWith(node);
+  }
+
+  #broadcastSelf(): void {
+    const own = this.#table.get(this.#table.self);
+    if (own !== undefined) this.#send(memberTopic, { kind: "claims", claims: [toClaim(own)] });
+    this.#sentRecord = undefined;
+    this.#sendOwnRecord();
   }
 
   #buildSync(digest: readonly RecordId[]): GossipSync {

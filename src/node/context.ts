@@ -77,6 +77,8 @@ export type LocalContext = DaemonOptions & {
   readonly store: ClusterStore;
   /** Desired state, as applied from the Raft log. */
   readonly state: ReadableCell<ClusterState>;
+  /** The nodes in `state`, and while a new node catches up, those that it was told at its join. */
+  readonly members: ReadableCell<ReadonlySet<NodeId>>;
   /**
    * Set once this node learns that it was removed from the cluster, to the source of that
    * information.

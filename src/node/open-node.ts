@@ -1,4 +1,4 @@
-import { Cell } from "../lib/index.ts";
+import { Cell, nodeId } from "../lib/index.ts";
 import { systemClock as clock, systemRandom as random } from "../lib/io/system.ts";
 import { ClusterStore } from "../model/state/index.ts";
 import { loadCredentials } from "../transport/io/pki/credentials.ts";
@@ -11,6 +11,7 @@ import { finishRejoin } from "./identity/rejoin.ts";
 import { assertNotRemoved } from "./identity/removal.ts";
 import { ensureSecureDirectory } from "./identity/secure-directory.ts";
 import { assertNotStale } from "./identity/stale-disk/stale-marker.ts";
+import { watchMembers } from "./members.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
 import { followSharedSettings } from "./shared-settings.ts";
@@ -42,6 +43,7 @@ export async function openNode(
     "cluster membership established",
   );
   const store = new ClusterStore();
+  const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   return {
     ...options,
     self: identity.nodeId,
@@ -59,6 +61,7 @@ export async function openNode(
     }),
     store,
     state: store.state,
+    members: watchMembers({ self: identity.nodeId, seeds, state: store.state }),
     removedBy: new Cell<string | undefined>(undefined),
     hasStarted: new Cell(false),
     isForwardingBlocked: new Cell(false),

@@ -244,6 +244,8 @@ t.test(
 
 t.test("a member whose process exits is suspected immediately and soon marked gone", async (t) => {
   const { a, b, admit, clock, dropped } = await startWithPeers(t);
+  // Past the start, when a node introduces itself to the members that are not connected.
+  await clock.advance(4 * timing.pingIntervalMs);
   await admit("a");
   await a.network[Symbol.asyncDispose]();
   await clock.advance(0);

@@ -1,6 +1,6 @@
 // Opens the node's Raft log and starts Raft on it.
 
-import { nodeId, type ReadableCell } from "../../lib/index.ts";
+import type { ReadableCell } from "../../lib/index.ts";
 import {
   clusterVersionOf,
   proposeMessagesMinVersion,
@@ -33,9 +33,8 @@ export async function startNodeRaft(
   storage: LogStorage,
   knownHead: ReadableCell<number>,
 ): Promise<RaftRunner> {
-  const { self, settings, paths, store, state, membership, credentials, network } = context;
+  const { self, settings, paths, store, state, membership, members, network } = context;
   const { diskCheck, clock, random, logger, onFatal, resources } = context;
-  const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const transport = resources.use(
     createPeerTransport({ network, clock, logger: logger.child({ part: "raft" }) }),
   );
@@ -49,10 +48,7 @@ export async function startNodeRaft(
     logger: logger.child({ part: "raft" }),
     timing: raftTimings[settings.timing],
     bootstrap: membership.isFounder,
-    extraSources: () => {
-      const nodes = state.get().nodes;
-      return nodes.size > 0 ? [...nodes.keys()] : seeds;
-    },
+    extraSources: () => [...members.get()],
     usesProposeMessages: () => clusterVersionOf(state.get()) >= proposeMessagesMinVersion,
     knownHead,
     onFatal: (error) => {
