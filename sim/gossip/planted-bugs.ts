@@ -131,9 +131,8 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     section: "records",
     seeds: 300,
     file: runner,
-    find: "    this.#isPublishDue = true;\n",
-    replace:
-      "    if (this.#recordTable.records.size > 1) return;\n    this.#isPublishDue = true;\n",
+    find: "    this.#recordBroadcasts.request();\n",
+    replace: "    if (this.#recordTable.records.size <= 1) this.#recordBroadcasts.request();\n",
   },
   {
     name: "suspects a member despite a successful indirect probe",

@@ -5,12 +5,14 @@ import { Cell, messageOf, type NodeId, type ReadableCell } from "../lib/index.ts
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
+import { Coalescer } from "./coalescer.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
 import { introduceSelf } from "./introductions.ts";
 import {
   type Claim,
   isPlausible,
+  isUnseen,
   MemberTable,
   selectWinningClaims,
   toClaim,
@@ -22,6 +24,7 @@ import {
   type GossipMessage,
   type GossipSync,
   maxRecordBytes,
+  type Ping,
 } from "./message.ts";
 import { OwnRecordId } from "./own-record-id.ts";
 import { createPatch } from "./patch.ts";
@@ -35,6 +38,7 @@ import {
   type StateRecord,
   selectNewestRecords,
 } from "./record-table.ts";
+import { slowdownHoldMs } from "./slowdown.ts";
 
 const memberTopic = "skein/members/1";
 const stateTopic = "skein/state/1";
@@ -45,6 +49,15 @@ const maxPublishedRecordBytes = 15 * 1024;
 const maxInitialSyncs = 8;
 /** Requests are limited to 1 MiB. The rest of a large difference follows in the next sync. */
 const maxSyncBytes = 768 * 1024;
+/**
+ * A node that lacks CPU time works in batches. Each step of its slowdown adds this much to the time
+ * over which it collects received changes, its own claims, and changes to its own record.
+ */
+const batchStepMs = { received: 100, claims: 250, record: 500 };
+/** A peer is asked about a member that stays unseen for this many ping intervals. */
+const unseenAfterRounds = 2;
+/** How long most peers of a failed member wait for its ack before they drop the connection. */
+const patientPingTimeoutMs = 20_000;
 
 const describeDuplicateNode = (node = "this node") =>
   `something was said in ${node}'s name by another process with the same identity`;
@@ -78,8 +91,12 @@ class RunningGossip implements Gossip {
   readonly #stopping = new AbortController();
   readonly #loops: readonly Promise<void>[];
   readonly #detector: FailureDetector;
-  #isPublishDue = false;
-  #sentAtMs = Number.NEGATIVE_INFINITY;
+  readonly #updates: Coalescer;
+  readonly #claimBroadcasts: Coalescer;
+  readonly #recordBroadcasts: Coalescer;
+  /** The newest claim about each member that waits for the next broadcast. */
+  readonly #unsentClaims = new Map<NodeId, Claim>();
+  #askedAboutUnseenMs = Number.NEGATIVE_INFINITY;
   #isIsolated = false;
   #isStarted = false;
   /** The last record that was broadcast, which is the base of the next delta. */
@@ -102,27 +119,41 @@ class RunningGossip implements Gossip {
     });
     this.#view = new MemberView(network.self, clock);
     const { signal } = this.#stopping;
+    const slowdown = () => this.#detector.slowdown;
+    const coalesce = (action: () => void, stepMs: number, baseMs = 0) =>
+      new Coalescer({ action, windowMs: () => baseMs + (slowdown() - 1) * stepMs, clock, signal });
+    this.#updates = coalesce(() => this.#updateNow(), batchStepMs.received);
+    this.#claimBroadcasts = coalesce(() => this.#sendClaims(), batchStepMs.claims);
+    this.#recordBroadcasts = coalesce(
+      () => this.#sendOwnRecord(),
+      batchStepMs.record,
+      timing.coalesceMs,
+    );
     this.#prober = new Prober({
       network,
       clock,
       timing,
       incarnation: () => this.#table.incarnation,
+      slowdown,
       getClaim: (node) => this.#table.get(node),
       onClaimAboutSelf: (about, from) => {
         if (this.#isAdmitted(from)) this.#applyClaims([about], from);
       },
-      onContact: (node, peerIncarnation) => this.#recordContact(node, peerIncarnation),
+      onContact: (node, ping) => this.#recordContact(node, ping),
       onBroken: (node) => this.#detector.onStreamBroken(node),
       signal,
     });
     this.#antiEntropy = new AntiEntropy({
       ...options,
-      offer: (digest) => this.#buildSync(digest),
+      slowdown,
+      wasCutOff: (node) => this.#wasCutOff(node),
+      offer: (digest, about) => this.#buildSync(digest, about),
       merge: (remote, from) => this.#mergeSync(remote, from),
       signal,
     });
     this.#receiver = new RecordReceiver({
       ...options,
+      slowdown,
       held: (owner) => this.#recordTable.records.get(owner),
       // A mismatch proves no forgery: an owner that lost its disk reuses ids for other bodies.
       onRebuilt: (record) => this.#storeIfSigned(record),
@@ -135,15 +166,14 @@ class RunningGossip implements Gossip {
       clock,
       random: options.random,
       members: () => this.#table.entries(),
+      isConnected: (node) => network.connected.get().has(node),
       lastContactMs: options.lastContactMs ?? (() => undefined),
       hasOpenStream: (node) => this.#prober.hasOpenStream(node),
-      ping: (node, pingSignal) => this.#prober.ping(node, pingSignal),
-      indirectPing: (helper, target, pingSignal) =>
-        this.#prober.indirectPing(helper, target, pingSignal),
-      onUnresponsive: (node, isGone) => {
-        this.#broadcastClaim(
-          this.#table.suspect(node, network.self, clock.monotonic(), { isGone }),
-        );
+      ping: (node, probe) => this.#prober.ping(node, probe),
+      indirectPing: (helper, target, probe) => this.#prober.indirectPing(helper, target, probe),
+      onUnresponsive: (node, verdict) => {
+        const claim = this.#table.suspect(node, network.self, clock.monotonic(), verdict);
+        if (claim !== undefined) this.#broadcastClaims([claim]);
       },
       onIsolated: (isIsolated) => {
         this.#isIsolated = isIsolated;
@@ -155,7 +185,10 @@ class RunningGossip implements Gossip {
       // long.
       onStalled: (node) => network.drop(node),
       onReleased: (node) => this.#prober.release(node),
-      onTick: (options) => this.#expire(options),
+      onTick: (options) => {
+        this.#expire(options);
+        this.#askAboutUnseen();
+      },
     });
     network.subscribe(memberTopic, (from, body) => this.#onMessage(from, body));
     network.subscribe(stateTopic, (from, body) => this.#onMessage(from, body));
@@ -166,7 +199,7 @@ class RunningGossip implements Gossip {
       network.connected.subscribe(() => this.#antiEntropy.syncNewPeers(network.connected.get())),
     ];
     this.#antiEntropy.syncNewPeers(network.connected.get());
-    this.#broadcastClaim({ nodeId: network.self, status: "alive", incarnation });
+    this.#broadcastClaims([{ nodeId: network.self, status: "alive", incarnation }]);
     const introduction = introduceSelf({
       self: network.self,
       connected: network.connected,
@@ -199,18 +232,7 @@ class RunningGossip implements Gossip {
     const signature = this.#options.signer.sign(recordSigningBytes(unsigned));
     this.#recordTable.put({ ...unsigned, signature });
     this.#update();
-    if (this.#isPublishDue) return;
-    this.#isPublishDue = true;
-    const { clock, timing } = this.#options;
-    const send = () => {
-      this.#isPublishDue = false;
-      this.#sentAtMs = clock.monotonic();
-      this.#sendOwnRecord();
-    };
-    // Send the first change immediately and coalesce those that follow closely.
-    const waitMs = this.#sentAtMs + timing.coalesceMs - clock.monotonic();
-    if (waitMs <= 0) send();
-    else clock.sleep(waitMs, { signal: this.#stopping.signal }).then(send, () => undefined);
+    this.#recordBroadcasts.request();
   }
 
   warnings(): readonly NodeWarning[] {
@@ -229,7 +251,7 @@ class RunningGossip implements Gossip {
 
   async leave(): Promise<void> {
     const claim = this.#table.leave(this.#options.clock.monotonic());
-    this.#update();
+    this.#updateNow();
     const message = encodeGossip({ kind: "claims", claims: [claim] });
     await this.#options.network.publish(memberTopic, message).catch(() => undefined);
   }
@@ -252,7 +274,7 @@ class RunningGossip implements Gossip {
         if (message.record.owner === from) this.#mergeRecords([message.record], from);
         break;
       case "delta":
-        if (from !== this.#table.self) this.#receiver.onDelta(from, message);
+        if (from !== this.#table.self) this.#receiver.addToBatch(from, message);
         this.#update();
         break;
       case "announce":
@@ -271,11 +293,12 @@ class RunningGossip implements Gossip {
     return this.#options.supportsDeltas?.() ?? true;
   }
 
-  #recordContact(node: NodeId, incarnation: number): void {
+  #recordContact(node: NodeId, { incarnation, slowdown }: Ping): void {
     if (!this.#isAdmitted(node)) return;
     this.#detector.recordContact(node);
-    this.#table.recordContact(node, incarnation, this.#options.clock.monotonic());
-    this.#update();
+    this.#detector.recordSlowdown(node, slowdown);
+    const claim = this.#table.recordContact(node, incarnation, this.#options.clock.monotonic());
+    if (claim !== undefined) this.#update();
   }
 
   #applyClaims(claims: readonly Claim[], from: NodeId): void {
@@ -285,15 +308,20 @@ class RunningGossip implements Gossip {
     );
     for (const claim of selectWinningClaims(credible)) {
       if (claim.status === "suspect" && claim.nodeId !== network.self) {
-        const { incarnation } = claim;
-        this.#table.suspect(claim.nodeId, from, clock.monotonic(), { incarnation });
+        const { incarnation, slowdown } = claim;
+        this.#table.suspect(claim.nodeId, from, clock.monotonic(), { incarnation, slowdown });
         continue;
       }
+      if (claim.nodeId === from && claim.slowdown !== undefined)
+        this.#detector.recordSlowdown(from, claim.slowdown);
       const refutation = this.#table.applyClaim(claim, clock.monotonic());
       // Other members received the claim from the topic too, so only a refutation is broadcast.
       if (claim.nodeId === network.self && refutation !== undefined) {
         logger.info({ by: from, incarnation: refutation.incarnation }, "refuting a suspicion");
-        this.#broadcastClaim(refutation);
+        // Never held back for a batch, since the suspicion's timeout runs on every node.
+        const { slowdown } = this.#detector;
+        this.#unsentClaims.set(network.self, { ...refutation, ...(slowdown > 1 && { slowdown }) });
+        this.#sendClaims();
       }
     }
     this.#update();
@@ -309,20 +337,41 @@ class RunningGossip implements Gossip {
   }
 
   #expire({ isGoneOnly }: { readonly isGoneOnly: boolean }): void {
-    const { clock, timing } = this.#options;
+    const { clock, timing, network } = this.#options;
+    const { slowdown } = this.#detector;
+    const suspicions = this.#table.byNode;
     const bounds = {
       minMs: timing.suspicionMinMs,
       maxMs: timing.suspicionMaxMs,
       goneMs: timing.suspicionGoneMs,
       isGoneOnly,
+      slowdown,
     };
-    for (const claim of this.#table.expire(clock.monotonic(), bounds)) this.#broadcastClaim(claim);
+    const failures = this.#table.expire(clock.monotonic(), bounds);
+    // Every node times a suspicion out by itself, and the first broadcast stops the others. That
+    // fails if messages are slow, so then only the accusers broadcast. Of an unseen member, this
+    // node knows nothing that it could tell the others.
+    const shouldBroadcast = ({ nodeId }: Claim) => {
+      const suspicion = suspicions.get(nodeId);
+      if (suspicion === undefined || isUnseen(suspicion)) return false;
+      return !this.#isEitherSlow(nodeId) || suspicion.suspectedBy.has(network.self);
+    };
+    if (failures.length > 0) this.#broadcastClaims(failures.filter(shouldBroadcast));
   }
 
-  #broadcastClaim(claim: Claim | undefined): void {
-    if (claim === undefined) return;
+  #broadcastClaims(claims: readonly Claim[]): void {
     this.#update();
-    this.#send(memberTopic, { kind: "claims", claims: [claim] });
+    for (const claim of claims) this.#unsentClaims.set(claim.nodeId, claim);
+    this.#claimBroadcasts.request();
+  }
+
+  /** Sends the waiting claims in one message, except those that were refuted meanwhile. */
+  #sendClaims(): void {
+    const claims = [...this.#unsentClaims.values()].filter(
+      ({ nodeId, incarnation }) => this.#table.get(nodeId)?.incarnation === incarnation,
+    );
+    this.#unsentClaims.clear();
+    if (claims.length > 0) this.#send(memberTopic, { kind: "claims", claims });
   }
 
   #sendOwnRecord(): void {
@@ -352,12 +401,14 @@ class RunningGossip implements Gossip {
       // A new member starts as suspect, so it gets no tasks or traffic before its first contact.
       this.#table.suspect(node, network.self, clock.monotonic());
     }
-    this.#update();
+    this.#updateNow();
     if (!this.#isStarted) return;
     // Messages that a new member sent before this node admitted it were dropped. A member that is
     // not connected is not dialled: all nodes would do so, and each would keep that connection.
     const connected = newMembers.filter((node) => network.connected.get().has(node));
-    for (const node of connected.slice(0, maxInitialSyncs)) this.#antiEntropy.syncWith(node);
+    for (const node of connected.slice(0, maxInitialSyncs)) this.#antiEntropy.syncPair(node);
+    // Several at once mean that this node is catching up, and has missed their introductions.
+    if (newMembers.length > 1) this.#antiEntropy.askAbout(newMembers);
   }
 
   #broadcastSelf(): void {
@@ -367,17 +418,46 @@ class RunningGossip implements Gossip {
     this.#sendOwnRecord();
   }
 
-  #buildSync(digest: readonly RecordId[]): GossipSync {
+  /** Repairs a missed announcement of a new member, before the member is marked failed. */
+  #askAboutUnseen(): void {
+    const { clock, timing } = this.#options;
+    const intervalMs = unseenAfterRounds * timing.pingIntervalMs * this.#detector.slowdown;
+    const dueSinceMs = clock.monotonic() - intervalMs;
+    if (this.#askedAboutUnseenMs > dueSinceMs) return;
+    const overdue = this.#table
+      .entries()
+      .filter((entry) => isUnseen(entry) && entry.sinceMs <= dueSinceMs);
+    if (overdue.length === 0) return;
+    this.#askedAboutUnseenMs = clock.monotonic();
+    this.#antiEntropy.askAbout(overdue.map(({ nodeId }) => nodeId));
+  }
+
+  #wasCutOff(node: NodeId): boolean {
+    if (this.#isEitherSlow(node)) return false;
+    if (this.#isIsolated) return true;
+    const entry = this.#table.get(node);
+    return entry !== undefined && entry.status !== "alive" && !isUnseen(entry);
+  }
+
+  #isEitherSlow(member: NodeId): boolean {
+    return this.#detector.slowdown > 1 || this.#table.get(member)?.slowdown !== undefined;
+  }
+
+  #buildSync(digest: readonly RecordId[], about: GossipSync["about"]): GossipSync {
+    const scope = about && new Set(about);
+    const isInScope = (node: NodeId) => scope === undefined || scope.has(node);
     const records: StateRecord[] = [];
     let bytes = 0;
     for (const record of this.#recordTable.newerThan(digest)) {
+      if (!isInScope(record.owner)) continue;
       bytes += record.body.length;
       if (bytes > maxSyncBytes) break;
       records.push(record);
     }
+    const known = this.#table.entries().filter((entry) => !isUnseen(entry));
     return {
-      claims: this.#table.entries().map(toClaim),
-      digest: this.#recordTable.digest(),
+      claims: known.filter(({ nodeId }) => isInScope(nodeId)).map(toClaim),
+      digest: this.#recordTable.digest().filter(({ owner }) => isInScope(owner)),
       records,
     };
   }
@@ -462,10 +542,20 @@ class RunningGossip implements Gossip {
     return true;
   }
 
-  /** Publishes changes to the cells. Most messages change nothing, so that path must be cheap. */
+  /** On a slow node, readers of the cells decode reports and plan once per batch of messages. */
   #update(): void {
+    this.#updates.request();
+  }
+
+  /** Publishes changes to the cells. Most messages change nothing, so that path must be cheap. */
+  #updateNow(): void {
+    this.#receiver.applyBatch();
+    const before = this.#view.members;
     for (const change of this.#view.update(this.#table.byNode, this.#isIsolated)) {
-      this.#options.logger.info(change, "member changed");
+      // Every member starts as suspect and turns alive at the first news of it, which is no change.
+      const wasSeen = (before.get(change.member)?.incarnation ?? 0) > 0;
+      if (wasSeen || change.status === "failed" || change.status === "left")
+        this.#options.logger.info(change, "member changed");
       if (change.status === "failed") this.#dropIfUnresponsive(change.member);
     }
     this.#members.set(this.#view.members);
@@ -477,17 +567,32 @@ class RunningGossip implements Gossip {
    * failure claim may be mistaken or malicious.
    */
   #dropIfUnresponsive(member: NodeId): void {
-    const { network, timing } = this.#options;
-    if (this.#finalPings.has(member) || !network.connected.get().has(member)) return;
+    if (this.#finalPings.has(member) || !this.#options.network.connected.get().has(member)) return;
     this.#finalPings.add(member);
-    const { signal } = this.#stopping;
-    this.#prober
-      .pingOnce(member, { timeoutMs: timing.pingTimeoutMs, signal })
-      .catch(() => {
-        const isLost = this.#isIsolated || this.#table.get(member)?.status === "failed";
-        if (isLost && !signal.aborted) network.drop(member);
-      })
+    this.#pingOrDrop(member)
+      // It rejects only when gossip stops.
+      .catch(() => undefined)
       .finally(() => this.#finalPings.delete(member));
+  }
+
+  async #pingOrDrop(member: NodeId): Promise<void> {
+    const { network, clock, timing } = this.#options;
+    const { signal } = this.#stopping;
+    const isLost = () => this.#isIsolated || this.#table.get(member)?.status === "failed";
+    // The member may only lack CPU time, and a new connection from every peer would keep it from
+    // catching up. So only its watchers hurry, and only if there is no sign of slowness.
+    const isSlow = this.#isEitherSlow(member);
+    const isUrgent = !isSlow && (this.#isIsolated || this.#detector.isWatching(member));
+    const timeoutMs = isUrgent ? timing.pingTimeoutMs : patientPingTimeoutMs;
+    if (isSlow) {
+      await clock.sleep(slowdownHoldMs, { signal });
+      if (!isLost() || !network.connected.get().has(member)) return;
+    }
+    try {
+      await this.#prober.pingOnce(member, { timeoutMs, signal });
+    } catch {
+      if (isLost() && !signal.aborted) network.drop(member);
+    }
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../lib/index.ts";
 import { editMap } from "../lib/persistent-map.ts";
+import { maxSlowdown } from "./slowdown.ts";
 import { countWatchers } from "./watch-ring.ts";
 
 /** SWIM member states. Only the member itself announces `left`. */
@@ -14,12 +15,15 @@ export type Claim = {
   readonly incarnation: number;
   /** Set on a failed member whose host refused connections, so its process has exited. */
   readonly isGone?: boolean | undefined;
+  /** Set if the member or its accuser is slow. It extends the timeout of a suspicion. */
+  readonly slowdown?: number | undefined;
 };
 
 /** Strips an entry to the fields that are sent to peers. */
-export function toClaim({ nodeId, status, incarnation, isGone = false }: Claim): Claim {
+export function toClaim({ nodeId, status, incarnation, isGone, slowdown }: Claim): Claim {
   const claim = { nodeId, status, incarnation };
-  return isGone && status === "failed" ? { ...claim, isGone } : claim;
+  if (status !== "failed") return claim;
+  return { ...claim, ...(isGone && { isGone }), ...(slowdown !== undefined && { slowdown }) };
 }
 
 export type MemberEntry = Claim & {
@@ -31,6 +35,11 @@ export type MemberEntry = Claim & {
   readonly isGone: boolean;
 };
 
+/** Whether a member is suspect only because nothing has been heard of it. Incarnations start at 1. */
+export function isUnseen({ status, incarnation }: Claim): boolean {
+  return status === "suspect" && incarnation === 0;
+}
+
 /** Limits of the suspicion timeout. */
 export type SuspicionBounds = {
   readonly minMs: number;
@@ -38,6 +47,8 @@ export type SuspicionBounds = {
   readonly goneMs: number;
   /** Expires only suspicions of members with {@link MemberEntry.isGone}. */
   readonly isGoneOnly?: boolean;
+  /** This node's own slowdown, since a refutation may be among the messages that it has not read. */
+  readonly slowdown?: number;
 };
 
 /** At equal incarnations the worse status wins. A healthy member refutes with a higher one. */
@@ -108,6 +119,7 @@ export class MemberTable {
   readonly #entries = editMap(new Map<NodeId, MemberEntry>());
   readonly #saveIncarnation: (value: number) => void;
   #admitted: ReadonlySet<NodeId> | undefined;
+  readonly #lists = new WeakMap<object, readonly MemberEntry[]>();
 
   constructor(options: {
     readonly self: NodeId;
@@ -125,8 +137,10 @@ export class MemberTable {
     return this.#incarnation;
   }
 
+  /** The list keeps its identity until the next change. */
   entries(): readonly MemberEntry[] {
-    return [...this.byNode.values()];
+    const { byNode } = this;
+    return this.#lists.getOrInsertComputed(byNode, () => [...byNode.values()]);
   }
 
   get(node: NodeId): MemberEntry | undefined {
@@ -192,7 +206,7 @@ export class MemberTable {
     node: NodeId,
     by: NodeId,
     nowMs: number,
-    { incarnation, isGone = false }: { incarnation?: number; isGone?: boolean } = {},
+    { incarnation, isGone = false, slowdown = 1 }: Partial<Omit<Claim, "nodeId" | "status">> = {},
   ): Claim | undefined {
     if (!this.#isAdmitted(node)) return undefined;
     const entry = this.#entries.get(node);
@@ -213,15 +227,18 @@ export class MemberTable {
     if (known.status === "failed" || known.status === "left") return undefined;
     const isNew = !known.suspectedBy.has(by);
     if (!isNew && (known.isGone || !isGone)) return undefined;
+    const largestSlowdown = Math.max(slowdown, known.slowdown ?? 1);
     this.#entries.set(node, {
       ...known,
+      ...(largestSlowdown > 1 && { slowdown: largestSlowdown }),
       status: "suspect",
       sinceMs: known.status === "suspect" ? known.sinceMs : nowMs,
       suspectedBy: new Set([...known.suspectedBy, by]),
       isGone: known.isGone || isGone,
     });
     if (!isNew) return undefined;
-    return { nodeId: node, status: "suspect", incarnation: known.incarnation };
+    const claim: Claim = { nodeId: node, status: "suspect", incarnation: known.incarnation };
+    return slowdown > 1 ? { ...claim, slowdown } : claim;
   }
 
   /** Marks members failed whose suspicion has timed out. Returns the claims to broadcast. */
@@ -233,9 +250,13 @@ export class MemberTable {
     for (const entry of this.byNode.values()) {
       if (entry.status !== "suspect" || (bounds.isGoneOnly === true && !entry.isGone)) continue;
       const confirmations = entry.suspectedBy.size - 1;
+      const ownSlowdown = bounds.slowdown ?? 1;
+      // Squared, because a refutation takes much more work than an ack, and a mistake here
+      // replaces tasks. A slow member explains no refused connections.
+      const stretch = Math.min(maxSlowdown, Math.max(entry.slowdown ?? 1, ownSlowdown) ** 2);
       const timeoutMs = entry.isGone
-        ? bounds.goneMs
-        : suspicionTimeoutMs(confirmations, bounds, expected);
+        ? bounds.goneMs * ownSlowdown
+        : suspicionTimeoutMs(confirmations, bounds, expected) * stretch;
       if (nowMs - entry.sinceMs < timeoutMs) continue;
       const claim = toClaim({ ...entry, status: "failed" });
       this.#put(claim, nowMs);
@@ -270,7 +291,7 @@ export class MemberTable {
   #put(claim: Claim, nowMs: number): void {
     const known = this.#entries.get(claim.nodeId);
     this.#entries.set(claim.nodeId, {
-      ...claim,
+      ...toClaim(claim),
       sinceMs: known?.status === claim.status ? known.sinceMs : nowMs,
       suspectedBy: new Set(),
       isGone: claim.status === "failed" && claim.isGone === true,

@@ -1,11 +1,12 @@
 // Wire format of gossip messages, pings and anti-entropy syncs.
 
 import { z } from "zod";
-import { nodeId } from "../lib/index.ts";
+import { type NodeId, nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
 import type { Claim } from "./member-table.ts";
 import type { Patch } from "./patch.ts";
 import type { RecordId, StateRecord } from "./record-table.ts";
+import { maxSlowdown } from "./slowdown.ts";
 
 const packr = new PeerCodec({ maxValues: 2 ** 18 });
 
@@ -16,12 +17,18 @@ const maxMembers = 10_000;
 
 const node = z.string().min(1).max(128).transform(nodeId);
 const counter = z.number().int().nonnegative();
+/** Capped, so that no member can postpone failure detection for longer. */
+const slowdown = z
+  .number()
+  .min(1)
+  .transform((factor) => Math.min(factor, maxSlowdown));
 
 const claim = z.object({
   nodeId: node,
   status: z.enum(["alive", "suspect", "failed", "left"]),
   incarnation: counter,
   isGone: z.boolean().optional(),
+  slowdown: slowdown.optional(),
 });
 const recordId = z.object({ owner: node, epoch: counter, version: counter });
 const anyRecord = recordId.extend({
@@ -48,9 +55,14 @@ const messageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("announce"), id: recordId }),
 ]);
 
-const pingSchema = z.object({ incarnation: counter, about: claim.optional() });
-const indirectSchema = z.object({ target: node });
+const pingSchema = z.object({
+  incarnation: counter,
+  about: claim.optional(),
+  slowdown: slowdown.optional(),
+});
+const indirectSchema = z.object({ target: node, slowdown: slowdown.optional() });
 const syncSchema = z.object({
+  about: z.array(node).max(maxMembers).optional(),
   claims: z.array(claim).max(maxMembers),
   digest: z.array(recordId).max(maxMembers),
   // Skip an oversized record instead of failing the whole sync.
@@ -81,15 +93,23 @@ export type GossipMessage =
   | { readonly kind: "announce"; readonly id: RecordId };
 
 /** `about` is the sender's claim about the receiver, which lets the receiver refute it. */
-export type Ping = { readonly incarnation: number; readonly about?: Claim };
+export type Ping = {
+  readonly incarnation: number;
+  readonly about?: Claim | undefined;
+  /** The sender's own slowdown, if it has one. */
+  readonly slowdown?: number | undefined;
+};
+type IndirectPing = z.input<typeof indirectSchema>;
 export type GossipSync = {
+  /** Limits the sync to these members. Releases before 0.5 ignore it, and respond with all. */
+  readonly about?: readonly NodeId[] | undefined;
   readonly claims: readonly Claim[];
   readonly digest: readonly RecordId[];
   readonly records: readonly StateRecord[];
 };
 
 export function encodeGossip(
-  value: GossipMessage | Ping | GossipSync | RecordId | FetchResponse | { readonly target: string },
+  value: GossipMessage | Ping | GossipSync | RecordId | FetchResponse | IndirectPing,
 ): Uint8Array {
   return packr.pack(value);
 }
@@ -105,8 +125,7 @@ export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | undefine
 
 /** The request decoders throw on malformed input, so that the caller receives the error. */
 export function decodePing(bytes: Uint8Array): Ping {
-  const { incarnation, about } = pingSchema.parse(packr.unpack(bytes));
-  return about === undefined ? { incarnation } : { incarnation, about };
+  return pingSchema.parse(packr.unpack(bytes));
 }
 
 export function decodeIndirect(bytes: Uint8Array): z.infer<typeof indirectSchema> {

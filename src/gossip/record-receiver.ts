@@ -25,6 +25,8 @@ const maxWaitingDeltas = 16;
 const ownerFanOut = 32;
 
 type Options = Pick<GossipOptions, "network" | "admitted" | "clock" | "random" | "logger"> & {
+  /** This node's slowdown, which multiplies all waits. */
+  readonly slowdown: () => number;
   readonly held: (owner: NodeId) => StateRecord | undefined;
   /** Stores a rebuilt record if its signature is valid. */
   readonly onRebuilt: (record: StateRecord) => void;
@@ -39,6 +41,8 @@ export class RecordReceiver {
   readonly #options: Options;
   /** Each gap has one fetch loop. */
   readonly #gaps = new Map<NodeId, Gap>();
+  /** The deltas of the current batch by owner, in the order of their arrival. */
+  readonly #batch = new Map<NodeId, RecordDelta[]>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -49,7 +53,36 @@ export class RecordReceiver {
     });
   }
 
-  onDelta(owner: NodeId, delta: RecordDelta): void {
+  /** Keeps a delta until the next call of {@link applyBatch}. */
+  addToBatch(owner: NodeId, delta: RecordDelta): void {
+    const deltas = this.#batch.getOrInsert(owner, []);
+    deltas.push(delta);
+    if (deltas.length >= maxWaitingDeltas) this.#applyBatchOf(owner, deltas);
+  }
+
+  applyBatch(): void {
+    for (const [owner, deltas] of this.#batch) this.#applyBatchOf(owner, deltas);
+  }
+
+  #applyBatchOf(owner: NodeId, deltas: readonly RecordDelta[]): void {
+    this.#batch.delete(owner);
+    if (deltas.length > 1) this.#applyChain(owner, deltas);
+    // Those that the chain has covered cost nothing here, since their base is no longer held.
+    for (const delta of deltas) this.#onDelta(owner, delta);
+  }
+
+  /** Applies consecutive deltas with one signature check, since the last signs the whole record. */
+  #applyChain(owner: NodeId, deltas: readonly RecordDelta[]): void {
+    const held = this.#options.held(owner);
+    if (held === undefined) return;
+    let newest = held;
+    for (const delta of deltas) {
+      if (isBaseOf(newest, delta)) newest = rebuild(newest, delta) ?? newest;
+    }
+    if (newest !== held) this.#options.onRebuilt(newest);
+  }
+
+  #onDelta(owner: NodeId, delta: RecordDelta): void {
     this.#apply(owner, delta);
     this.applyWaiting(owner);
     const id = { owner, epoch: delta.epoch, version: delta.version };
@@ -69,11 +102,11 @@ export class RecordReceiver {
   }
 
   /** Returns whether the delta's base was held. */
-  #apply(owner: NodeId, { epoch, base, version, patch, signature }: RecordDelta): boolean {
+  #apply(owner: NodeId, delta: RecordDelta): boolean {
     const held = this.#options.held(owner);
-    if (held?.epoch !== epoch || held.version !== base) return false;
-    const body = applyPatch(held.body, patch, maxRecordBytes);
-    if (body !== undefined) this.#options.onRebuilt({ owner, epoch, version, body, signature });
+    if (held === undefined || !isBaseOf(held, delta)) return false;
+    const record = rebuild(held, delta);
+    if (record !== undefined) this.#options.onRebuilt(record);
     return true;
   }
 
@@ -96,14 +129,15 @@ export class RecordReceiver {
   }
 
   async #fill(gap: Gap, waitMs: number): Promise<void> {
-    const { clock, random, signal } = this.#options;
+    const { clock, random, slowdown, signal } = this.#options;
     const { owner } = gap.newest;
-    await clock.sleep(waitMs, { signal });
+    await clock.sleep(waitMs * slowdown(), { signal });
     for (let attempt = 0; attempt < maxFetchAttempts && this.#lacks(gap.newest); attempt += 1) {
       const source = this.#selectSource(owner, attempt);
       if (source !== undefined) await this.#fetch(owner, source);
       if (!this.#lacks(gap.newest)) break;
-      await clock.sleep(backoffMs(attempt, fetchBackoff) * (0.5 + random.next() / 2), { signal });
+      const pauseMs = backoffMs(attempt, fetchBackoff) * slowdown();
+      await clock.sleep(pauseMs * (0.5 + random.next() / 2), { signal });
     }
     this.#gaps.delete(owner);
   }
@@ -118,10 +152,10 @@ export class RecordReceiver {
   }
 
   async #fetch(owner: NodeId, source: NodeId): Promise<void> {
-    const { network, clock, logger, held, onFetched, signal } = this.#options;
+    const { network, clock, logger, held, onFetched, slowdown, signal } = this.#options;
     const { epoch = 0, version = 0 } = held(owner) ?? {};
     const request = encodeGossip({ owner, epoch, version });
-    using bounded = deadline(clock, { timeoutMs: fetchTimeoutMs, signal });
+    using bounded = deadline(clock, { timeoutMs: fetchTimeoutMs * slowdown(), signal });
     try {
       const { record } = decodeFetchResponse(
         await network.request(source, fetchProtocol, request, bounded),
@@ -131,4 +165,15 @@ export class RecordReceiver {
       logger.debug({ owner, source, error: messageOf(error) }, "record fetch failed");
     }
   }
+}
+
+function isBaseOf(record: StateRecord, delta: RecordDelta): boolean {
+  return record.epoch === delta.epoch && record.version === delta.base;
+}
+
+/** Returns undefined if the patch is invalid. The signature is not checked. */
+function rebuild(base: StateRecord, delta: RecordDelta): StateRecord | undefined {
+  const { epoch, version, patch, signature } = delta;
+  const body = applyPatch(base.body, patch, maxRecordBytes);
+  return body && { owner: base.owner, epoch, version, body, signature };
 }

@@ -15,11 +15,24 @@ export function countWatchers(members: number): number {
  * member has the same number of watchers, and the cost per node is constant.
  */
 export function selectWatchTargets(self: NodeId, members: Iterable<NodeId>): readonly NodeId[] {
-  const ring = [...new Set([self, ...members])]
+  return selectSuccessors(self, sortIntoRing([self, ...members]));
+}
+
+/** Returns the members that `node` watches or is watched by. They are connected to it. */
+export function selectNeighbours(node: NodeId, members: Iterable<NodeId>): ReadonlySet<NodeId> {
+  const ring = sortIntoRing([node, ...members]);
+  return new Set([...selectSuccessors(node, ring), ...selectSuccessors(node, ring.toReversed())]);
+}
+
+function sortIntoRing(members: readonly NodeId[]): readonly NodeId[] {
+  return [...new Set(members)]
     .map((node) => ({ node, position: hash(node) }))
     .sort((a, b) => a.position - b.position || (a.node < b.node ? -1 : 1))
     .map(({ node }) => node);
-  const start = ring.indexOf(self);
+}
+
+function selectSuccessors(node: NodeId, ring: readonly NodeId[]): readonly NodeId[] {
+  const start = ring.indexOf(node);
   const count = countWatchers(ring.length);
   return Array.from({ length: count }, (_, i) => ring[(start + 1 + i) % ring.length] as NodeId);
 }

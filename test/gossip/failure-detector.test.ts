@@ -66,6 +66,7 @@ class Harness implements AsyncDisposable {
         this.script.hasTraffic?.(node) === true
           ? this.clock.monotonic() + this.frozenMs
           : undefined,
+      isConnected: () => true,
       hasOpenStream: (node) => this.pinged.includes(node),
       ping: (node) => this.#ping(node),
       indirectPing: (helper, node) => {
@@ -74,7 +75,7 @@ class Harness implements AsyncDisposable {
         if (typeof result !== "boolean") return Promise.resolve(result);
         return Promise.resolve(result ? "acked" : "unresponsive");
       },
-      onUnresponsive: (node, isGone) => {
+      onUnresponsive: (node, { isGone }) => {
         this.suspected.push(node);
         if (isGone) this.gone.push(node);
       },
@@ -224,7 +225,7 @@ t.test("a helper's late ack does not count as direct contact", async (t) => {
   const harness: Harness = new Harness(
     { others: few, responds: () => true },
     {
-      indirectPing: async (_, __, signal) => {
+      indirectPing: async (_, __, { signal }) => {
         await harness.clock.sleep(0.7 * timing.pingIntervalMs, { signal });
         return "acked";
       },
@@ -355,6 +356,7 @@ t.test("a member has at most one ping in flight", async (t) => {
         };
       }),
     lastContactMs: () => undefined,
+    isConnected: () => true,
     hasOpenStream: () => false,
     ping: () => {
       pings += 1;

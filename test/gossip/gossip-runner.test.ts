@@ -21,7 +21,7 @@ t.test(
     const { saved, atStart } = await startWithPeers(t);
     t.strictSame(saved, [5]);
     t.strictSame(atStart.published, claimMessages(claim(self, "alive", 5)));
-    const claims = [claim(self, "alive", 5), claim("a", "suspect", 0), claim("b", "suspect", 0)];
+    const claims = [claim(self, "alive", 5)];
     t.strictSame(atStart.exchanges, [{ claims, digest: [], records: [] }]);
   },
 );
@@ -160,7 +160,7 @@ t.test("new members start as suspect, and at most eight are synced at once", asy
   for (const { exchanges } of newcomers) exchanges.length = 0;
   await admit("a", "b", ...names);
   t.strictSame(
-    newcomers.map(({ exchanges }) => exchanges.length),
+    newcomers.map(({ exchanges }) => exchanges.filter(({ about }) => about?.length === 2).length),
     [1, 1, 1, 1, 1, 1, 1, 1, 0],
   );
   t.strictSame(new Set(names.map(statusOf)), new Set(["suspect"]));

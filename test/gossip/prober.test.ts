@@ -23,9 +23,10 @@ function setUp(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
       clock,
       timing,
       incarnation: () => incarnation,
+      slowdown: () => 1,
       getClaim: () => known,
       onClaimAboutSelf: ({ status }, from) => events.push(`${from} claims ${node} ${status}`),
-      onContact: (from, peerIncarnation) => events.push(`${node} sees ${from} ${peerIncarnation}`),
+      onContact: (from, ping) => events.push(`${node} sees ${from} ${ping.incarnation}`),
       onBroken: () => undefined,
       signal,
     });
@@ -44,18 +45,18 @@ t.test("a ping records contact on both sides and carries any claim to refute", a
     const { prober, events, signal } = setUp(t, { known });
     await prober.pingOnce(target, { timeoutMs: 1, signal });
     t.strictSame([events.splice(0), prober.hasOpenStream(target)], [expected, false]);
-    await prober.ping(target, signal);
+    await prober.ping(target, { slowdown: 1, signal });
     t.strictSame([events, prober.hasOpenStream(target)], [expected, true]);
   }
 });
 
 t.test("an indirect ping distinguishes an ack, a refusal and an unreachable helper", async (t) => {
   const { prober, hub, signal } = setUp(t);
-  t.equal(await prober.indirectPing(helper, target, signal), "acked");
+  t.equal(await prober.indirectPing(helper, target, { slowdown: 1, signal }), "acked");
   hub.cut(helper, target);
-  t.equal(await prober.indirectPing(helper, target, signal), "refused");
+  t.equal(await prober.indirectPing(helper, target, { slowdown: 1, signal }), "refused");
   hub.cut(self, helper);
-  t.equal(await prober.indirectPing(helper, target, signal), undefined);
+  t.equal(await prober.indirectPing(helper, target, { slowdown: 1, signal }), undefined);
 });
 
 for (const [slow, afterMs, expected] of [
@@ -65,7 +66,7 @@ for (const [slow, afterMs, expected] of [
   t.test(`an unresponsive ${slow} times out after ${afterMs} ms`, async (t) => {
     const { prober, clock, signal } = setUp(t, { slow });
     const outcome = prober
-      .indirectPing(helper, target, signal)
+      .indirectPing(helper, target, { slowdown: 1, signal })
       .then((result) => [result, clock.monotonic()]);
     await clock.advance(5_000);
     t.strictSame(await outcome, [expected, afterMs]);

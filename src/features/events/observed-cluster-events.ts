@@ -88,6 +88,9 @@ export class MemberWatch {
       if (member.status === "alive") this.#seen.add(node);
       // A new node already gets an event on admission.
       if (isNew || reported === undefined || reported.status === member.status) continue;
+      // A starting node suspects each member, at incarnation 0, until it first hears of it.
+      const wasUnseen = reported.status === "suspect" && reported.incarnation === 0;
+      if (wasUnseen && member.status === "alive") continue;
       const name = nodeName(state, node);
       const isRestarting = member.status !== "alive" && isUpgrading?.(node);
       const message = `${name} ${isRestarting ? upgradeText : memberTexts[member.status]}`;
