@@ -1,4 +1,4 @@
-// The `scale` benchmark: how the cost of one change grows with the cluster.
+// The `scale` benchmark: how costs grow with the cluster, and whether a large one settles.
 
 import { PlanLoad } from "./plan-load.ts";
 import {
@@ -8,24 +8,41 @@ import {
   compareWithLimit,
   describeLoad,
   median,
+  toCase,
 } from "./report.ts";
+import { createCpuGroup } from "./scale/cpu-limit.ts";
 import { runInSandbox } from "./scale/sandbox.ts";
+import { recoveryLimitSeconds } from "./scale/starvation.ts";
 
 const nodeCounts = [3, 12, 24];
+const growthCounts = [5, 16, 40, 60, 80, 100];
+const starvationCounts = [5, 30];
+const growthLoads = growthCounts.map((count) => `grow-${count}`);
+const starvationLoads = starvationCounts.map((count) => `starve-${count}`);
 const taskCounts = [500, 5_000, 50_000];
 
 export const scaleBench: Bench = {
   name: "scale",
-  summary: "the cost of one change, with up to 24 real daemons and up to 50,000 simulated tasks",
+  summary: "the cost of a change, growth and overload, with real daemons or 50,000 simulated tasks",
   loads: [
     ...nodeCounts.map((count) => `nodes-${count}`),
     ...taskCounts.map((count) => `tasks-${count}`),
     "place",
+    ...growthLoads,
+    ...starvationLoads,
   ],
+  // Each takes minutes, and all cores.
+  optInLoads: [...growthLoads, ...starvationLoads],
   defaults: { rounds: 3, seconds: 4 },
   run: async (options) => {
     options.log(describeLoad());
-    return [...(await byNodes(options)), ...(await byTasks(options)), ...place(options)];
+    return [
+      ...(await byNodes(options)),
+      ...(await byTasks(options)),
+      ...place(options),
+      ...(await grow(options)),
+      ...(await starve(options)),
+    ];
   },
 };
 
@@ -68,6 +85,51 @@ async function byTasks(options: BenchOptions): Promise<readonly Case[]> {
     }
     for (const [work, stallMs] of Object.entries(result.rareStallsMs))
       cases.push(compareWithLimit(`${name}, longest stall: ${work}`, "ms", stallMs, 100));
+  }
+  return cases;
+}
+
+/** A step that does not complete, or a daemon that exits, fails the whole load. */
+async function grow(options: BenchOptions): Promise<readonly Case[]> {
+  const cases: Case[] = [];
+  for (const count of growthCounts.filter((size) => options.loads.includes(`grow-${size}`))) {
+    const { steps, idle } = await runInSandbox("grow", count, options);
+    const report = (name: string, unit: string, value: number) =>
+      cases.push(compareWithLimit(`${count} nodes, ${name}`, unit, [value]));
+    for (const { name, seconds, cpuSeconds } of steps) {
+      report(name, "s", seconds);
+      report(`${name}: CPU of all`, "s", cpuSeconds);
+    }
+    report("idle node: CPU", "% of a core", idle.cpuPercent);
+    report("idle node: wake-ups", "a minute", idle.wakeupsPerMinute);
+    report("idle node: packets sent", "a minute", idle.packetsPerMinute);
+    report("idle node: connections", "open", idle.connections);
+  }
+  return cases;
+}
+
+async function starve(options: BenchOptions): Promise<readonly Case[]> {
+  const cases: Case[] = [];
+  for (const count of starvationCounts.filter((size) => options.loads.includes(`starve-${size}`))) {
+    await using cleanup = new AsyncDisposableStack();
+    const result = await runInSandbox("starve", count, options, createCpuGroup(cleanup));
+    const name = `${count} starved nodes`;
+    const unit = "% of a core";
+    cases.push(
+      compareWithLimit(`${name}: CPU of one before`, unit, [result.idlePercent]),
+      compareWithLimit(`${name}: CPU of one meanwhile`, unit, [result.starvedPercent]),
+      compareWithLimit(`${name}: CPU of one afterwards`, unit, [result.recoveredPercent]),
+      compareWithLimit(`${name}: idle again`, "s", [result.recoverySeconds], recoveryLimitSeconds),
+      toCase({
+        name: `${name}: tasks not replaced`,
+        unit: "tasks",
+        better: "more",
+        ours: [result.keptTasks],
+        peer: [result.tasks],
+        peerName: "all",
+        bar: 1,
+      }),
+    );
   }
   return cases;
 }

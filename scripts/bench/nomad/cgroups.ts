@@ -44,7 +44,7 @@ export function createCgroups(cleanup: AsyncDisposableStack): readonly string[] 
 }
 
 /** Retries while the sandbox's processes exit. It also runs after an interrupt. */
-async function removeTree(group: string): Promise<void> {
+export async function removeTree(group: string): Promise<void> {
   const remove = async () =>
     void execFileSync("find", [group, "-type", "d", "-delete"], { stdio: "pipe" });
   const limits = { limitMs: 20_000, signal: new AbortController().signal };

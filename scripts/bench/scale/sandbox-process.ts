@@ -4,12 +4,16 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startNomadAgent, startSkeinAgent } from "../nomad/agents.ts";
 import { measureAgent } from "../nomad/measure-agent.ts";
+import { measureGrowth } from "./growth.ts";
 import { measureLargeState } from "./large-state.ts";
 import type { MeasurementOptions } from "./measurement.ts";
 import { measureRealDaemons } from "./real-daemons.ts";
+import { measureStarvation } from "./starvation.ts";
 
 const measurements = {
   nodes: measureRealDaemons,
+  grow: measureGrowth,
+  starve: measureStarvation,
   tasks: measureLargeState,
   skein: async (given: MeasurementOptions) => measureAgent(await startSkeinAgent(given), given),
   nomad: async (given: MeasurementOptions) => measureAgent(await startNomadAgent(given), given),
