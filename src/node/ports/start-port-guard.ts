@@ -9,7 +9,7 @@ import { createHostPortPrestart } from "./host-port-prestart.ts";
 import { type HostProbes, PortGuard } from "./port-guard.ts";
 import { type HostPort, openPortHistory, toHostPort } from "./port-history.ts";
 import { ProxyPortFilter } from "./proxy-port-filter.ts";
-import { findSshListeners } from "./ssh-ports.ts";
+import { createSshFinder } from "./ssh-ports.ts";
 
 const sshPollMs = 60_000;
 /** Route updates wait for the engine's answer. */
@@ -19,7 +19,7 @@ const engineTimeoutMs = 2_000;
 export function startPortGuard(context: NodeContext) {
   const { state, proxy, settings, paths, clock, logger, resources } = context;
   const host: HostProbes = {
-    findSshListeners,
+    findSshListeners: createSshFinder(),
     listListeners: () => listListeners(context),
     listContainerPorts: (options) => listContainerPorts(context, options),
     listProxyPorts: () => filter.listProxyPorts(),
