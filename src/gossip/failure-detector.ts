@@ -11,12 +11,6 @@ import { selectNeighbours, selectWatchTargets } from "./watch-ring.ts";
 const indirectProbeCount = 3;
 /** Rounds after a local stall during which timeouts do not raise a suspicion. */
 const graceRoundsAfterStall = 4;
-/**
- * A member seen within this fraction of the ping interval is not pinged. It exceeds one half
- * because Raft heartbeats arrive twice per interval. It is below the shortest interval, so that the
- * ack of the last ping does not suppress the next one.
- */
-const recentContactFraction = 0.6;
 /** Maximum backoff between pings to a failed member. */
 const maxRetryMs = 5_000;
 /** A connection with no traffic for this multiple of `silenceMs` is stalled, not just busy. */
@@ -298,7 +292,7 @@ export class FailureDetector {
   #canSkipPing(node: NodeId, { lastSeenMs, hasAcked, slowdown }: Watch): boolean {
     const { clock, timing, hasOpenStream } = this.#options;
     if (this.#graceRoundsLeft > 0 || this.#isIsolated || !hasAcked) return false;
-    const recentMs = recentContactFraction * timing.pingIntervalMs * slowdown;
+    const recentMs = timing.recentContactIntervals * timing.pingIntervalMs * slowdown;
     return clock.monotonic() - lastSeenMs < recentMs && hasOpenStream(node);
   }
 

@@ -2,6 +2,12 @@
 export type GossipTiming = {
   /** Interval between pings to a watched member. */
   readonly pingIntervalMs: number;
+  /**
+   * A member that was seen within this many ping intervals is not pinged. Below 1, the ack of one
+   * ping does not suppress the next; above 0.5, Raft's heartbeats suppress them all. At 1.5, a member
+   * is pinged every second round, which `silenceMs` must allow for.
+   */
+  readonly recentContactIntervals: number;
   /** Timeout of one ping. */
   readonly pingTimeoutMs: number;
   /** Time without contact after which a watched member is probed indirectly. */
@@ -22,6 +28,7 @@ export type GossipTiming = {
 
 const lan: GossipTiming = {
   pingIntervalMs: 1_000,
+  recentContactIntervals: 0.6,
   pingTimeoutMs: 1_000,
   silenceMs: 1_600,
   helperPingTimeoutMs: 600,
@@ -42,8 +49,10 @@ export const gossipTimings = {
   wan: {
     ...lan,
     pingIntervalMs: 1_000,
+    // Pings are about half of an idle node's work, and the long silence leaves room for fewer.
+    recentContactIntervals: 1.5,
     pingTimeoutMs: 3_000,
-    silenceMs: 3_000,
+    silenceMs: 3_500,
     helperPingTimeoutMs: 2_000,
     indirectTimeoutMs: 3_000,
     suspicionMaxMs: 24_000,

@@ -680,3 +680,17 @@ t.test(
     t.strictSame(harness.targetPingedMs, [0, 100, 1_000, 1_100]);
   },
 );
+
+t.test("with wan timing, a member is pinged every second round until it is silent", async (t) => {
+  const others = { target: "alive", helper: "alive" } as const;
+  const script = { others, responds: () => true, helper: () => false };
+  await using harness = new Harness(script, { timing: gossipTimings.wan });
+  await harness.clock.advance(6_000);
+  t.strictSame(harness.targetPingedMs.splice(0), [0, 2_000, 4_000, 6_000]);
+  harness.script = { ...script, responds: (node) => node !== target };
+  await harness.clock.advance(3_999);
+  t.strictSame(harness.targetPingedMs, [8_000, 9_000]);
+  t.strictSame(harness.probes, [], "an ack may take two seconds");
+  await harness.clock.advance(1);
+  t.strictSame(harness.suspected, [target]);
+});
