@@ -38,7 +38,7 @@ import {
   type StateRecord,
   selectNewestRecords,
 } from "./record-table.ts";
-import { slowdownHoldMs } from "./slowdown.ts";
+import { StaleConnections } from "./stale-connections.ts";
 
 const memberTopic = "skein/members/1";
 const stateTopic = "skein/state/1";
@@ -56,8 +56,6 @@ const maxSyncBytes = 768 * 1024;
 const batchStepMs = { received: 100, claims: 250, record: 500 };
 /** A peer is asked about a member that stays unseen for this many ping intervals. */
 const unseenAfterRounds = 2;
-/** How long most peers of a failed member wait for its ack before they drop the connection. */
-const patientPingTimeoutMs = 20_000;
 
 const describeDuplicateNode = (node = "this node") =>
   `something was said in ${node}'s name by another process with the same identity`;
@@ -84,8 +82,6 @@ class RunningGossip implements Gossip {
   readonly #ownRecordId: OwnRecordId;
   /** Members that relayed a record with an invalid signature. Each is logged once. */
   readonly #forgers = new Set<NodeId>();
-  /** Members with a final ping in flight, which decides whether their connection is dropped. */
-  readonly #finalPings = new Set<NodeId>();
   /** When the last record arrived that only a duplicate of this node can have signed. */
   #duplicateSeenMs = Number.NEGATIVE_INFINITY;
   readonly #stopping = new AbortController();
@@ -104,6 +100,7 @@ class RunningGossip implements Gossip {
   #unsubscribers: readonly (() => void)[] = [];
   readonly #view: MemberView;
   readonly #prober: Prober;
+  readonly #staleConnections: StaleConnections;
   readonly #antiEntropy: AntiEntropy;
   readonly #receiver: RecordReceiver;
 
@@ -160,35 +157,14 @@ class RunningGossip implements Gossip {
       onFetched: (record, from) => this.#mergeRecords([record], from),
       signal,
     });
-    this.#detector = new FailureDetector({
-      self: network.self,
-      timing,
-      clock,
-      random: options.random,
-      members: () => this.#table.entries(),
-      isConnected: (node) => network.connected.get().has(node),
-      lastContactMs: options.lastContactMs ?? (() => undefined),
-      hasOpenStream: (node) => this.#prober.hasOpenStream(node),
-      ping: (node, probe) => this.#prober.ping(node, probe),
-      indirectPing: (helper, target, probe) => this.#prober.indirectPing(helper, target, probe),
-      onUnresponsive: (node, verdict) => {
-        const claim = this.#table.suspect(node, network.self, clock.monotonic(), verdict);
-        if (claim !== undefined) this.#broadcastClaims([claim]);
-      },
-      onIsolated: (isIsolated) => {
-        this.#isIsolated = isIsolated;
-        this.#update();
-        // The host's address may have changed, which leaves its connections half-open.
-        if (isIsolated) for (const node of network.connected.get()) this.#dropIfUnresponsive(node);
-      },
-      // TCP retransmission backs off to two minutes, so a repaired link would stay unused that
-      // long.
-      onStalled: (node) => network.drop(node),
-      onReleased: (node) => this.#prober.release(node),
-      onTick: (options) => {
-        this.#expire(options);
-        this.#askAboutUnseen();
-      },
+    this.#detector = this.#createDetector();
+    this.#staleConnections = new StaleConnections({
+      ...options,
+      prober: this.#prober,
+      isLost: (node) => this.#isIsolated || this.#table.get(node)?.status === "failed",
+      isSlow: (node) => this.#isEitherSlow(node),
+      isUrgent: (node) => this.#isIsolated || this.#detector.isWatching(node),
+      signal,
     });
     network.subscribe(memberTopic, (from, body) => this.#onMessage(from, body));
     network.subscribe(stateTopic, (from, body) => this.#onMessage(from, body));
@@ -260,6 +236,41 @@ class RunningGossip implements Gossip {
     for (const unsubscribe of this.#unsubscribers) unsubscribe();
     this.#stopping.abort(new Error("gossip stopped"));
     await Promise.all(this.#loops);
+  }
+
+  #createDetector(): FailureDetector {
+    const { network, clock, timing, random, lastContactMs } = this.#options;
+    return new FailureDetector({
+      self: network.self,
+      timing,
+      clock,
+      random: random,
+      members: () => this.#table.entries(),
+      isConnected: (node) => network.connected.get().has(node),
+      lastContactMs: lastContactMs ?? (() => undefined),
+      hasOpenStream: (node) => this.#prober.hasOpenStream(node),
+      ping: (node, probe) => this.#prober.ping(node, probe),
+      indirectPing: (helper, target, probe) => this.#prober.indirectPing(helper, target, probe),
+      onUnresponsive: (node, verdict) => {
+        const claim = this.#table.suspect(node, network.self, clock.monotonic(), verdict);
+        if (claim !== undefined) this.#broadcastClaims([claim]);
+      },
+      onIsolated: (isIsolated) => {
+        this.#isIsolated = isIsolated;
+        this.#update();
+        if (!isIsolated) return;
+        // The host's address may have changed, which leaves its connections half-open.
+        for (const node of network.connected.get()) this.#staleConnections.dropIfUnresponsive(node);
+      },
+      // TCP retransmission backs off to two minutes, so a repaired link would stay unused that
+      // long.
+      onStalled: (node) => network.drop(node),
+      onReleased: (node) => this.#prober.release(node),
+      onTick: (options) => {
+        this.#expire(options);
+        this.#askAboutUnseen();
+      },
+    });
   }
 
   #onMessage(from: NodeId, body: Uint8Array): void {
@@ -556,43 +567,10 @@ class RunningGossip implements Gossip {
       const wasSeen = (before.get(change.member)?.incarnation ?? 0) > 0;
       if (wasSeen || change.status === "failed" || change.status === "left")
         this.#options.logger.info(change, "member changed");
-      if (change.status === "failed") this.#dropIfUnresponsive(change.member);
+      if (change.status === "failed") this.#staleConnections.dropIfUnresponsive(change.member);
     }
     this.#members.set(this.#view.members);
     this.#records.set(this.#recordTable.records);
-  }
-
-  /**
-   * Drops a stale connection, which would delay a failed member's return. Pings first, because the
-   * failure claim may be mistaken or malicious.
-   */
-  #dropIfUnresponsive(member: NodeId): void {
-    if (this.#finalPings.has(member) || !this.#options.network.connected.get().has(member)) return;
-    this.#finalPings.add(member);
-    this.#pingOrDrop(member)
-      // It rejects only when gossip stops.
-      .catch(() => undefined)
-      .finally(() => this.#finalPings.delete(member));
-  }
-
-  async #pingOrDrop(member: NodeId): Promise<void> {
-    const { network, clock, timing } = this.#options;
-    const { signal } = this.#stopping;
-    const isLost = () => this.#isIsolated || this.#table.get(member)?.status === "failed";
-    // The member may only lack CPU time, and a new connection from every peer would keep it from
-    // catching up. So only its watchers hurry, and only if there is no sign of slowness.
-    const isSlow = this.#isEitherSlow(member);
-    const isUrgent = !isSlow && (this.#isIsolated || this.#detector.isWatching(member));
-    const timeoutMs = isUrgent ? timing.pingTimeoutMs : patientPingTimeoutMs;
-    if (isSlow) {
-      await clock.sleep(slowdownHoldMs, { signal });
-      if (!isLost() || !network.connected.get().has(member)) return;
-    }
-    try {
-      await this.#prober.pingOnce(member, { timeoutMs, signal });
-    } catch {
-      if (isLost() && !signal.aborted) network.drop(member);
-    }
   }
 }
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import { gossipTimings } from "../../src/gossip/index.ts";
 import { nodeId } from "../../src/lib/index.ts";
-import { formatRecordId, record, self, startWithPeers } from "./scripted-peers.ts";
+import { claim, formatRecordId, record, self, startWithPeers } from "./scripted-peers.ts";
 
 const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };
 /** Without deltas, an announcement triggers a sync. */
@@ -83,4 +83,39 @@ t.test("a node without connections attempts no sync", async (t) => {
   for (const { network } of [a, b]) await network[Symbol.asyncDispose]();
   await clock.advance(60_000);
   t.strictSame(logged("anti-entropy sync failed"), []);
+});
+
+t.test("after its first three syncs, a node syncs only the two ends of a connection", async (t) => {
+  const { clock, connect } = await startWithPeers(t, withoutPings);
+  const scopes = [];
+  for (const name of ["c", "d"]) {
+    const peer = connect(name);
+    await clock.advance(0);
+    scopes.push(peer.exchanges.map(({ about }) => about?.join() ?? "all"));
+  }
+  t.strictSame(scopes, [["all"], ["self,d"]]);
+});
+
+t.test("a limited sync is answered with only the members that it names", async (t) => {
+  const { a } = await startWithPeers(t);
+  await a.exchange({ records: [record("a"), record("b")] });
+  t.strictSame(await a.exchange({ about: [nodeId("b")] }), {
+    claims: [claim("b", "alive")],
+    digest: [{ owner: "b", epoch: 1, version: 1 }],
+    records: [record("b")],
+  });
+});
+
+t.test("a node asks a peer about a new member, and neither logs nor accuses it", async (t) => {
+  const { a, b, admit, clock, statusOf, logged } = await startWithPeers(t);
+  await admit("a", "b", "late", "absent");
+  for (const peer of [a, b]) peer.syncResponse = { claims: [claim("late", "alive")] };
+  await clock.advance(2 * gossipTimings.lan.pingIntervalMs);
+  t.equal(statusOf("late"), "alive");
+  await clock.advance(gossipTimings.lan.suspicionMaxMs);
+  t.strictSame(logged("member changed"), [{ member: "absent", status: "failed", was: "suspect" }]);
+  const accusations = a.published.filter(
+    (message) => message?.kind === "claims" && message.claims.some(({ nodeId }) => nodeId !== self),
+  );
+  t.strictSame(accusations, []);
 });

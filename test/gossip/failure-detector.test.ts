@@ -2,7 +2,7 @@ import t from "tap";
 import { FailureDetector, type FailureDetectorOptions } from "../../src/gossip/failure-detector.ts";
 import { gossipTimings, type MemberStatus } from "../../src/gossip/index.ts";
 import type { IndirectProbeResult } from "../../src/gossip/prober.ts";
-import { selectWatchTargets } from "../../src/gossip/watch-ring.ts";
+import { selectNeighbours, selectWatchTargets } from "../../src/gossip/watch-ring.ts";
 import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { NetworkError } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
@@ -248,6 +248,20 @@ t.test("an indirect probe uses three helpers, excluding the target and this node
     t.equal(new Set(names).size, 3, `three distinct helpers for ${node}`);
     t.notOk(names.includes(self) || names.includes(node));
   }
+});
+
+t.test("helpers are the member's neighbours, unless none of them has responded", async (t) => {
+  const names = Array.from({ length: 40 }, (_, at) => nodeId(`n${at}`));
+  const others = Object.fromEntries(names.map((name) => [name, "alive" as const]));
+  const [silent = target] = selectWatchTargets(self, names);
+  const neighbours = selectNeighbours(silent, [self, ...names]);
+  await using harness = new Harness({ others, responds: (node) => node !== silent });
+  const takeStrangers = () => harness.probes.splice(0).filter(([node]) => !neighbours.has(node));
+  await harness.clock.advance(2 * timing.pingIntervalMs);
+  t.equal(harness.probes.length, 3);
+  t.strictSame(takeStrangers(), []);
+  await harness.clock.advance(timing.pingIntervalMs);
+  t.not(takeStrangers().length, 0);
 });
 
 t.test("traffic from an unwatched member prevents isolation", async (t) => {

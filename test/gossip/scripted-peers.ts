@@ -18,7 +18,7 @@ import {
   type Ping,
 } from "../../src/gossip/message.ts";
 import { recordSigningBytes } from "../../src/gossip/record-table.ts";
-import { Cell, type Logger, type NodeId, nodeId } from "../../src/lib/index.ts";
+import { Cell, type Clock, type Logger, type NodeId, nodeId } from "../../src/lib/index.ts";
 import { createMemoryNetwork, type PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 
@@ -126,7 +126,11 @@ class ScriptedPeer {
  * Starts one real node at incarnation 5, connected to the scripted members `a` and `b`. Its startup
  * traffic is recorded only in `atStart`.
  */
-export async function startWithPeers(t: Test, options: Partial<GossipOptions> = {}) {
+export async function startWithPeers(
+  t: Test,
+  options: Partial<GossipOptions> = {},
+  wrapClock = (clock: Clock) => clock,
+) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork();
   const connect = (name: string) => new ScriptedPeer(hub.join(nodeId(name)), clock);
@@ -144,7 +148,7 @@ export async function startWithPeers(t: Test, options: Partial<GossipOptions> = 
     signer: simSigner(self),
     admitted,
     incarnation: { load: () => 4, save: (value) => void saved.push(value) },
-    clock,
+    clock: wrapClock(clock),
     random: { next: () => 0.75 },
     logger,
     timing: gossipTimings.lan,
