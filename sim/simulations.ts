@@ -8,7 +8,9 @@ import { plantedFailoverBugs } from "./cluster/planted-failover-bugs.ts";
 import { plantedNotificationBugs } from "./cluster/planted-notification-bugs.ts";
 import { plantedObjectBugs } from "./cluster/planted-object-bugs.ts";
 import { runClusterSimulation } from "./cluster/world.ts";
+import { runOverloadWorld } from "./gossip/overload.ts";
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
+import { plantedOverloadBugs } from "./gossip/planted-overload-bugs.ts";
 import { runGossipWorld } from "./gossip/world.ts";
 import { MutatedWorlds } from "./planted-source.ts";
 import { plantedRaftBugs } from "./raft/planted-bugs.ts";
@@ -102,6 +104,23 @@ const gossip: Simulation = {
       "status changes": changes,
       faults: faultCount,
     };
+  },
+};
+
+const overloadWorlds = new MutatedWorlds<typeof import("./gossip/overload.ts")>({
+  url: new URL("./gossip/overload.ts", import.meta.url),
+  bugs: plantedOverloadBugs,
+  reloaded: /\/(src|sim)\/gossip\//,
+});
+
+const overload: Simulation = {
+  name: "overload",
+  summary: "gossip on nodes that lack CPU time for two minutes",
+  bugs: plantedOverloadBugs,
+  prepare: (bug) => overloadWorlds.load(bug),
+  run: async ({ bug, ...options }) => {
+    const world = bug === undefined ? { runOverloadWorld } : await overloadWorlds.load(bug);
+    return await world.runOverloadWorld(options);
   },
 };
 
@@ -307,6 +326,7 @@ const staleDisk: Simulation = {
 export const simulations: readonly Simulation[] = [
   raft,
   gossip,
+  overload,
   cluster,
   objects,
   notifications,

@@ -13,6 +13,7 @@ import {
 } from "../../src/lib/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualTime } from "../virtual-time.ts";
+import type { SharedCores } from "./cpu.ts";
 import { type NetworkConditions, SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
 import { simSigner } from "./signer.ts";
@@ -48,6 +49,8 @@ export type GossipClusterOptions = {
   readonly conditions: NetworkConditions;
   readonly clockSkew: number;
   readonly maxLagMs: number;
+  /** Makes work take CPU time, on these cores. */
+  readonly cores?: SharedCores;
   /** Called when a node's gossip has started, before it receives any message. */
   readonly onStart?: (node: SimNode, gossip: Gossip) => void;
   readonly trace?: (text: () => string) => void;
@@ -99,6 +102,7 @@ export class GossipCluster extends VirtualTime {
     const process = new SimProcess(node.id, {
       queue: this.queue,
       clockRate: node.clockRate,
+      cores: this.#options.cores,
       onWake: () => {
         this.markPendingWork();
       },
@@ -118,7 +122,9 @@ export class GossipCluster extends VirtualTime {
     void startGossip({
       network,
       signer: simSigner(node.id, {
+        onSign: () => process.charge("signatures"),
         onVerify: () => {
+          process.charge("signatures");
           this.checkedSignatures += 1;
         },
       }),

@@ -228,6 +228,8 @@ export class SimNetwork {
       if (handler === undefined) throw new Error(`${call.protocol} is not served`);
       const response = await handler(endpoint.self, body, { signal: this.#never.signal });
       this.meter?.countUnary(call.protocol, response);
+      for (const { process } of [endpoint, target])
+        process.charge("kilobytes", (body.length + response.length) / 1_024);
       return response;
     });
   }
@@ -271,6 +273,7 @@ export class SimNetwork {
       return promise;
     }
     const from = endpoint.self;
+    chargeCall(endpoint);
     const abort = () => reject(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
     /** The response is also subject to cuts, loss and delay. */
@@ -299,6 +302,7 @@ export class SimNetwork {
         return;
       }
       target.process.dispatch(() => {
+        chargeCall(target);
         this.#link(endpoint, target);
         // Turns a synchronous throw into a rejection.
         const served = (async () => await serve(target))();
@@ -313,6 +317,7 @@ export class SimNetwork {
 
   publish(endpoint: Endpoint, topic: string, body: Uint8Array): void {
     this.#count(body, "publications");
+    endpoint.process.charge("signatures");
     this.#trace(() => `${endpoint.self} publishes ${body.byteLength} bytes on ${topic}`);
     if (!this.dropsPublications) endpoint.router.publish(topic, body);
   }
@@ -327,11 +332,15 @@ export class SimNetwork {
       after: (ms, run) => this.#queue.after(ms, () => process.dispatch(run)),
       transmit: (to, bytes, arrive) => {
         this.meter?.count("gossip", bytes);
+        process.charge("messages");
         if (this.#isCut(self, to)) return;
         if (this.#isLost()) return this.#trace(() => `${self} -> ${to} gossipsub LOST`);
         this.#queue.after(this.#delayMs(), () => {
           const peer = this.#endpoints.get(to);
-          peer?.process.dispatch(() => arrive(peer.router));
+          peer?.process.dispatch(() => {
+            peer.process.charge("messages");
+            arrive(peer.router);
+          });
         });
       },
       deliver: (publication) => this.#deliver(endpoint, publication),
@@ -339,6 +348,8 @@ export class SimNetwork {
   }
 
   #deliver(endpoint: Endpoint, { author, topic, body }: Publication): boolean {
+    // Gossipsub checks its own signature, but only on the first copy.
+    endpoint.process.charge("signatures");
     if (!this.#accepts(endpoint, author)) return false;
     const times = this.#random.next() < this.conditions.duplicateRate ? 2 : 1;
     for (let time = 0; time < times; time += 1) {
@@ -425,8 +436,7 @@ export class SimNetwork {
       if (remaining <= 0) break;
       if (!this.#canLink(endpoint, other)) continue;
       remaining -= 1;
-      endpoint.links.add(other.self);
-      other.links.add(endpoint.self);
+      connect(endpoint, other);
       this.#publishLinks(other);
     }
     if (remaining < needed) this.#publishLinks(endpoint);
@@ -437,8 +447,7 @@ export class SimNetwork {
   #link(endpoint: Endpoint, other: Endpoint): void {
     if (endpoint.isClone || endpoint.links.has(other.self)) return;
     if (!this.#canLink(endpoint, other)) return;
-    endpoint.links.add(other.self);
-    other.links.add(endpoint.self);
+    connect(endpoint, other);
     this.#publishLinks(endpoint);
     this.#publishLinks(other);
   }
@@ -451,6 +460,18 @@ export class SimNetwork {
       !this.#isCut(other.self, endpoint.self)
     );
   }
+}
+
+function connect(endpoint: Endpoint, other: Endpoint): void {
+  endpoint.links.add(other.self);
+  other.links.add(endpoint.self);
+  for (const { process } of [endpoint, other]) process.charge("connections");
+}
+
+/** Each end of a call has a stream, the request and the response. */
+function chargeCall({ process }: Endpoint): void {
+  process.charge("streams");
+  process.charge("messages", 2);
 }
 
 /** Converts a handler's error to the one that the caller receives. */

@@ -1,5 +1,6 @@
 import type { Clock, NodeId } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
+import { type SharedCores, SimThread, type Work } from "./cpu.ts";
 
 /**
  * A simulated process with its own clock. It can be paused, and once it dies its timers never fire.
@@ -12,6 +13,8 @@ export class SimProcess {
   isUp = true;
   isPaused = false;
   readonly startedAtMs: number;
+  /** Without it, work takes no time. */
+  readonly thread: SimThread | undefined;
   readonly #queue: EventQueue;
   readonly #onWake: () => void;
   /** Events deferred while it is paused. */
@@ -23,6 +26,7 @@ export class SimProcess {
       readonly queue: EventQueue;
       /** Clock speed relative to true time. */
       readonly clockRate: number;
+      readonly cores?: SharedCores | undefined;
       readonly onWake: () => void;
     },
   ) {
@@ -30,7 +34,8 @@ export class SimProcess {
     this.#queue = options.queue;
     this.#onWake = options.onWake;
     this.startedAtMs = this.#queue.now;
-    const { clockRate } = options;
+    const { clockRate, cores } = options;
+    this.thread = cores && new SimThread(this.#queue, cores);
     const monotonic = () => Math.floor(this.#queue.now * clockRate);
     this.clock = {
       now: () => 1_700_000_000_000 + monotonic() + this.wallErrorMs,
@@ -39,8 +44,18 @@ export class SimProcess {
     };
   }
 
-  /** Runs an event in the process: immediately, on resume if paused, or never if dead. */
+  /** Runs an event in the process: when it has time, on resume if paused, or never if dead. */
   dispatch(run: () => void): void {
+    if (this.thread === undefined || this.isPaused) this.#runNow(run);
+    else this.thread.enqueue(() => this.#runNow(run));
+  }
+
+  /** Accounts for work that the process does now. */
+  charge(work: Work, count = 1): void {
+    this.thread?.charge(work, count);
+  }
+
+  #runNow(run: () => void): void {
     if (!this.isUp) return;
     if (this.isPaused) {
       this.#backlog.push(run);

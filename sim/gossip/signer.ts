@@ -5,10 +5,13 @@ import type { NodeSigner } from "../../src/transport/index.ts";
 /** A cheap checksum in place of signatures. Simulated nodes never sign as another node. */
 export function simSigner(
   self: NodeId,
-  { onVerify }: { readonly onVerify?: () => void } = {},
+  { onSign, onVerify }: { readonly onSign?: () => void; readonly onVerify?: () => void } = {},
 ): NodeSigner {
   return {
-    sign: (bytes) => computeSignature(self, bytes),
+    sign: (bytes) => {
+      onSign?.();
+      return computeSignature(self, bytes);
+    },
     verify: (author, bytes, signature) => {
       onVerify?.();
       return computeSignature(author, bytes).equals(signature);

@@ -92,6 +92,7 @@ class SimStream implements PeerStream {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isClosed) throw this.#brokenError();
     this.#wire.onSend(frame);
+    this.#process.charge("messages");
     this.#transmit({ kind: "frame", frame: frame.slice() });
     const other = this.#other();
     while (this.#unsent.length + other.#unread.length > maxUnreadFrames) {
@@ -178,6 +179,7 @@ class SimStream implements PeerStream {
   }
 
   #receive(sent: Sent): void {
+    this.#process.charge("messages");
     if (this.#failure !== undefined) return;
     if (sent.kind === "end") this.#hasEnded = true;
     else if (!this.#isDiscarding) this.#unread.push(sent.frame);

@@ -5,6 +5,7 @@ import { plantedFailoverBugs } from "../../sim/cluster/planted-failover-bugs.ts"
 import { plantedNotificationBugs } from "../../sim/cluster/planted-notification-bugs.ts";
 import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
+import { plantedOverloadBugs } from "../../sim/gossip/planted-overload-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
 import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
@@ -15,6 +16,7 @@ import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 t.test("the text that a planted bug replaces is in its source exactly once", async (t) => {
   for (const { name, file, find } of [
     ...plantedGossipBugs,
+    ...plantedOverloadBugs,
     ...plantedClusterBugs,
     ...plantedObjectBugs,
     ...plantedNotificationBugs,

@@ -197,17 +197,20 @@ t.test("a daemon restart during an upgrade is not described as a failure", async
   t.match(eventLines(false), /^n2 .*was marked failed.*\nn2 is reachable again\.$/);
 });
 
-t.test("a starting node reports the members that it never reaches, but not the others", async (t) => {
-  const unseen = { status: "suspect", incarnation: 0 } as const;
-  const [n2, n3] = [nodeId("n2"), nodeId("n3")];
-  const watch = new MemberWatch(nodeId("n1"), new Map([n2, n3].map((node) => [node, unseen])));
-  const later = new Map([
-    [n2, { status: "alive", incarnation: 1 }],
-    [n3, { status: "failed", incarnation: 0 }],
-  ] as const);
-  const keys = watch.changes(later, clusterOf("n1", "n2", "n3")).map(({ key }) => key);
-  t.strictSame(keys, ["NodeFailed/n3/0"]);
-});
+t.test(
+  "a starting node reports the members that it never reaches, but not the others",
+  async (t) => {
+    const unseen = { status: "suspect", incarnation: 0 } as const;
+    const [n2, n3] = [nodeId("n2"), nodeId("n3")];
+    const watch = new MemberWatch(nodeId("n1"), new Map([n2, n3].map((node) => [node, unseen])));
+    const later = new Map([
+      [n2, { status: "alive", incarnation: 1 }],
+      [n3, { status: "failed", incarnation: 0 }],
+    ] as const);
+    const keys = watch.changes(later, clusterOf("n1", "n2", "n3")).map(({ key }) => key);
+    t.strictSame(keys, ["NodeFailed/n3/0"]);
+  },
+);
 
 t.test("an admitted node is not reported down before its first contact", async (t) => {
   const state = clusterOf("n1", "n2");
