@@ -65,7 +65,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
   {
     name: "never expires a suspicion",
     section: "SWIM §4.2",
-    seeds: 10,
+    seeds: 30,
     file: members,
     find: "if (nowMs - entry.sinceMs < timeoutMs) continue;",
     replace: "if (nowMs >= entry.sinceMs) continue;",
