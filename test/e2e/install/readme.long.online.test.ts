@@ -17,6 +17,10 @@ t.setTimeout(options.timeout);
 
 const readme = readFileSync(join(root, "README.md"), "utf8");
 
+/** The test image has no site. Like the official image, this one serves nginx's welcome page. */
+const nginxDockerfile = `FROM skein-test/nginx:1
+RUN echo 'server { listen 80; root /usr/share/nginx/html; }' >/etc/nginx/conf.d/default.conf`;
+
 function findBlock(text: string): string {
   const blocks = [...readme.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code = ""]) => code);
   const block = blocks.find((code) => code.includes(text));
@@ -36,7 +40,7 @@ t.test("the README's commands create a cluster and serve its example", options, 
     await workstation.must(`echo ${address} ${server.name} >>/etc/hosts`);
     // The hosts reach no registry, so they get an image built from Debian's packages.
     await server.loadImage("skein-test/nginx:1");
-    await server.must("docker tag skein-test/nginx:1 nginx");
+    await server.must(`echo ${shellQuote(nginxDockerfile)} | docker build --tag nginx -`);
   }
   await typeCommand(workstation, `printf %s ${shellQuote(findBlock("services:"))} >compose.yaml`);
 
@@ -46,7 +50,7 @@ t.test("the README's commands create a cluster and serve its example", options, 
   for (const line of lines) {
     const { status, stdout } = await typeCommand(workstation, line);
     t.comment(`$ ${line}\n${stdout.replaceAll("\r", "")}`);
-    t.equal(status, 0, line);
+    if (!t.equal(status, 0, line)) return;
     if (line.startsWith("curl ")) t.match(stdout, "Welcome to nginx");
     if (line.startsWith("skein status")) t.match(stdout, "No alerts");
   }
