@@ -60,7 +60,7 @@ export const ingressKeys: SectionSchema = {
   https_redirect: supported(
     boolean,
     "false",
-    "Whether HTTP is redirected while the host has a valid certificate. Default true, except for certificates from the local CA and for hosts that version 0.1 routed.",
+    "Whether HTTP is redirected while the host has a valid certificate. Default true, except for certificates from the local CA and for a host that the cluster already routed before an upgrade gave it HTTPS.",
   ),
   strip_prefix: supported(
     boolean,
