@@ -29,7 +29,10 @@ export async function probePort(address: string, signal: AbortSignal): Promise<P
   const { promise, resolve } = Promise.withResolvers<PortState>();
   const { host, port } = splitPeerAddress(address);
   const socket = connect({ host, port });
-  using _limit = onAbort(timeoutSignal(connectMs, signal), () => resolve("timed_out"));
+  // After a stall, timers run before the events that arrived meanwhile. Read those first, or an
+  // overloaded node would report its peers as outbound-only.
+  const timeOut = () => setImmediate(() => resolve("timed_out"));
+  using _limit = onAbort(timeoutSignal(connectMs, signal), timeOut);
   socket.once("connect", () => resolve("open"));
   socket.on("error", (error) => {
     const code = codeOf(error);
