@@ -8,7 +8,8 @@ import { createSleepers, listSleepers } from "./sleepers.ts";
 
 const tasksPerNode = 2;
 const revision = 99_999;
-const settleMs = 10_000;
+/** Compilation and garbage collection after the deploy would raise the idle cost. */
+const settleMs = 30_000;
 const windowSeconds = 10;
 /** Two minutes for 30 nodes. A smaller cluster only serves to try the load. */
 const starvedSecondsPerNode = 4;
