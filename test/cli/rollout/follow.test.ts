@@ -512,7 +512,7 @@ t.test("a restart backoff is reported as a failure, not as a lack of capacity", 
   await t.rejects(followRollout(fullCluster, web, update), {
     code: "not_placeable",
     message:
-      /web has pending tasks.*when capacity is available\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
+      /web has pending tasks.*when a node can take them\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
   });
 
   const held = whyWaiting(

@@ -138,7 +138,7 @@ function pendingError(
   { reason, pending }: Extract<RolloutVerdict, { pending: unknown }>,
 ): ServiceError {
   const isBoundToData = pending.some(({ details }) => details?.volume !== undefined);
-  const when = isBoundToData ? "the node with its data can run it" : "capacity is available";
+  const when = isBoundToData ? "the node with its data can run it" : "a node can take them";
   const summary =
     reason === "WaitingForDependency"
       ? `Accepted, but ${name} has pending tasks; they start once its ${pending.some((each) => each.reason === "awaiting_claim") ? "claims" : "dependencies"} are ready.`
