@@ -24,7 +24,7 @@ export async function* runCases(
 ): AsyncGenerator<Result> {
   for (const folder of ["shop", "elsewhere"]) writeFixtures(join(testbed.directory, folder));
   const operator = new Operator(testbed, join(testbed.directory, "shop"));
-  await operator.must("skein secret set tls key.pem");
+  for (const name of ["tls", "api-key"]) await operator.must(`skein secret set ${name} key.pem`);
   await deployDuplicates(operator, cases);
   let running: string | undefined;
   for (const testCase of cases) {
