@@ -32,15 +32,16 @@ t.test(
       return { status, output: stdout };
     };
     const transcript = findTranscriptRunBy(import.meta.filename, "docs/kubernetes/guide.md");
-    const results = await runTranscript(transcript.blocks, { type, context: undefined });
+    const results = await runTranscript(transcript.blocks, {
+      type,
+      context: undefined,
+      replace: { "n1 ": "m1 " },
+      repeatReadOnlyMs: 20_000,
+    });
     checkTranscript(t, transcript, results);
     const output = results.map((result) => result.output).join("");
     // Helm sometimes logs that it has cancelled a watch of its own.
     const cancelledWatch = /^.*watch ended with error.*context canceled.*$/gm;
     t.notMatch(output.replace(cancelledWatch, ""), /warning/i);
-    t.match(
-      output,
-      /m1 +Ready.*namespace: shop.*hello from hello-.*removed Deployment.*Succeeded.*uninstalled/s,
-    );
   },
 );

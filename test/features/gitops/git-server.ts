@@ -26,10 +26,10 @@ async function run(cwd: string, program: string, ...args: string[]): Promise<str
 }
 
 /**
- * Listens on free ports of the IP address `bindAddress`, which clients reach as `host`. It runs in
- * this process, so do not block that.
+ * Listens on the IP address `bindAddress`, which clients reach as `host`, and by default on free
+ * ports. It runs in this process, so do not block that.
  */
-export async function startGitServer(host = "127.0.0.1", bindAddress = host) {
+export async function startGitServer(host = "127.0.0.1", bindAddress = host, wantedHttpsPort = 0) {
   const resources = new AsyncDisposableStack();
   const root = resources.use(await mkdtempDisposable(join(tmpdir(), "skein-git-"))).path;
   const read = (name: string) => readFile(join(root, name), "utf8");
@@ -38,9 +38,9 @@ export async function startGitServer(host = "127.0.0.1", bindAddress = host) {
   for (const name of ["host_key", "ssh_key"])
     await run(root, "ssh-keygen", "-t", "ed25519", "-N", "", "-f", name);
   const [caCertificate, sshKey] = [await read("ca.pem"), await read("ssh_key")];
-  const listen = async (server: Server) => {
+  const listen = async (server: Server, port = 0) => {
     server.on("connection", (socket) => resources.defer(() => void socket.destroy()));
-    await once(server.listen(0, bindAddress), "listening");
+    await once(server.listen(port, bindAddress), "listening");
     resources.defer(() => void server.close());
     return (server.address() as AddressInfo).port;
   };
@@ -54,6 +54,7 @@ export async function startGitServer(host = "127.0.0.1", bindAddress = host) {
     createHttpsServer({ key: await read("tls.key"), cert: caCertificate }, (incoming, response) =>
       faults.respond ? faults.respond(incoming, response) : serveHttp(root, incoming, response),
     ),
+    wantedHttpsPort,
   );
   const sshPort = await listen(await createSshServer(root, faults));
   const knownHosts = `[${host}]:${sshPort} ${await read("host_key.pub")}`;
