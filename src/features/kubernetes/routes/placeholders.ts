@@ -68,7 +68,7 @@ export async function closePaths(
   const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
   context.findings.warn(
     "",
-    `requests for ${listed}${rules.length > maxListedPaths ? " and more" : ""} get 503 until they have their own route, since a broader one would serve them to everyone. To allow that, delete the ${describeObject(name)}`,
+    `requests for ${listed}${rules.length > maxListedPaths ? " and more" : ""} get 503 until they have their own route, so that no broader route can serve them to everyone. To end that, delete the ${describeObject(name)}`,
   );
 }
 
