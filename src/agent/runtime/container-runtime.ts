@@ -7,7 +7,7 @@ import type { NodeDevices, TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerFiles } from "./container-files.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
-import type { ImageStore } from "./image-store.ts";
+import type { ImageStore, LocalImageInfo } from "./image-store.ts";
 import type { PodRequest } from "./sandbox.ts";
 import type { FileOwner } from "./user-remap.ts";
 import type { VolumeStore } from "./volume-store.ts";
@@ -183,6 +183,8 @@ export type PullOptions = {
 
 export type PinImageOptions = PullOptions & {
   readonly isFresh?: boolean;
+  /** The local image with this name, if the caller has just found it. That saves an inspection. */
+  readonly localCopy?: Pick<LocalImageInfo, "id" | "digests" | "mediaType"> | undefined;
   /** Called if it remains unknown whether the registry has the image, as after a timeout. */
   readonly onLookupFailure?: (reason: string) => void;
   /** Called if the registry was asked and has the image. No platforms means that the engine names none. */

@@ -23,6 +23,8 @@ export type LocalImageInfo = {
    * pushed.
    */
   readonly digests: readonly string[];
+  /** Of its manifest or index. Only the containerd store reports it. */
+  readonly mediaType?: string;
 };
 
 export type SaveOptions = Abortable & {

@@ -1,6 +1,7 @@
 // Pins the image tags of submitted services to digests.
 
 import { serviceKey } from "../../lib/index.ts";
+import type { PlatformImages } from "../../model/spec/images/platform-images.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import {
   containersOf,
@@ -15,6 +16,9 @@ import {
 } from "../../model/spec/index.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 
+/** What a node's copy of a build tells about its platforms. */
+type BuildPlatforms = { readonly platform: string; readonly variants?: PlatformImages | undefined };
+
 export type PinOptions = {
   readonly namespace: string;
   /** The value of `pull_policy`. */
@@ -23,6 +27,11 @@ export type PinOptions = {
   readonly running?: string | undefined;
   /** Credentials to try before the stored ones. */
   readonly logins?: readonly RegistryLogin[];
+  /**
+   * The local builds that this deploy has pinned, by reference. Pinning fills it, so that the
+   * lookup of their platforms does not inspect them again.
+   */
+  readonly pinnedBuilds?: Map<string, BuildPlatforms>;
   readonly isDryRun: boolean;
   readonly warn?: (notice: string) => void;
   readonly signal: AbortSignal;

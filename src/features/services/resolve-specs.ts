@@ -21,10 +21,11 @@ export async function resolveSpecs(
 ) {
   const restored = withSecretsRestored(submitted, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
-  const pinned = await withPinnedImages(specs, facts().state, { pin, ...pinOptions });
+  const options: SharedPinOptions = { ...pinOptions, pinnedBuilds: new Map() };
+  const pinned = await withPinnedImages(specs, facts().state, { pin, ...options });
   const withImages = await withPlatformImages(pinned, facts().state, {
     findPlatformImages,
-    ...pinOptions,
+    ...options,
   });
   return withImages.map((spec) => pinValueVersions(facts().state, spec));
 }

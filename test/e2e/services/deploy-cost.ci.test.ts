@@ -133,12 +133,13 @@ t.test(
         "containers/ID/start",
       ].sort(),
     );
-    // Three pin the image and find its platforms, and two precede the start. The periodic check of
-    // its copies adds one, or more during a slow deploy, so the fewest of several deploys count.
+    // One inspection pins the image and finds its platforms. One finds it present when the task
+    // arrives, and one again just before the start, which may have waited for others. The periodic
+    // check of the image's copies can add more, so the fewest of several deploys count.
     const count = (calls: string[]) => calls.filter((call) => call === inspectImage).length;
     let inspections = count(engineCalls);
     for (const name of ["blog", "wiki"])
       inspections = Math.min(inspections, count((await deploy(name)).engineCalls));
-    t.ok(inspections <= 6, `the image is inspected ${inspections} times`);
+    t.equal(inspections, 3, "image inspections");
   },
 );

@@ -41,6 +41,7 @@ const inspectionSchema = z.object({
   Size: z.number().default(0),
   RepoTags: stringListSchema,
   RepoDigests: stringListSchema,
+  Descriptor: z.object({ mediaType: z.string().optional() }).nullish(),
   Config: settingsSchema,
   RootFS: z.object({ Layers: stringListSchema }),
 });
@@ -67,6 +68,7 @@ export function parseImageInspection(inspection: unknown): LocalImageInfo {
     createdAtMs: Date.parse(image.Created) || 0,
     tags: image.RepoTags,
     digests: image.RepoDigests,
+    ...(image.Descriptor?.mediaType && { mediaType: image.Descriptor.mediaType }),
   };
 }
 

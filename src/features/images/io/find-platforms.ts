@@ -42,9 +42,10 @@ export function createPlatformFinder(deps: ImageDeps): FindPlatformImages {
 async function findOfBuild(
   { localImages, peers }: ImageDeps,
   image: string,
-  { signal }: PinOptions,
+  { pinnedBuilds, signal }: PinOptions,
 ): Promise<PlatformImages | undefined> {
   const copy =
+    pinnedBuilds?.get(image) ??
     (await localImages.find(image, { signal })) ??
     (await peers.holders(image, { signal })).holders[0];
   if (copy === undefined || copy.platform.endsWith("/")) return undefined;

@@ -91,18 +91,34 @@ export class LocalImages {
     image: string,
     options: Abortable & { readonly isBuilt?: boolean },
   ): Promise<LocalImage | undefined> {
-    const { ledger } = this.#options;
     const found = await this.find(image, options);
     if (found === undefined) return undefined;
     const name = parseImageFingerprint(image) === undefined ? found.name : toEngineTag(image);
-    const record = ledger.get(name);
-    if (name !== found.name) {
+    if (name === found.name) {
+      this.#markUsed(name);
+    } else {
       await this.store.tag(found.id, name, options);
       this.record(image, { ...found, name }, options.isBuilt ? "built" : "found");
-    } else if (record?.unusedSinceMs !== undefined) {
-      ledger.put({ ...record, unusedSinceMs: undefined });
     }
     return { ...found, name };
+  }
+
+  /** Like {@link keep}, for a copy of the build that the caller has just found by its plain tag. */
+  async keepCopy(
+    image: string,
+    copy: LocalImage,
+    options: Abortable,
+  ): Promise<LocalImage | undefined> {
+    const name = toEngineTag(image);
+    if (!copy.tags.includes(name)) return await this.keep(image, options);
+    this.#markUsed(name);
+    return { ...copy, name, variants: this.#options.ledger.get(name)?.variants };
+  }
+
+  #markUsed(name: string): void {
+    const { ledger } = this.#options;
+    const record = ledger.get(name);
+    if (record?.unusedSinceMs !== undefined) ledger.put({ ...record, unusedSinceMs: undefined });
   }
 
   /** Tags a local image with its unpinned name, as `docker load` would. */

@@ -71,8 +71,8 @@ async function choosePin(
   const built =
     running !== undefined && parseImageFingerprint(running) !== undefined ? running : undefined;
   if (running !== undefined && built === undefined && mayPull) return running;
-  const registryDigest = async () =>
-    mayPull ? await deps.registries.pin(image, options) : undefined;
+  const registryDigest = async (localCopy?: LocalImage) =>
+    mayPull ? await deps.registries.pin(image, { ...options, localCopy }) : undefined;
   if (clusterVersionOf(deps.state.get()) < contentImagesMinVersion)
     return running ?? (await registryDigest());
   // An engine failure here must not prevent the service from running elsewhere.
@@ -88,9 +88,11 @@ async function choosePin(
   const pinned = pinByContent(image, own.fingerprint);
   if (pinned === built) return built;
   if (built !== undefined && (await isSuperseded(deps, own, { built, signal }))) return built;
-  const digest = own.digests.length === 0 ? undefined : await registryDigest();
+  const digest = own.digests.length === 0 ? undefined : await registryDigest(own);
   if (digest !== undefined) return digest;
-  if (!options.isDryRun) await deps.localImages.keep(pinned, { signal });
+  if (options.isDryRun) return pinned;
+  const kept = await deps.localImages.keepCopy(pinned, own, { signal });
+  if (kept !== undefined) options.pinnedBuilds?.set(pinned, kept);
   return pinned;
 }
 

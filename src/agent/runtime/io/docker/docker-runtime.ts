@@ -138,7 +138,9 @@ class DockerRuntime implements ContainerRuntime {
       logger,
     });
     this.#images = new DockerImages(engine, options.clock);
-    this.images = new DockerImageStore(engine, (name) => this.#images.evict(name));
+    this.images = new DockerImageStore(engine, (name, inspection) =>
+      this.#images.recordInspection(name, inspection),
+    );
     this.#containers = new OwnedDockerContainers(engine, { nodeId, clusterId });
     this.files = new DockerFiles(engine, this.#containers);
     this.#livenessSocket = options.livenessSocket;

@@ -20,16 +20,18 @@ const maxRecent = 200;
 
 const loadLineSchema = progressLineSchema.extend({ stream: z.string().optional() });
 
+/** Receives the engine's description of an image, or undefined if it has none of that name. */
+type InspectionListener = (name: string, inspection: unknown) => void;
+
 export class DockerImageStore implements ImageStore {
   readonly #engine: DockerEngine;
-  readonly #onMissing: (name: string) => void;
+  readonly #onInspected: InspectionListener;
   readonly #fingerprints = new Map<string, Promise<string>>();
   #layers = new Map<string, readonly string[]>();
 
-  /** `onMissing` is called with each name that the engine turns out not to have. */
-  constructor(engine: DockerEngine, onMissing: (name: string) => void) {
+  constructor(engine: DockerEngine, onInspected: InspectionListener) {
     this.#engine = engine;
-    this.#onMissing = onMissing;
+    this.#onInspected = onInspected;
   }
 
   async find(name: string, options: Abortable): Promise<LocalImageInfo | undefined> {
@@ -60,10 +62,12 @@ export class DockerImageStore implements ImageStore {
     // Validated because it becomes part of a request path.
     if (!isImageName(name)) return undefined;
     try {
-      return parseImageInspection(await inspectImage(this.#engine, name, options));
+      const inspection = await inspectImage(this.#engine, name, options);
+      this.#onInspected(name, inspection);
+      return parseImageInspection(inspection);
     } catch (error) {
       if (engineStatusOf(error) !== 404) throw error;
-      this.#onMissing(name);
+      this.#onInspected(name, undefined);
       return undefined;
     }
   }

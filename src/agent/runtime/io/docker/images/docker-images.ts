@@ -5,7 +5,7 @@ import { deadline } from "../../../../../lib/async.ts";
 import { type Abortable, type Clock, messageOf, raceAbort } from "../../../../../lib/index.ts";
 import type { FailureDetails } from "../../../../../model/reasons/schemas.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
-import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
+import { isPinned, isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
 import type { PullOptions } from "../../../container-runtime.ts";
 import { RationedPullError, RuntimeError } from "../../../errors.ts";
 import { pauseImage } from "../../../sandbox.ts";
@@ -36,9 +36,16 @@ const imageSchema = z.object({
 const cacheTtlMs = 60_000;
 const maxCached = 1_000;
 
-type CachedImage = { readonly atMs: number; readonly volumes: readonly string[] };
+type ImageSettings = z.infer<typeof imageSchema>["Config"];
 
-/** Caches which images are present, so that ten replicas cost one inspection. */
+type CachedImage = {
+  readonly atMs: number;
+  readonly volumes: readonly string[];
+  /** Only for a name that cannot move to another image. */
+  readonly settings?: ImageSettings;
+};
+
+/** Caches which images are present, and what pinned ones declare, to save each start inspections. */
 export class DockerImages {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
@@ -52,9 +59,8 @@ export class DockerImages {
 
   /** Pulls an image if needed, and returns the volume paths that it declares. */
   async ensure(image: string, options: PullOptions): Promise<readonly string[]> {
-    const cached = this.#cache.get(image);
-    if (cached !== undefined && this.#clock.monotonic() - cached.atMs < cacheTtlMs)
-      return cached.volumes;
+    const cached = this.#findCached(image);
+    if (cached !== undefined) return cached.volumes;
     if (image === pauseImage) {
       this.#pauseImport ??= ensurePauseImage(this.#engine).finally(() => {
         this.#pauseImport = undefined;
@@ -65,28 +71,55 @@ export class DockerImages {
       image === pauseImage
         ? []
         : await ensureDockerImage(this.#engine, this.#clock, image, options);
-    if (this.#cache.size >= maxCached) this.#cache.clear();
-    this.#cache.set(image, { atMs: this.#clock.monotonic(), volumes });
+    this.#store(image, { volumes });
     return volumes;
+  }
+
+  /**
+   * Learns from an inspection that was made elsewhere, as before each start of a pinned image.
+   * Undefined means that the engine does not have the image.
+   */
+  recordInspection(image: string, inspection: unknown): void {
+    if (inspection === undefined) this.evict(image);
+    const isImmutable = isPinned(image) || isPinTag(image);
+    const settings = isImmutable ? imageSchema.safeParse(inspection).data?.Config : undefined;
+    if (settings) this.#store(image, { volumes: Object.keys(settings.Volumes ?? {}), settings });
   }
 
   /** Returns the image's `USER`, or an empty string. */
   async readUser(image: string, options: Abortable): Promise<string> {
-    return imageSchema.parse(await inspectImage(this.#engine, image, options)).Config?.User ?? "";
+    return (await this.#readSettings(image, options))?.User ?? "";
   }
 
   async readCommand(image: string, options: Abortable) {
-    const { Config } = imageSchema.parse(await inspectImage(this.#engine, image, options));
+    const settings = await this.#readSettings(image, options);
     // `ENTRYPOINT [""]` clears that of the base image.
     return {
-      entrypoint: Config?.Entrypoint?.[0] ? Config.Entrypoint : [],
-      command: Config?.Cmd ?? [],
+      entrypoint: settings?.Entrypoint?.[0] ? settings.Entrypoint : [],
+      command: settings?.Cmd ?? [],
     };
   }
 
   /** Evicts an image from the cache, and returns whether it was cached. */
   evict(image: string): boolean {
     return this.#cache.delete(image);
+  }
+
+  async #readSettings(image: string, options: Abortable): Promise<ImageSettings> {
+    const cached = this.#findCached(image)?.settings;
+    if (cached !== undefined) return cached;
+    return imageSchema.parse(await inspectImage(this.#engine, image, options)).Config;
+  }
+
+  #findCached(image: string): CachedImage | undefined {
+    const cached = this.#cache.get(image);
+    if (cached === undefined) return undefined;
+    return this.#clock.monotonic() - cached.atMs < cacheTtlMs ? cached : undefined;
+  }
+
+  #store(image: string, found: Omit<CachedImage, "atMs">): void {
+    if (this.#cache.size >= maxCached) this.#cache.clear();
+    this.#cache.set(image, { ...found, atMs: this.#clock.monotonic() });
   }
 }
 

@@ -46,17 +46,15 @@ export async function pinDockerImage(
   if (options.isFresh) return await queryRegistry(engine, [image], options);
   if (isPinned(image)) return undefined;
   try {
-    const inspect = () => engine.docker.getImage(image).inspect();
-    const { Id, RepoDigests, Descriptor } = localSchema.parse(
-      await engine.call(`The image ${image} cannot be inspected`, inspect, options),
-    );
-    const pins = (RepoDigests ?? []).flatMap((each) => pinToRepoDigest(image, [each]) ?? []);
+    const { id, digests, mediaType } =
+      options.localCopy ?? (await inspectLocalCopy(engine, image, options));
+    const pins = digests.flatMap((each) => pinToRepoDigest(image, [each]) ?? []);
     // Podman and the containerd store list digests even for local builds. The latter uses the id.
-    const isUncertain = pins[0]?.endsWith(`@${Id}`) || (await engine.isPodman(options));
+    const isUncertain = pins[0]?.endsWith(`@${id}`) || (await engine.isPodman(options));
     if (!isUncertain) return pins[0];
     // A failed lookup is reported because the registry may have the image for other platforms too.
     // For a single manifest, as of most local builds, the local copy is all that there is.
-    const isSinglePlatform = singlePlatformMediaTypes.includes(Descriptor?.mediaType);
+    const isSinglePlatform = singlePlatformMediaTypes.includes(mediaType);
     const silenced = { ...options, onLookupFailure: () => undefined };
     return await queryRegistry(engine, pins, isSinglePlatform ? silenced : options);
   } catch (error) {
@@ -65,6 +63,14 @@ export async function pinDockerImage(
       ? await queryRegistry(engine, [image], options)
       : undefined;
   }
+}
+
+async function inspectLocalCopy(engine: DockerEngine, image: string, options: Abortable) {
+  const inspect = () => engine.docker.getImage(image).inspect();
+  const { Id, RepoDigests, Descriptor } = localSchema.parse(
+    await engine.call(`The image ${image} cannot be inspected`, inspect, options),
+  );
+  return { id: Id, digests: RepoDigests ?? [], mediaType: Descriptor?.mediaType };
 }
 
 /** Returns the pin of a reference that the registry serves, preferably for several platforms. */
