@@ -36,7 +36,7 @@ import { volumeOwnerOf } from "./task-record.ts";
  * More concurrency only delays the first start and loads the engine. The last start finishes no
  * sooner.
  */
-const maxConcurrentStarts = 4;
+export const maxConcurrentStarts = 4;
 const pullTimeoutMs = 900_000;
 const startTimeoutMs = 120_000;
 /** Delay before an action is retried after a failure that the container did not cause. */
@@ -155,7 +155,10 @@ export class ActionRunner {
     try {
       // Persist the state first. Otherwise a daemon that restarts without a leader would remove the
       // containers started here as orphans, and restart the ones stopped here.
-      await raceAbort(this.#options.saveState(), signal);
+      const saved = raceAbort(this.#options.saveState(), signal);
+      // Getting an image changes no container, so it need not wait for the disk.
+      const images = action.kind === "start" ? action.images : [];
+      await Promise.all([saved, ...images.map((image) => this.#ensureImage(image, signal))]);
       switch (action.kind) {
         case "start":
           return await this.#start(action, inFlight, signal);
@@ -181,7 +184,6 @@ export class ActionRunner {
   ): Promise<ActionOutcome> {
     const { runtime, run = runtime.run.bind(runtime), clock, logger, onProgress } = this.#options;
     const { taskId, task, container, restarts, leftovers } = action;
-    await Promise.all(action.images.map((image) => this.#ensureImage(image, signal)));
     using _permit = await this.#starts.acquire({ signal });
     inFlight.activity = "starting";
     onProgress();

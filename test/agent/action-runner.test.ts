@@ -9,7 +9,7 @@ import { task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { WatchedClock } from "./watched-clock.ts";
 
-type Step = "pull" | "run" | "stop" | "remove";
+type Step = "save" | "pull" | "run" | "stop" | "remove";
 const [t1, t2] = [taskId("t1"), taskId("t2")];
 const main = { name: "", role: "main", template: template(), startsAfterHealthy: [] } as const;
 
@@ -61,7 +61,9 @@ function createRunner(
     logger: { ...silentLogger, info: log, warn: log },
     self,
     clusterId: () => "c1",
-    saveState: async () => undefined,
+    saveState: async () => {
+      if (takesMs.save !== undefined) await clock.sleep(takesMs.save, { signal: stopping.signal });
+    },
     onProgress: () => undefined,
     onDone,
     onIncident: (incident) => incidents.push(incident),
@@ -292,4 +294,16 @@ t.test("logs every start, stop and failure", async (t) => {
     "container stopped",
     "action failed; if this persists, see `skein status`",
   ]);
+});
+
+t.test("a start gets its image while the state is saved, and runs only after both", async (t) => {
+  const cases = [
+    { takesMs: { save: 30, pull: 20 }, runsAtMs: 30 },
+    { takesMs: { save: 20, pull: 30 }, runsAtMs: 30 },
+  ];
+  for (const { takesMs, runsAtMs } of cases) {
+    const { perform, told } = createRunner(takesMs);
+    await perform(start(), 100);
+    t.strictSame(told, [`t1 started at ${runsAtMs}`], JSON.stringify(takesMs));
+  }
 });

@@ -123,6 +123,8 @@ class DockerRuntime implements ContainerRuntime {
   readonly #livenessSocket: Disposable;
   readonly #lister: DockerLister;
   readonly #listeners = new Set<(oomEvent?: OomEvent) => void>();
+  /** The containers whose events are reported when their start ends. */
+  readonly #deferredEvents = new Set<string>();
   readonly #closing = new AbortController();
   readonly #following: Promise<void>;
 
@@ -236,7 +238,9 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
-    using _mutation = this.#lister.trackMutation();
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => this.#notifyOfDeferredEvents());
+    cleanup.use(this.#lister.trackMutation());
     return await this.#detectShutdown(this.#starter.run(request, options), options.signal);
   }
 
@@ -369,7 +373,10 @@ class DockerRuntime implements ContainerRuntime {
         },
         onEvent: (containerId, oomEvent) => {
           this.#inspections.invalidate(containerId);
-          this.#notify(oomEvent);
+          // A listing would show it as not started until it has its address.
+          const canWait = oomEvent === undefined && this.#addresses.isStarting(containerId);
+          if (canWait) this.#deferredEvents.add(containerId);
+          else this.#notify(oomEvent);
         },
         onDisconnect: () => {
           engine.markDisconnected();
@@ -408,6 +415,12 @@ class DockerRuntime implements ContainerRuntime {
     } catch (error) {
       throw await this.#restartDetector.classifyError(error, { signal });
     }
+  }
+
+  #notifyOfDeferredEvents(): void {
+    const started = [...this.#deferredEvents].filter((id) => !this.#addresses.isStarting(id));
+    for (const id of started) this.#deferredEvents.delete(id);
+    if (started.length > 0) this.#notify();
   }
 
   #notify(oomEvent?: OomEvent): void {

@@ -105,6 +105,10 @@ export class TaskAddresses {
     return { [Symbol.dispose]: () => void this.#starting.delete(containerId) };
   }
 
+  isStarting(containerId: string): boolean {
+    return this.#starting.has(containerId);
+  }
+
   /**
    * Starts a container that waits for its address, and assigns that, which lets its command run.
    * @throws AddressError

@@ -7,6 +7,7 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  raceAbort,
 } from "../../../../../lib/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
@@ -31,6 +32,7 @@ export class DockerOrphans {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #emptyAtMs: number | undefined;
+  #search: Promise<readonly ContainerInfo[]> | undefined;
 
   constructor(options: {
     readonly engine: DockerEngine;
@@ -64,7 +66,11 @@ export class DockerOrphans {
   async stopConflicting(request: ContainerRequest, { signal }: Abortable): Promise<void> {
     const { monotonic } = this.#clock;
     if (this.#emptyAtMs !== undefined && monotonic() - this.#emptyAtMs < emptyResultTtlMs) return;
-    const found = await this.find({ signal });
+    // Replicas start together, and one search serves them all.
+    this.#search ??= this.find({ signal: this.#engine.closedSignal }).finally(() => {
+      this.#search = undefined;
+    });
+    const found = await raceAbort(this.#search, signal);
     const tasks = new Set(
       found.filter((each) => conflictsWith(each, request)).map((each) => taskKey(each)),
     );
