@@ -1,5 +1,6 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
+import { maxConcurrentStarts } from "../agent/action-runner.ts";
 import { extensionTimeoutMs } from "../features/shutdown/io/leave.ts";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
@@ -7,6 +8,7 @@ import { execProgram } from "../features/upgrade/io/select-version.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
 import { exposeChildrenToOomKiller, shieldFromOomKiller } from "../lib/io/oom-score.ts";
+import { keepToolShells } from "../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";
 import { releaseStartupMemory } from "../lib/io/startup-memory.ts";
 import { systemClock } from "../lib/io/system.ts";
@@ -21,6 +23,8 @@ const stopTimeoutMs = 4_500;
 const extendedStopTimeoutMs = stopTimeoutMs + extensionTimeoutMs;
 /** Before its host goes down, the daemon also waits for the requests in its proxy. */
 const hostShutdownTimeoutMs = 15_000;
+/** Outlasts the gaps between the starts of a deploy. An idle daemon keeps no shell. */
+const toolShellIdleMs = 10_000;
 
 export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "verification">;
 
@@ -31,6 +35,8 @@ export type LaunchInfo = Pick<DaemonOptions, "version" | "mainPath" | "verificat
 export async function runDaemon(settings: Settings, launched: LaunchInfo): Promise<number> {
   shieldFromOomKiller();
   using _children = exposeChildrenToOomKiller();
+  // Each container start runs a tool, and forking the daemon for it costs nearly as much again.
+  using _shells = keepToolShells({ maxShells: maxConcurrentStarts, maxIdleMs: toolShellIdleMs });
   const daemonLog = new DaemonLog(settings.logLevel);
   const logger = createDaemonLogger({
     daemonLog,

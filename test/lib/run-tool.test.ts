@@ -1,7 +1,9 @@
 import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import t from "tap";
 import { keepToolShells, runTool, toolEnvironment } from "../../src/lib/io/run-tool.ts";
 import { ToolShell } from "../../src/lib/io/tool-shell.ts";
+import { until } from "../until.ts";
 
 const shellPid = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
 
@@ -29,6 +31,15 @@ t.test("arguments and input are not interpreted by the shell", async (t) => {
   const inputs = [1, 2, 3, 10_000].map((count) => odd.repeat(count));
   const read = await Promise.all(inputs.map((input) => runTool("cat", ["/dev/stdin"], input)));
   t.strictSame(read, inputs, "also for concurrent tools");
+});
+
+t.test("a pool for bursts ends its shells after the last tool, and then starts anew", async (t) => {
+  using _shells = keepToolShells({ maxIdleMs: 20 });
+  const first = await shellPid();
+  await until("the shell has exited", () => !existsSync(`/proc/${first}`));
+  const second = await shellPid();
+  await until("the next shell has exited too", () => !existsSync(`/proc/${second}`));
+  t.not(second, first);
 });
 
 t.test("a shell that was killed is replaced", async (t) => {

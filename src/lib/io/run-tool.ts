@@ -2,34 +2,61 @@
 
 import { CodedError } from "../errors.ts";
 import { messageOf, shellQuote } from "../index.ts";
+import { longestTimerMs } from "./system.ts";
 import { ToolShell } from "./tool-shell.ts";
 
 const timeoutMs = 10_000;
 /** A long script gets more time. Otherwise every retry on a busy host would time out as well. */
 const inputCharsPerMs = 50;
 /** One for the host's firewall rules, and one for those inside containers. */
-const idleShellsMax = 2;
+const defaultMaxShells = 2;
 /**
  * The exit status for a missing tool. The usual 127 could also come from a program that the tool
  * runs.
  */
 const missingStatus = 199;
 
+type PoolOptions = {
+  /** How many shells may wait for the next tool. */
+  readonly maxShells?: number;
+  /** Ends them this long after the last tool, for a process that runs tools only in bursts. */
+  readonly maxIdleMs?: number;
+};
+
+type ShellPool = {
+  idle: ToolShell[];
+  readonly maxShells: number;
+  /** Ends the idle shells when no tool has run for a while. */
+  readonly expiry: NodeJS.Timeout | undefined;
+};
+
 /** The process-wide pool. Undefined while pooling is off. */
-let idleShells: ToolShell[] | undefined;
+let pool: ShellPool | undefined;
 
 /**
  * Keeps shells for reuse until disposed. Spawning blocks Node's event loop from fork to exec, which
  * a process that carries traffic cannot afford.
  */
-export function keepToolShells(): Disposable {
-  idleShells ??= [];
+export function keepToolShells(options: PoolOptions = {}): Disposable {
+  const { maxShells = defaultMaxShells, maxIdleMs } = options;
+  const startExpiry = (ms: number) =>
+    setTimeout(endIdleShells, Math.min(ms, longestTimerMs)).unref();
+  pool ??= {
+    idle: [],
+    maxShells,
+    expiry: maxIdleMs === undefined ? undefined : startExpiry(maxIdleMs),
+  };
   return {
     [Symbol.dispose]: () => {
-      for (const shell of idleShells ?? []) shell[Symbol.dispose]();
-      idleShells = undefined;
+      endIdleShells();
+      clearTimeout(pool?.expiry);
+      pool = undefined;
     },
   };
+}
+
+function endIdleShells(): void {
+  for (const shell of pool?.idle.splice(0) ?? []) shell[Symbol.dispose]();
 }
 
 /** Runs a tool and returns its stdout. Error messages are sentence fragments. */
@@ -49,13 +76,14 @@ export async function runTool(tool: string, args: readonly string[], input = "")
 }
 
 async function runInShell(command: string) {
-  idleShells = idleShells?.filter(({ isAlive }) => isAlive);
-  const shell = idleShells?.pop() ?? new ToolShell(toolEnvironment());
+  if (pool !== undefined) pool.idle = pool.idle.filter(({ isAlive }) => isAlive);
+  const shell = pool?.idle.pop() ?? new ToolShell(toolEnvironment());
   try {
     return await shell.run(command, timeoutMs + Math.floor(command.length / inputCharsPerMs));
   } finally {
-    if (idleShells !== undefined && idleShells.length < idleShellsMax) idleShells.push(shell);
+    if (pool !== undefined && pool.idle.length < pool.maxShells) pool.idle.push(shell);
     else shell[Symbol.dispose]();
+    pool?.expiry?.refresh();
   }
 }
 
