@@ -65,9 +65,11 @@ if (command === "proxy") {
     launcher.packageRootOf(mainPath),
     process.argv.slice(2),
   );
-  const { makeProgram, runProgram } = await import("./cli/program.ts");
+  const { runCommandLine } = await import("./cli/program.ts");
   const { addDaemonCommand } = await import("./cli/daemon-commands.ts");
-  const program = makeProgram(manifest.version);
-  addDaemonCommand(program, { version: manifest.version, mainPath, verification });
-  process.exitCode = await runProgram(program, process.argv.slice(2));
+  const { version } = manifest;
+  process.exitCode = await runCommandLine(process.argv.slice(2), {
+    version,
+    addHostCommands: (program) => addDaemonCommand(program, { version, mainPath, verification }),
+  });
 }

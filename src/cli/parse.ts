@@ -12,11 +12,16 @@ const nomadArgumentPattern = /^-(?:namespace|purge)\b|\.(?:nomad|hcl)$/;
 
 /**
  * Runs a command line. Compatibility aliases are consulted only if it is not a native command, so
- * they neither change nor slow down native commands.
+ * they neither change nor slow down native commands. They need all commands, so a program that
+ * lacks some passes `declareOtherCommands`.
  *
  * @throws CommanderError with the message to print if nothing was run
  */
-export async function parseAndRun(program: Command, rawArgv: readonly string[]): Promise<void> {
+export async function parseAndRun(
+  program: Command,
+  rawArgv: readonly string[],
+  declareOtherCommands?: () => void,
+): Promise<void> {
   const argv = disambiguateCompose(program, rawArgv);
   let hasStarted = false;
   program.hook("preAction", (_program, command) => {
@@ -38,6 +43,7 @@ export async function parseAndRun(program: Command, rawArgv: readonly string[]):
       if (hasStarted && !isMisparsed) throw error;
     }
   }
+  declareOtherCommands?.();
   const reordered = await withProjectFirst();
   if (reordered !== undefined) return await parseAndRun(program, reordered);
   const { translateCommandLine } = await import("./compat/translate.ts");

@@ -44,11 +44,71 @@ import { handleBrokenPipes } from "./session/broken-pipe.ts";
 import { exitCode, exitCodeOf } from "./session/exit-code.ts";
 import { qualifyCommands, type TargetFlags } from "./session/qualify-commands.ts";
 
-/**
- * Builds the CLI with all client commands; the entry point adds `daemon`. Each group only declares
- * its commands and imports an implementation when it runs, which keeps startup fast.
- */
+/** Each group only declares its commands, and imports an implementation when it runs. */
+const commandGroups: readonly ((program: Command, version: string) => void)[] = [
+  addObserveCommands,
+  addUiCommand,
+  addMetricsCommands,
+  addNodeCommands,
+  addFirewallCommands,
+  addUpgradeCommand,
+  addExecCommands,
+  addCopyAndForwardCommands,
+  addLifecycleCommands,
+  addQueueCommands,
+  addVolumeCommands,
+  addNamespaceCommands,
+  addPolicyCommands,
+  addSecretCommands,
+  addCertificateCommands,
+  addTokenCommands,
+  addContextCommands,
+  addManifestCommands,
+  addSourceCommands,
+  addImageCommands,
+  addRegistryCommands,
+  addNotifyCommands,
+  addExplainCommands,
+  addRolloutCommands,
+  addPromoteCommand,
+  addJobCommands,
+  addClusterStateCommands,
+  addDebugCommands,
+  addCompletionCommands,
+  addVersionCommand,
+  addHelpCommand,
+];
+
+/** Builds the CLI with all client commands; the entry point adds `daemon`. */
 export function makeProgram(version: string): Command {
+  const program = makeRootCommand(version);
+  for (const addGroup of commandGroups) addGroup(program, version);
+  return program;
+}
+
+/**
+ * Builds and runs the CLI. Declaring every command would be a seventh of the time that `up` needs
+ * before its first request, so it gets the others only if its command line needs an alias or a hint.
+ */
+export async function runCommandLine(
+  argv: readonly string[],
+  { version, addHostCommands }: { version: string; addHostCommands(program: Command): void },
+): Promise<number> {
+  if (argv[0] !== "up") {
+    const program = makeProgram(version);
+    addHostCommands(program);
+    return await runProgram(program, argv);
+  }
+  const program = makeRootCommand(version);
+  addLifecycleCommands(program);
+  return await runProgram(program, argv, () => {
+    const others = commandGroups.filter((addGroup) => addGroup !== addLifecycleCommands);
+    for (const addGroup of others) addGroup(program, version);
+    addHostCommands(program);
+  });
+}
+
+function makeRootCommand(version: string): Command {
   const program = new Command("skein")
     .description("A masterless container orchestrator: every node runs the same daemon.")
     .version(version, "-V, --version")
@@ -62,37 +122,6 @@ export function makeProgram(version: string): Command {
   addProjectName(program);
   addProjectFlags(program);
   program.option("--here", "limit names and lists to the project in this folder");
-  addObserveCommands(program);
-  addUiCommand(program);
-  addMetricsCommands(program);
-  addNodeCommands(program);
-  addFirewallCommands(program);
-  addUpgradeCommand(program);
-  addExecCommands(program);
-  addCopyAndForwardCommands(program);
-  addLifecycleCommands(program);
-  addQueueCommands(program);
-  addVolumeCommands(program);
-  addNamespaceCommands(program);
-  addPolicyCommands(program);
-  addSecretCommands(program);
-  addCertificateCommands(program);
-  addTokenCommands(program);
-  addContextCommands(program);
-  addManifestCommands(program);
-  addSourceCommands(program);
-  addImageCommands(program);
-  addRegistryCommands(program);
-  addNotifyCommands(program);
-  addExplainCommands(program);
-  addRolloutCommands(program);
-  addPromoteCommand(program);
-  addJobCommands(program);
-  addClusterStateCommands(program);
-  addDebugCommands(program, version);
-  addCompletionCommands(program);
-  addVersionCommand(program, version);
-  addHelpCommand(program);
   return program;
 }
 
@@ -109,14 +138,18 @@ function addVersionCommand(program: Command, version: string): void {
 }
 
 /** Runs the command line and resolves with the exit status; errors are printed, never thrown. */
-export async function runProgram(program: Command, argv: readonly string[]): Promise<number> {
+export async function runProgram(
+  program: Command,
+  argv: readonly string[],
+  declareOtherCommands?: () => void,
+): Promise<number> {
   const isBrokenPipe = handleBrokenPipes(program);
   let targetFlags: TargetFlags = {};
   program.hook("preAction", (_program, command) => {
     targetFlags = resolveOptions(command);
   });
   try {
-    await parseAndRun(program, argv);
+    await parseAndRun(program, argv, declareOtherCommands);
     return Number(process.exitCode ?? exitCode.done);
   } catch (error) {
     if (isBrokenPipe(error)) return exitCode.brokenPipe;
