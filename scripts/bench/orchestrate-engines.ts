@@ -1,6 +1,7 @@
 // Tracks running containers through the Docker engines' event streams.
 
 import { type IncomingMessage, request } from "node:http";
+import { text as readText } from "node:stream/consumers";
 import type { TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 
@@ -11,6 +12,7 @@ const callTimeoutMs = 30_000;
 const maxErrorText = 500;
 
 type EngineEvent = {
+  readonly Type: string;
   readonly Action: string;
   readonly Actor: { readonly ID: string; readonly Attributes: { readonly image?: string } };
   readonly timeNano: number;
@@ -114,6 +116,21 @@ export class EngineWatch implements Disposable {
     }
     for (const listener of [...this.#listeners]) listener();
   }
+}
+
+/** Reads the events of any kind that an engine has had between two past wall-clock times. */
+export async function readEngineEvents(
+  socketPath: string,
+  { fromMs, untilMs }: { readonly fromMs: number; readonly untilMs: number },
+): Promise<readonly EngineEvent[]> {
+  const [since, until] = [fromMs, untilMs].map((ms) => (ms / 1_000).toFixed(3));
+  const response = await open(socketPath, {
+    method: "GET",
+    path: `/events?since=${since}&until=${until}`,
+    signal: AbortSignal.timeout(callTimeoutMs),
+  });
+  const lines = (await readText(response)).split("\n").filter((line) => line !== "");
+  return lines.map((line) => JSON.parse(line) as EngineEvent);
 }
 
 /** Calls an engine's API. @throws on an error status */

@@ -17,9 +17,11 @@ import {
 import { startSkein } from "./orchestrate-skein.ts";
 import { startSwarm } from "./orchestrate-swarm.ts";
 import { hostNumbers, type OrchestrateTestbed } from "./orchestrate-testbed.ts";
+import { enableTimelineProbe, measureTimeline } from "./orchestrate-timeline.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 const parts: Readonly<Record<string, (testbed: OrchestrateTestbed) => Promise<readonly Case[]>>> = {
+  timeline: measureTimeline,
   "create-3": (testbed) => measureCreate(testbed, 3),
   "create-30": (testbed) => measureCreate(testbed, 30),
   "create-100": (testbed) => measureCreate(testbed, 100),
@@ -37,7 +39,7 @@ export const orchestrateBench: Bench = {
   name: "orchestrate",
   summary: "containers on three nodes compared with Docker Swarm, processes on one with Nomad",
   loads: [...Object.keys(parts), ...Object.keys(nomadTaskCounts)],
-  optInLoads: ["nomad-10"],
+  optInLoads: ["timeline", "nomad-10"],
   defaults: { rounds: 3, seconds: 1 },
   run,
 };
@@ -76,7 +78,10 @@ async function compareWithSwarm(options: BenchOptions): Promise<readonly Case[]>
   const watch = started.use(new EngineWatch(hosts));
   for (const host of hostNumbers) await watch.follow(host);
   const swarm = await startSwarm(hosts, signal);
+  const probe = loads.includes("timeline") ? enableTimelineProbe(directory) : undefined;
   const ours = await startSkein(hosts, { directory, signal });
+  // The commands run without the probe, which would slow down their start.
+  probe?.stopPreloading();
   const testbed = { hosts, watch, ours, swarm, rounds, seconds, signal, log };
   const cases: Case[] = [];
   for (const [name, measure] of Object.entries(parts)) {
