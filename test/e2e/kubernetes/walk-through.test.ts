@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../../scripts/run.ts";
+import { until } from "../../until.ts";
 import { collect } from "../test-hosts.ts";
 import { KubeCluster, kubeClusterUnavailable, outputOf } from "./cluster.ts";
 
@@ -146,6 +147,11 @@ t.test(
           await kubectl(`rollout status -n demo deployment/${name} --timeout=120s`);
           const pods = (await kubectl(`get pods -n demo -l app=${name} -o name`)).split("\n");
           t.equal(pods.length, replicas);
+          // The proxies wait for a pause in route changes, which a quick rollout does not outlast.
+          await until(
+            `the Ingress of ${name} takes effect`,
+            async () => !(await fetchAll(name)).includes(404),
+          );
           t.strictSame(
             await fetchAll(name),
             pods.map((pod) => pod.replace("pod/", `${name} from `)),
