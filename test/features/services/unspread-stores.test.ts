@@ -200,6 +200,35 @@ for (const [name, services] of Object.entries(unrelated)) {
   });
 }
 
+/** Two services on n1 with one image and mount target. `keys` are added to the second. */
+function pair(first: string, second: string, keys: object = {}): Services {
+  const common = { image: "store:1", "x-machines": ["n1"] };
+  return {
+    [first]: { ...common, volumes: ["d1:/data"] },
+    [second]: { ...common, volumes: ["d2:/data"], ...keys },
+  };
+}
+
+t.test("unrelated services that share an image and a target get no warning", async (t) => {
+  const { up, notices } = setUp(t);
+  const services = pair("orders", "users", { environment: { NAME: "orders_archive" } });
+  t.strictSame(up(services), [], "from the deploy");
+  t.strictSame(notices(), [], "from a later start");
+});
+
+const related: Record<string, Services> = {
+  "are lettered": pair("queue-a", "queue-b"),
+  "have a number inside their names": pair("zone1-db", "zone2-db"),
+  "name each other in a variable": pair("main", "spare", { environment: { PEER: "main:5432" } }),
+  "name each other in a command": pair("main", "spare", { command: ["--follow=main"] }),
+};
+
+for (const [name, services] of Object.entries(related)) {
+  t.test(`services on one node that ${name} get the warning`, async (t) => {
+    t.match(setUp(t).up(services).join(), "look like members of one store");
+  });
+}
+
 t.test("a cluster of one node gets no warning", async (t) => {
   t.strictSame(setUp(t, ["n1"]).up(members()), []);
 });
