@@ -124,9 +124,10 @@ export async function importVolume(
   const volume = replace
     ? await qualifyResourceName(session, text, known)
     : await qualifyWriteTarget(session, text, known, { yes });
+  const source = file === "-" ? "standard input" : file;
   if (replace)
     await confirmDestructive(session, { yes }, "permanently deletes", () => [
-      `the current content of volume ${volume}, for every replica that uses it; its tasks stop until ${file} is imported`,
+      `the current content of volume ${volume}, for every replica that uses it; its tasks stop until ${source} is imported`,
     ]);
   const report = createProgressReporter(session);
   const blobs: BlobRef[] = [];
@@ -136,7 +137,7 @@ export async function importVolume(
     await client.upload(blob, [chunk], { signal });
     blobs.push(blob);
     size += blob.size;
-    report(`uploading ${file}`, `: ${formatBytes(size)}`);
+    report(`uploading ${source}`, `: ${formatBytes(size)}`);
     // Querying the earlier blobs keeps them from being garbage-collected during a long upload.
     await client.call("missingContent", {
       body: { digests: blobs.map(({ digest }) => digest) },
@@ -153,7 +154,7 @@ export async function importVolume(
   show(
     session,
     { volume, node: on, bytes: size, services },
-    () => `imported ${file} into ${volume} on ${on}\n`,
+    () => `imported ${source} into ${volume} on ${on}\n`,
   );
   for (const warning of new Set(steps.flatMap((step) => step.warning ?? [])))
     session.note(`warning: ${warning}\n`);
