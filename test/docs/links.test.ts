@@ -62,7 +62,7 @@ t.test("the basic guides exist, and no how-to is for contributors", async (t) =>
   const listed = findLinks("docs/README.md").map(({ target }) => target);
   const read = (page: string) => readFileSync(join(root, page), "utf8");
   for (const [name, shown] of Object.entries({
-    install: /^sudo skein install$.*^sudo skein uninstall$/ms,
+    install: /\$ sudo skein install$.*\$ sudo skein uninstall\b/ms,
     upgrade: /^\$ skein upgrade /m,
     "connect-services": /^ {2}web:$.*^ {2}db:$/ms,
   })) {

@@ -17,10 +17,11 @@ const basePackages =
   "systemd-sysv,dbus,docker.io,docker-cli,docker-buildx,sudo,iproute2,procps,curl,busybox-static";
 const variants = {
   npm: { image: "skein-test/debian:3", packages: `${basePackages},libatomic1,nftables,nodejs,npm` },
-  server: { image: "skein-test/debian-server:3", packages: `${basePackages},openssh-server` },
+  server: { image: "skein-test/debian-server:4", packages: `${basePackages},openssh-server` },
 };
 /** What `apt-get install` finds on a host, which has no internet access. */
-const offlinePackages = "btrfs-progs git keepalived libatomic1 nftables restic";
+const offlinePackages =
+  "ansible-core btrfs-progs cloud-init git keepalived libatomic1 nftables python3-apt restic";
 
 /** An mmdebstrap hook that replaces the package sources of the system in $1 with a folder. */
 const createRepository = `set -e

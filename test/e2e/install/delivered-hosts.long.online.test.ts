@@ -1,14 +1,12 @@
 import t from "tap";
-import { parse } from "yaml";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
 import { needrestartExceptionPath } from "../../../src/lib/io/needrestart.ts";
 import { dockerSnapUnit } from "../../../src/lib/io/service-unit.ts";
-import { readCodeBlocks } from "../../docs/code-blocks.ts";
 import { notLong } from "../../tier.ts";
 import { DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { build } from "../upgrade/packages.ts";
-import { findOrBuildPackage, grantLogin } from "./workstation.ts";
+import { grantLogin } from "./workstation.ts";
 
 /** A Debian host that is given the traits of other distributions: a snap, needrestart, sudo's path. */
 
@@ -86,32 +84,4 @@ t.test("hosts as they are delivered", options, async (t) => {
     await host.must("sudo skein uninstall --yes", "ann");
     t.equal(await host.must(findTraces), "/var/lib/skein");
   });
-});
-
-t.test("the guide's commands for cloud-init and Ansible join a node", options, async (t) => {
-  await using pool = new DebianHosts("server");
-  const file = findOrBuildPackage(shortDirectory(t));
-  const [a, b, c] = await Promise.all([pool.add("a"), pool.add("b"), pool.add("c")]);
-  for (const host of [a, b, c]) await host.copy(file, "/srv/skein.deb");
-  for (const host of [a, c]) await host.must("apt-get install --yes /srv/skein.deb");
-  t.comment(await a.must("sudo skein install 2>&1", "ann"));
-  const [createToken = "", userData = "", tasks = ""] = readCodeBlocks(
-    "how-to/install.md",
-    "Install with cloud-init or Ansible",
-  ).map((block) =>
-    block.replace(/https:\S+\.deb/, "file:///srv/skein.deb").replace("10.0.0.1", a.address),
-  );
-  const token = await a.must(createToken);
-
-  const { write_files: files, runcmd } = parse(userData);
-  // cloud-init runs its commands without HOME.
-  await b.must(`echo ${token} >${files[0].path}; unset HOME\n${runcmd.join("\n")}`);
-
-  const task = parse(tasks).at(-1);
-  const [variable] = Object.keys(task.environment);
-  const command = `${variable}=${token} ${task["ansible.builtin.command"]}`;
-  const unchanged = /'(.+)' not in/.exec(task.changed_when)?.[1] ?? "";
-  t.notMatch(await c.must(command), unchanged);
-  t.match(await c.must(command), unchanged, "a repeat with the used token changes nothing");
-  t.equal((await a.listNodes()).length, 3);
 });

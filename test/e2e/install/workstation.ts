@@ -3,6 +3,7 @@
 import { basename } from "node:path";
 import { buildDebianPackage, npmPack } from "../../../scripts/debian-package.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
+import type { TypeLine } from "../../printed/transcripts/shell-session.ts";
 import type { DebianHost, DebianHosts } from "../debian-host.ts";
 
 export const notAmd64 = process.arch !== "x64" && "the test installs the amd64 package";
@@ -41,4 +42,14 @@ export async function grantLogin(
     printf 'Host ${alias}\\n  HostName ${address}\\n' >>.ssh/config`,
     "ann",
   );
+}
+
+/** Types a guide's commands as ann: on the server that the prompt names, or on the workstation. */
+export function typeOn(workstation: DebianHost, servers: readonly DebianHost[] = []): TypeLine {
+  return async (line, { on }) => {
+    const host = on === undefined ? workstation : servers.find(({ name }) => name === on);
+    if (host === undefined) throw new Error(`the test has no server ${on}`);
+    const { status, stdout } = await host.shell(`exec 2>&1; ${line}`, "ann");
+    return { status, output: stdout };
+  };
 }

@@ -2,21 +2,30 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseBlocks, parseCommands } from "../../printed/transcripts/parse.ts";
 import { databaseImage } from "./cluster.ts";
+
+export const exampleRepository = "s3:https://s3.example.com/backups/cluster";
 
 const guide = readFileSync(
   join(import.meta.dirname, "../../../docs/how-to/backup-and-restore.md"),
   "utf8",
 );
 
-/** The guide's first code block that contains `text`. */
+/**
+ * The guide's first code block that contains `text`. Of a block with output, only the commands
+ * count. The cluster's repository is written as `URL`.
+ */
 export function fromGuide(text: string): string {
-  const blocks = guide.matchAll(/`{3}\w+\n(.*?) *`{3}/gs).map(([, code = ""]) => code);
+  const blocks = parseBlocks(guide.replaceAll(exampleRepository, "URL")).map((block) => {
+    if (block.language !== "console") return block.text;
+    return parseCommands(block)
+      .map(({ command }) => `${command}\n`)
+      .join("");
+  });
   const block = blocks.find((code) => code.includes(text));
   if (block === undefined) throw new Error(`The guide has no code block with ${text}`);
-  // A block in a list is indented.
-  const [indent = ""] = /^ */.exec(block) ?? [];
-  return block.replace(new RegExp(`^${indent}`, "gm"), "");
+  return block;
 }
 
 const image = "skein-test/web:1";
