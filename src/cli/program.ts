@@ -99,7 +99,9 @@ export async function runCommandLine(
     addHostCommands(program);
     return await runProgram(program, argv);
   }
-  const program = makeRootCommand(version);
+  // As in the full program, the flags after `up` are its own. Otherwise Compose's `up -V` would
+  // print the version and exit with 0.
+  const program = makeRootCommand(version).enablePositionalOptions();
   addLifecycleCommands(program);
   return await runProgram(program, argv, () => {
     const others = commandGroups.filter((addGroup) => addGroup !== addLifecycleCommands);

@@ -15,7 +15,7 @@ t.test("up responds alike with and without the other commands declared", async (
     return { status, stdout, stderr: stderr.replace(/ --host \S+/, "") };
   };
   const host = `--host=${cwd}/none.sock`;
-  for (const flag of ["--help", "--abort-on-container-exit"]) {
+  for (const flag of ["--help", "--abort-on-container-exit", "-V"]) {
     // A flag before the command's name makes the CLI declare every command.
     t.strictSame(run("up", host, flag), run(host, "up", flag), flag);
   }
