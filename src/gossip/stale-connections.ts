@@ -1,6 +1,6 @@
 // Drops the connections to members that have stopped responding.
 
-import type { NodeId } from "../lib/index.ts";
+import { codeOf, isTimeout, type NodeId } from "../lib/index.ts";
 import type { GossipOptions } from "./gossip.ts";
 import type { Prober } from "./prober.ts";
 import { slowdownHoldMs } from "./slowdown.ts";
@@ -51,8 +51,11 @@ export class StaleConnections {
     } else if (isUrgent(member)) timeoutMs = timing.pingTimeoutMs;
     try {
       await prober.pingOnce(member, { timeoutMs, signal });
-    } catch {
-      if (isLost(member) && !signal.aborted) network.drop(member);
+    } catch (error) {
+      // Any other error means a response, or that the connection has ended. If the member has
+      // returned and replaced it, a drop would hit the new one.
+      const isStale = isTimeout(error) || codeOf(error) === "timed_out";
+      if (isStale && isLost(member) && !signal.aborted) network.drop(member);
     }
   }
 }

@@ -283,6 +283,10 @@ for (const [name, act] of Object.entries({
   "the member refutes": ({ a }: Fixture) => a.sendClaims(claim("b", "alive", 2)),
   "the member is removed": ({ admit }: Fixture) => admit("a"),
   "this node stops": ({ stop }: Fixture) => stop(),
+  "the member reconnects": async ({ b, connect }: Fixture) => {
+    await b.network[Symbol.asyncDispose]();
+    connect("b");
+  },
 })) {
   t.test(`a connection is kept if ${name} during the final ping`, async (t) => {
     const fixture = await startWithPeers(t);
