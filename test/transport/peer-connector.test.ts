@@ -24,7 +24,7 @@ class Mesh {
     return node;
   }
 
-  start(self: NodeId, { canDial = true } = {}): void {
+  start(self: NodeId, { canDial = true } = {}): PeerConnector {
     const links = new Set<NodeId>();
     let hasReplayedLog = false;
     const connector = new PeerConnector({
@@ -47,6 +47,7 @@ class Mesh {
     });
     hasReplayedLog = true;
     this.#running.set(self, { connector, links });
+    return connector;
   }
 
   linksOf(node: NodeId): ReadonlySet<NodeId> {
@@ -94,6 +95,18 @@ t.test("a new node that cannot reach the members is dialled within six seconds",
   mesh.start(joiner, { canDial: false });
   await mesh.clock.advance(6_000);
   t.equal(mesh.linksOf(joiner).size, 3);
+});
+
+t.test("an outbound-only node of a large cluster connects to all, also later ones", async (t) => {
+  const mesh = await startMesh(t, 40);
+  const node = mesh.admit();
+  mesh.start(node).setOutboundOnly(true);
+  await mesh.clock.advance(0);
+  t.equal(mesh.linksOf(node).size, 40);
+  const joiner = mesh.admit();
+  mesh.start(joiner, { canDial: false });
+  await mesh.clock.advance(6_000);
+  t.ok(mesh.linksOf(node).has(joiner));
 });
 
 t.test("a stable connection that breaks is redialled at once", async (t) => {

@@ -75,6 +75,9 @@ export async function startReporting(
     signal: AbortSignal.any([signal, context.signal]),
   });
   const { clockAheadMs, isDialOutOnly } = reachability;
+  resources.defer(
+    isDialOutOnly.subscribe(() => context.libp2p.setOutboundOnly(isDialOutOnly.get())),
+  );
   shareClockOffsets(context, reachability);
   const mtuWarnings = watchPathMtu({
     ...context,

@@ -199,6 +199,11 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#update();
   }
 
+  /** Makes this node connect to every member, at any size of the cluster. */
+  setOutboundOnly(isOutboundOnly: boolean): void {
+    this.#connector.setOutboundOnly(isOutboundOnly);
+  }
+
   /** Uses renewed certificates for new connections. Open ones are unaffected. */
   useCredentials(credentials: Credentials): void {
     this.#dialler.useCredentials(credentials);

@@ -57,6 +57,7 @@ export class PeerConnector {
    */
   readonly #anyPeer: Backoff = { failures: 0, nextDialMs: 0 };
   readonly #wakeup = new Wakeup();
+  #isOutboundOnly = false;
 
   constructor(options: PeerConnectorOptions) {
     this.#options = options;
@@ -71,6 +72,12 @@ export class PeerConnector {
   /** Resets all backoffs and dials immediately. */
   dialNow(): void {
     for (const backoff of [this.#anyPeer, ...this.#peers.values()]) resetBackoff(backoff);
+    this.wake();
+  }
+
+  /** No member can dial an outbound-only node when it needs to, so that node connects to all. */
+  setOutboundOnly(isOutboundOnly: boolean): void {
+    this.#isOutboundOnly = isOutboundOnly;
     this.wake();
   }
 
@@ -124,7 +131,7 @@ export class PeerConnector {
     const missing = [...this.#peers].filter(
       ([, peer]) => !hasLink(peer) && peer.nextDialMs <= nowMs,
     );
-    if (this.#peers.size < fullMeshNodes) return missing;
+    if (this.#peers.size < fullMeshNodes || this.#isOutboundOnly) return missing;
     const needed = maxLinks - [...this.#peers.values()].filter(hasLink).length;
     if (needed <= 0 || missing.length === 0 || nowMs < this.#anyPeer.nextDialMs) return [];
     const start = randomBelow(random, missing.length);
