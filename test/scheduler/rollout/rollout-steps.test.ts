@@ -256,24 +256,18 @@ t.test("blue-green", async (t) => {
     t.strictSame(planSteps({ ...held, ...globalMode }, tasks, { n1: lost }), ["traffic to r3"]);
   });
 
-  t.test(
-    "keeps old tasks inactive for keepMs, and while the new ones are not ready",
-    async (t) => {
-      const tasks = { blue: {}, green };
-      const { steps, wakesInMs } = planOnce(switchedAgo(8_999), {
-        ...tasks,
-        never: { revision: 2 },
-      });
-      t.strictSame([steps, wakesInMs], [["stop never"], 1]);
-      t.strictSame(planSteps(switchedAgo(9_000), tasks), ["stop blue"]);
-      t.strictSame(planSteps(switchedAgo(9_000, paused.committed), tasks), []);
-      t.strictSame(
-        planSteps(switchedAgo(9_000), { blue: {}, green: { ...green, ...starting } }),
-        [],
-      );
-      t.equal(planOnce(switchedAgo(0), { green }).wakesInMs, undefined);
-    },
-  );
+  t.test("keeps old tasks inactive for keepMs, and while the new ones are not ready", async (t) => {
+    const tasks = { blue: {}, green };
+    const { steps, wakesInMs } = planOnce(switchedAgo(8_999), {
+      ...tasks,
+      never: { revision: 2 },
+    });
+    t.strictSame([steps, wakesInMs], [["stop never"], 1]);
+    t.strictSame(planSteps(switchedAgo(9_000), tasks), ["stop blue"]);
+    t.strictSame(planSteps(switchedAgo(9_000, paused.committed), tasks), []);
+    t.strictSame(planSteps(switchedAgo(9_000), { blue: {}, green: { ...green, ...starting } }), []);
+    t.equal(planOnce(switchedAgo(0), { green }).wakesInMs, undefined);
+  });
 
   t.test("keeps no failed, lost or draining task as an inactive one", async (t) => {
     const tasks = { blue: {}, green };
