@@ -84,8 +84,9 @@ export async function measureJoin(nodes: number): Promise<JoinCost> {
   const joined = await measure(async () => {
     const admission = { node: toClusterNode(joiner), tokenId: joinToken.id };
     const nowMs = first.process.clock.now();
-    await submitAndWait(cluster, first, { kind: "admit_node", ...admission, nowMs });
+    // It already runs when the members learn of it, as under load, so any dial to it would count.
     joiner.start({ isFirst: false, seeds: cluster.hosts.map(({ id }) => id) });
+    await submitAndWait(cluster, first, { kind: "admit_node", ...admission, nowMs });
   });
   assert(haveConverged(cluster.hosts), "all nodes know each other after the join");
   return {
