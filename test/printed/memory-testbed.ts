@@ -53,7 +53,9 @@ export class MemoryTestbed implements Testbed {
     symlinkSync(skein, join(bin, "skein"));
     const stubs = {
       sudo: 'exec "$@"',
-      ssh: `export SKEIN_DATA_DIR=${this.directory}/$1; shift; exec "$@"`,
+      // The CLI ends its options for ssh with `--`.
+      ssh: `case $1 in -*) while [ "$1" != -- ]; do shift; done; shift;; esac
+        export SKEIN_DATA_DIR=${this.directory}/$1; shift; exec "$@"`,
     };
     for (const [name, script] of Object.entries(stubs)) {
       writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });

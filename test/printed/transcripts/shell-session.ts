@@ -10,7 +10,7 @@ export type TypeOptions = Pick<RunOptions, "reply" | "isEndless"> & {
 export type TypeLine = (line: string, options: TypeOptions) => Promise<Outcome>;
 
 const changesState = /^(?:(?:export|unset|cd|umask) |\w+=(?:\$\(.*\)|"[^"]*"|'[^']*'|\S*)$)/m;
-const assignedNames = /(?<=^|^export (?:\S+ )*)\w+(?==)/gm;
+const changedNames = /(?<=^|^export (?:\S+ )*)\w+(?==)|(?<=^unset (?:\w+ )*)\w+/gm;
 const stateMarker = "--- state of the shell ---";
 
 /** Makes separate shells behave like one: variables, the folder, the umask and `$?` carry over. */
@@ -37,10 +37,12 @@ export class ShellSession {
   }
 
   #scriptToSaveState(line: string): string {
-    for (const name of line.match(assignedNames) ?? []) this.#variableNames.add(name);
+    for (const name of line.match(changedNames) ?? []) this.#variableNames.add(name);
     return `
       last_status=$?; echo '${stateMarker}'
-      for saved_name in ${[...this.#variableNames].join(" ")}; do declare -p $saved_name 2>/dev/null || true; done
+      for saved_name in ${[...this.#variableNames].join(" ")}; do
+        declare -p $saved_name 2>/dev/null || echo "unset $saved_name"
+      done
       printf 'cd %q\\n' "$PWD"; umask -p; exit $last_status`;
   }
 }

@@ -1,0 +1,22 @@
+import type { PageSetup } from "../transcripts/setup.ts";
+
+export const pages: readonly PageSetup[] = [
+  {
+    page: "docs/how-to/logs-and-events.md",
+    simulate: {
+      program: ({ request, print }) => {
+        const version = request.template.image.at(-1);
+        print("stdout", `version ${version} listens on port 80`);
+        if (version === "1") print("stderr", "Timeout while loading the prices");
+      },
+    },
+    rules: [
+      // Logs are merged by time, so the replicas start one after the other.
+      { command: /^skein logs web$/, before: ["skein up --scale web=1", "skein scale web=2"] },
+      {
+        prose: /has just been updated/,
+        before: ["sed -i s/web:1/web:2/ compose.yaml", "skein up"],
+      },
+    ],
+  },
+];
