@@ -181,6 +181,9 @@ export type DaemonFlags = {
   readonly logLevel?: string;
 };
 
+/** How long a new node keeps trying to join a cluster that responds, but is too slow to admit it. */
+export const slowJoinLimitMinutes = 10;
+
 const defaultPort = 7946;
 /** All IPv4 addresses, and all IPv6 addresses if the host supports them. */
 export const wildcardHost = "*";

@@ -29,7 +29,12 @@ import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-c
 import { assertNotRemoved } from "../../node/identity/removal.ts";
 import { assertNotStale } from "../../node/identity/stale-disk/stale-marker.ts";
 import { type Paths, resolveNodePaths } from "../../node/paths.ts";
-import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
+import {
+  type DaemonFlags,
+  readSettings,
+  type Settings,
+  slowJoinLimitMinutes,
+} from "../../node/settings.ts";
 import { ControlConnection } from "../../proxy/io/control/control-connection.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { decodeToken } from "../../transport/index.ts";
@@ -297,7 +302,9 @@ function planStart(paths: Paths, signal: AbortSignal): InstallStep {
     apply: async () => {
       await execProgram("systemctl", "daemon-reload");
       await execProgram("systemctl", "restart", "skein");
-      await waitForDaemon(paths, signal);
+      // A new node may be joining a slow cluster. Its daemon exits by itself when it gives up.
+      const joinMs = isNew ? slowJoinLimitMinutes * 60_000 : 0;
+      await waitForDaemon(paths, startTimeoutMs + joinMs, signal);
     },
     undo: async () => {
       await execProgram("systemctl", "stop", "skein");
@@ -310,9 +317,13 @@ function planStart(paths: Paths, signal: AbortSignal): InstallStep {
   };
 }
 
-async function waitForDaemon({ apiSocket }: Paths, signal: AbortSignal): Promise<void> {
+async function waitForDaemon(
+  { apiSocket }: Paths,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<void> {
   const processId = await readUnitProperty("ExecMainPID");
-  const deadlineMs = clock.monotonic() + startTimeoutMs;
+  const deadlineMs = clock.monotonic() + timeoutMs;
   while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
     if ((await readUnitProperty("MainPID")) !== processId) {
       const output = await readLastOutput(processId).catch(messageOf);
@@ -324,7 +335,7 @@ async function waitForDaemon({ apiSocket }: Paths, signal: AbortSignal): Promise
     if (clock.monotonic() > deadlineMs) {
       throw new CliError(
         "timed_out",
-        `The daemon did not respond within ${formatSeconds(startTimeoutMs)}. ${seeLog}`,
+        `The daemon did not respond within ${formatSeconds(timeoutMs)}. ${seeLog}`,
       );
     }
     await clock.sleep(pollMs, { signal });

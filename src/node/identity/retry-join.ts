@@ -9,9 +9,9 @@ import { absorbErrors } from "../../proxy/io/sockets/connect-tcp.ts";
 import { NetworkError } from "../../transport/index.ts";
 import { IncompleteJoinError } from "../../transport/io/join/join.ts";
 import { splitPeerAddress } from "../../transport/io/peer-address.ts";
+import { slowJoinLimitMinutes } from "../settings.ts";
 
 const backoff = { initialMs: 1_000, maxMs: 15_000 };
-const giveUpMinutes = 10;
 /** The kernel accepts a connection, however busy the host is. */
 const connectTimeoutMs = 3_000;
 /** The echo comes from the proxy, which may have to wait for a core. */
@@ -29,7 +29,7 @@ export async function retryJoinWhileSlow<Result>(
   join: () => Promise<Result>,
   { clock, random, onRetry, signal }: RetryJoinOptions,
 ): Promise<Result> {
-  const giveUpAtMs = clock.monotonic() + giveUpMinutes * 60_000;
+  const giveUpAtMs = clock.monotonic() + slowJoinLimitMinutes * 60_000;
   for (let retry = 0; ; retry += 1) {
     try {
       return await join();
@@ -39,7 +39,7 @@ export async function retryJoinWhileSlow<Result>(
       signal.throwIfAborted();
       if (!isSlow) throw error;
       if (clock.monotonic() >= giveUpAtMs) {
-        const text = `The cluster was too slow to admit this node within ${giveUpMinutes} minutes: ${error.problems}. Check the load of its nodes, then try again.`;
+        const text = `The cluster was too slow to admit this node within ${slowJoinLimitMinutes} minutes: ${error.problems}. Check the load of its nodes, then try again.`;
         throw new NetworkError("unreachable", text, { cause: error });
       }
       onRetry(`The cluster is slow to admit this node: ${error.problems}. Trying again.`);
