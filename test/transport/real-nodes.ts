@@ -67,7 +67,7 @@ export function startJoinService(
     findKey: () => key,
     voters: () => [network.self],
     isMember: () => true,
-    hasLeader: () => true,
+    hasLeader: () => false,
     now: Date.now,
     lifetimeMs: 3_600_000,
     ...rest,

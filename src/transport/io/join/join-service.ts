@@ -194,7 +194,7 @@ export class JoinService {
     } catch (error) {
       // A commit that times out under a live leader means overload, and the joiner should wait.
       if (codeOf(error) !== "no_quorum" || !hasLeader()) throw error;
-      throw new CodedError("busy", "The cluster did not commit the join in time. Try again.");
+      throw new CodedError("busy", `The join was not committed in time: ${messageOf(error)}`);
     }
   }
 
