@@ -245,9 +245,12 @@ t.test("removing a member changes only the targets of its watchers", (t) => {
 
 for (const [name, timing] of Object.entries(gossipTimings)) {
   t.test(`the timeouts of the ${name} preset are consistent`, (t) => {
-    for (const [what, value] of Object.entries(timing)) {
+    const { recentContactIntervals, ...durations } = timing;
+    for (const [what, value] of Object.entries(durations)) {
       t.ok(Number.isInteger(value) && value > 0, what);
     }
+    const longestPauseMs = Math.ceil(recentContactIntervals) * timing.pingIntervalMs;
+    t.ok(timing.silenceMs > longestPauseMs, "a skipped ping causes no probe");
     t.ok(timing.helperPingTimeoutMs < timing.indirectTimeoutMs, "a helper's nack arrives in time");
     t.ok(timing.silenceMs > timing.pingIntervalMs, "one ping has to be missed");
     t.ok(timing.suspicionMinMs < timing.suspicionMaxMs, "confirmations shorten a suspicion");

@@ -325,13 +325,11 @@ t.test("a removed node's certificate is rejected", async (t) => {
     await whenCell(network.connected, (peers) => peers.size === 1, { signal: soon() });
   }
   seed.network.handle("/t/1", async (_, body) => body);
-  const removedAt = performance.now();
   seed.removed.set(new Set([other.network.self]));
   seed.members.set(new Set());
-  await whenCell(seed.network.connected, (peers) => peers.size === 0, { signal: soon() });
+  t.equal(seed.network.connected.get().size, 0, "the member drops it at once");
+  // If their dials have crossed, the removed node may keep an unauthenticated connection for 3 s.
   await whenCell(other.network.connected, (peers) => peers.size === 0, { signal: soon() });
-  const afterMs = performance.now() - removedAt;
-  t.ok(afterMs < 2_000, `both see the connection closed after ${Math.round(afterMs)} ms`);
   // A dial in flight at the removal is aborted. The next one gets the reason.
   const reporter = await whenCell(other.removalReportedBy, (by) => by !== undefined, {
     signal: soon(),

@@ -290,7 +290,7 @@ t.test("status explains missing replicas in addition to a rollback", async (t) =
   ]);
 });
 
-t.test("a task is shown as standby while another revision gets the traffic", async (t) => {
+t.test("a task is shown as inactive while another revision gets the traffic", async (t) => {
   const snapshot = facts({}, "alive");
   const strategy = { kind: "blue-green", keepMs: 300_000 } as const;
   const next = serviceSpec({
@@ -304,7 +304,7 @@ t.test("a task is shown as standby while another revision gets the traffic", asy
     "the old revision gets the traffic at first",
   );
   const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
-  t.match(await printTasks({ ...snapshot, state: { ...state, tasks } }), /web\.1 +standby/);
+  t.match(await printTasks({ ...snapshot, state: { ...state, tasks } }), /web\.1 +inactive/);
 });
 
 t.test("a rollout is not complete while its only replica has yet to be replaced", async (t) => {
