@@ -4,5 +4,5 @@ import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts"
 
 t.test("the log format page names the newest cluster version", async (t) => {
   const page = readFileSync(new URL("../../docs/design/log-format.md", import.meta.url), "utf8");
-  t.equal(/, and (\d+) in \S+ It rises/.exec(page)?.[1], String(maxClusterVersion));
+  t.equal(/A new cluster has version (\d+)/.exec(page)?.[1], String(maxClusterVersion));
 });
