@@ -37,7 +37,7 @@ export const plantedStaleDiskBugs: readonly PlantedStorageBug[] = [
   },
   {
     name: "lets a young clone in while its original runs",
-    section: "healthy node",
+    section: "no vote",
     seeds: 100,
     file: "node/identity/stale-disk/disk-check.ts",
     find: "if (await this.#originalProbe)",
