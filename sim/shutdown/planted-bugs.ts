@@ -13,7 +13,7 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
   },
   {
     name: "gives a daemon that got SIGTERM no time for a reboot",
-    section: "undisturbed restart",
+    section: "bounded loss",
     seeds: 100,
     file: "model/state/replication/failover-rules.ts",
     find: '=== "left") return plannedStopMs;',
@@ -22,7 +22,7 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
   {
     name: "does not wait for a primary that boots last",
     section: "bounded loss",
-    seeds: 900,
+    seeds: 100,
     file: "model/state/replication/failover-rules.ts",
     find: "if (report === undefined) return plannedStopMs;",
     replace: "if (report === undefined) return 0;",

@@ -126,7 +126,12 @@ export const rounds = {
     const { primary } = scenario;
     scenario.cluster.terminate(primary);
     await scenario.context.advance(scenario.randomMs(10_000));
-    scenario.powerCycle(primary, drawBootMs(scenario));
+    if (scenario.context.chance(0.5)) return scenario.powerCycle(primary, drawBootMs(scenario));
+    // All nodes go down and the primary boots last, so no running daemon knows of its stop.
+    for (const host of scenario.cluster.hosts) {
+      const delayMs = host === primary ? 100_000 : 0;
+      scenario.powerCycle(host, delayMs + drawBootMs(scenario));
+    }
   },
 
   async "slow upgrade"(scenario) {
