@@ -12,7 +12,12 @@ export const pages: readonly PageSetup[] = [
     page: "docs/how-to/migrate-from-compose.md",
     ...oneEngine,
     // Debian's Compose is a program of its own, and joins the parts of a name with underscores.
-    replace: { "docker compose": "docker-compose", "shop-web-1": "shop_web_1" },
+    // That version cannot recreate a container on Docker 25 or newer, so it removes it first.
+    replace: {
+      "docker compose up -d --force-recreate": "docker-compose rm --force && docker-compose up -d",
+      "docker compose": "docker-compose",
+      "shop-web-1": "shop_web_1",
+    },
   },
   {
     page: "docs/how-to/connect-services.md",
