@@ -37,9 +37,11 @@ async function sessionWith(
     if (/^\/v1\/services(?:\?|$)/.test(url)) response.end(JSON.stringify([serviceView()]));
     else if (url.includes("/actions")) response.end(JSON.stringify({ index: 1, changes: [] }));
     else if (end === "stops") response.end();
-    else if (end === "continues") {
-      response.write(`${JSON.stringify(url.startsWith("/v1/logs") ? entry : nothingYet)}\n`);
-    } else response.write("\n", () => response.destroy());
+    else if (end === "is killed") response.write("\n", () => response.destroy());
+    else if (url.startsWith("/v1/logs")) response.write(`${JSON.stringify(entry)}\n`);
+    else if (url.includes("events")) response.write(`${JSON.stringify(nothingYet)}\n`);
+    // A rollout's stream stays open, and has nothing to report.
+    else response.flushHeaders();
   });
   server.listen(socketPath);
   await once(server, "listening");
