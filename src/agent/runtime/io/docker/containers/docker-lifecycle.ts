@@ -20,6 +20,8 @@ export class OwnedDockerContainers {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
   readonly #ownedIds = new Map<string, readonly string[]>();
+  /** The containers that had no network when they were last seen running. */
+  readonly #idsWithoutNetwork = new Set<string>();
   #removalHook: RemovalHook | undefined;
 
   constructor(
@@ -96,11 +98,23 @@ export class OwnedDockerContainers {
       const isOwned =
         labels?.[containerLabels.nodeId] === this.#owner.nodeId &&
         labels[containerLabels.clusterId] === this.#owner.clusterId;
-      return isOwned ? inspected : undefined;
+      return inspected !== undefined && isOwned ? this.#recallLostNetwork(inspected) : undefined;
     } catch (error) {
       if (engineStatusOf(error) === 404) return undefined;
       throw error;
     }
+  }
+
+  /** Podman 5.4 shows that a container has lost its network only while the container runs. */
+  #recallLostNetwork(inspected: InspectedContainer): InspectedContainer {
+    const { id, state, lacksNetwork } = inspected.container;
+    if (lacksNetwork) {
+      if (this.#idsWithoutNetwork.size >= maxCachedIds) this.#idsWithoutNetwork.clear();
+      this.#idsWithoutNetwork.add(id);
+    } else if (state.kind === "running") {
+      this.#idsWithoutNetwork.delete(id);
+    }
+    return this.#idsWithoutNetwork.has(id) ? { ...inspected, isRestartable: false } : inspected;
   }
 
   /** Returns false if the container is not running. */
