@@ -1,4 +1,4 @@
-// Repeats a join while the cluster is slow. A wrong address or token fails at once.
+// Repeats a join while the cluster is slow or has no leader. A wrong address or token fails at once.
 
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -12,6 +12,8 @@ import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import { slowJoinLimitMinutes } from "../settings.ts";
 
 const backoff = { initialMs: 1_000, maxMs: 15_000 };
+/** Long enough for several elections. After that, the quorum is probably lost. */
+const leaderlessLimitMs = 120_000;
 /** The kernel accepts a connection, however busy the host is. */
 const connectTimeoutMs = 3_000;
 /** The echo comes from the proxy, which may have to wait for a core. */
@@ -24,12 +26,16 @@ export type RetryJoinOptions = Abortable & {
   readonly onRetry: (message: string) => void;
 };
 
-/** @throws the error of `join`, or NetworkError `unreachable` if the cluster stays slow. */
+/**
+ * @throws the error of `join`, which is `no_quorum` if the cluster stays without a leader, or
+ * NetworkError `unreachable` if it stays slow.
+ */
 export async function retryJoinWhileSlow<Result>(
   join: () => Promise<Result>,
   { clock, random, onRetry, signal }: RetryJoinOptions,
 ): Promise<Result> {
   const giveUpAtMs = clock.monotonic() + slowJoinLimitMinutes * 60_000;
+  let leaderlessSinceMs: number | undefined;
   for (let retry = 0; ; retry += 1) {
     try {
       return await join();
@@ -37,12 +43,21 @@ export async function retryJoinWhileSlow<Result>(
       if (!(error instanceof IncompleteJoinError)) throw error;
       const isSlow = await isClusterSlow(error, signal);
       signal.throwIfAborted();
-      if (!isSlow) throw error;
-      if (clock.monotonic() >= giveUpAtMs) {
-        const text = `The cluster was too slow to admit this node within ${slowJoinLimitMinutes} minutes: ${error.problems}. Check the load of its nodes, then try again.`;
-        throw new NetworkError("unreachable", text, { cause: error });
+      const nowMs = clock.monotonic();
+      if (isSlow) {
+        leaderlessSinceMs = undefined;
+        if (nowMs >= giveUpAtMs) {
+          const text = `The cluster was too slow to admit this node within ${slowJoinLimitMinutes} minutes: ${error.problems}. Check the load of its nodes, then try again.`;
+          throw new NetworkError("unreachable", text, { cause: error });
+        }
+        onRetry(`The cluster is slow to admit this node: ${error.problems}. Trying again.`);
+      } else if (error.code === "no_quorum") {
+        leaderlessSinceMs ??= nowMs;
+        if (nowMs >= Math.min(giveUpAtMs, leaderlessSinceMs + leaderlessLimitMs)) throw error;
+        onRetry(`The cluster has no leader to admit this node: ${error.problems}. Trying again.`);
+      } else {
+        throw error;
       }
-      onRetry(`The cluster is slow to admit this node: ${error.problems}. Trying again.`);
     }
     // Jitter keeps nodes that were started together from retrying together.
     await clock.sleep(backoffMs(retry, backoff) * (0.5 + random.next()), { signal });

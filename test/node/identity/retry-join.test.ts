@@ -12,8 +12,8 @@ function failWith(kind: FailureKind, seed = "127.0.0.1:1"): IncompleteJoinError 
   return new IncompleteJoinError([{ seed, kind, message: "timed out" }]);
 }
 
-/** Runs a join that fails a number of times, on a clock whose sleeps end at once. */
-function startJoin(error: Error, failures: number, stop = new AbortController()) {
+/** Runs a join that fails with the errors in turn, on a clock whose sleeps end at once. */
+function startJoin(errors: Error | Error[], failures: number, stop = new AbortController()) {
   const pausesMs: number[] = [];
   let nowMs = 0;
   const clock: Clock = {
@@ -27,12 +27,13 @@ function startJoin(error: Error, failures: number, stop = new AbortController())
   };
   const messages: string[] = [];
   const join = async () => {
-    if (pausesMs.length < failures) throw error;
+    const cycle = [errors].flat();
+    if (pausesMs.length < failures) throw cycle[pausesMs.length % cycle.length];
     return "joined";
   };
   const onRetry = (message: string) => messages.push(message);
   const options = { clock, random: seededRandom(1), onRetry, signal: stop.signal };
-  return { result: retryJoinWhileSlow(join, options), pausesMs, messages };
+  return { result: retryJoinWhileSlow(join, options), pausesMs, messages, clock };
 }
 
 async function listen(t: Test, serve: (socket: Socket) => void): Promise<string> {
@@ -55,7 +56,7 @@ t.test("a stalled handshake is repeated if the address is a cluster port", async
   t.equal(await startJoin(failWith("stalled", seed), 1).result, "joined");
 });
 
-t.test("a wrong address, a wrong token and a lost quorum fail at once", async (t) => {
+t.test("a wrong address and a wrong token fail at once", async (t) => {
   const mailServer = await listen(t, (socket) => socket.resume().end("220 ready\r\n"));
   const closing = await listen(t, (socket) => socket.resume().end());
   for (const [name, error] of Object.entries({
@@ -63,7 +64,6 @@ t.test("a wrong address, a wrong token and a lost quorum fail at once", async (t
     "an address that accepts no connection": failWith("stalled"),
     "another program": failWith("stalled", mailServer),
     "a program that closes the connection": failWith("stalled", closing),
-    "no quorum": failWith("no_quorum"),
     "a wrong token": new NetworkError("bad_token", "The token has expired."),
   })) {
     await t.rejects(startJoin(error, 1).result, { message: error.message }, name);
@@ -82,4 +82,32 @@ t.test("the wait for a slow cluster can be cancelled", async (t) => {
     stop.abort(new Error("stopped by SIGINT"));
   });
   await t.rejects(startJoin(failWith("stalled", silent), 1, stop).result, /stopped by SIGINT/);
+});
+
+t.test("a join is repeated until the cluster has elected a leader", async (t) => {
+  const { result, messages } = startJoin(failWith("no_quorum"), 4);
+  t.equal(await result, "joined");
+  t.match(messages[0], /no leader to admit this node: 127\.0\.0\.1:1 \(timed out\)/);
+});
+
+t.test("a cluster that elects no leader fails the join after two minutes", async (t) => {
+  const { result, clock } = startJoin(failWith("no_quorum"), Number.POSITIVE_INFINITY);
+  await t.rejects(result, { code: "no_quorum", message: /has no quorum: 127\.0\.0\.1:1/ });
+  t.equal(Math.floor(clock.monotonic() / 60_000), 2);
+});
+
+t.test("a cluster that keeps losing its leader fails the join after ten minutes", async (t) => {
+  const errors = [failWith("no_quorum"), failWith("interrupted")];
+  const { result, clock } = startJoin(errors, Number.POSITIVE_INFINITY);
+  await t.rejects(result);
+  t.equal(Math.floor(clock.monotonic() / 60_000), 10);
+});
+
+t.test("the wait for a leader ends with a refused token, or when it is cancelled", async (t) => {
+  const refusal = new NetworkError("bad_token", "The token has expired.");
+  await t.rejects(startJoin([failWith("no_quorum"), refusal], 2).result, { code: "bad_token" });
+  const stop = new AbortController();
+  const { result } = startJoin(failWith("no_quorum"), Number.POSITIVE_INFINITY, stop);
+  stop.abort(new Error("stopped by SIGINT"));
+  await t.rejects(result, /stopped by SIGINT/);
 });
