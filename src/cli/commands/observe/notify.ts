@@ -155,7 +155,7 @@ export async function listReceivers(session: Session): Promise<void> {
         each.namespaces?.join(",") ?? "(all)",
         String(each.firing),
         String(each.pending),
-        each.failure ? "failing" : "ok",
+        formatDeliveryStatus(each),
       ]),
     );
     const failures = [...receivers, { name: "The heartbeat", failure: heartbeat?.failure }].map(
@@ -167,6 +167,12 @@ export async function listReceivers(session: Session): Promise<void> {
     const list = receivers.length > 0 ? table : `${noReceivers}\n`;
     return `${list}\n${describeHeartbeat(heartbeat)}${failures.join("")}`;
   });
+}
+
+/** Never `ok`: the cluster records neither successful deliveries nor the results of tests. */
+function formatDeliveryStatus({ failure, pending }: { failure: unknown; pending: number }): string {
+  if (failure) return "failing";
+  return pending > 0 ? "queued" : "idle";
 }
 
 /** `skein notify test` */
