@@ -44,7 +44,7 @@ t.test("crash-looping tasks fail the rollout, with their messages", async (t) =>
     {
       code: "failed",
       message:
-        /do not stay up.*web\.1 on n1: starting, .*exit code 1.*web\.2 on n2: failed, no such image/s,
+        /do not stay up.*web\.1 on n1: starting\. The .*exit code 1.*web\.2 on n2: failed, no such image/s,
     },
   );
 });

@@ -30,5 +30,7 @@ export function formatUnreadyTask({ status, health, message }: TaskView): string
   const state = status === "running" && health !== "none" ? health : status;
   const isChecked = status === "running" && health === "starting";
   const reason = message || (isChecked ? "waiting for its health check or port" : "");
-  return reason === "" ? state : `${state}, ${reason}`;
+  if (reason === "") return state;
+  // A message is a phrase or whole sentences. It may quote a program, so its text is not changed.
+  return /^[A-Z]/.test(reason) ? `${state}. ${reason}` : `${state}, ${reason}`;
 }
