@@ -6,24 +6,22 @@ import type { Workload } from "./workload.ts";
 
 /** Without the suffix that the volume of a claim has. */
 function listKept({ api }: Workload, changes: { rules?: number } = {}): string[] {
-  const { state, observations } = api.deps.facts();
+  const { state } = api.deps.facts();
   return [...state.nodes.keys()]
-    .flatMap((node) => listVolumesToKeep({ ...state, ...changes }, observations, node))
+    .flatMap((node) => listVolumesToKeep({ ...state, ...changes }, node))
     .map((name) => name.replace(/^(default_data).*/, "$1"));
 }
 
 testParity([
   {
-    situation: "a volume is kept while its service is scaled to zero, and not while it runs",
+    situation: "a volume is kept while its service runs, and while it is scaled to zero",
     run: async (web) => {
       await web.deploy({ volume: "data" });
       const running = listKept(web);
       await web.deploy({ replicas: 0 });
-      const scaledDown = listKept(web);
-      await web.deploy({ replicas: 1 });
-      return { running, scaledDown, runningAgain: listKept(web) };
+      return { running, scaledDown: listKept(web) };
     },
-    expected: { running: [], scaledDown: ["default_data"], runningAgain: [] },
+    expected: { running: ["default_data"], scaledDown: ["default_data"] },
   },
   {
     situation: "no volume is kept while a node could still return to 0.4",

@@ -31,7 +31,7 @@ import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 const resyncMs = 30_000;
 /** Enough for a task to be placed again. After that an offer would only keep replicas together. */
 const offerMs = 60_000;
-/** Gathers the changes of a deploy, but is short, since a stopped task's volume is unprotected meanwhile. */
+/** Gathers the changes of a deploy, but is short, since a new volume is unprotected meanwhile. */
 const keepDelayMs = 100;
 
 const versionsWithStorage = selectFromServices(({ spec, version }) =>
@@ -125,7 +125,7 @@ export function startKeepingVolumes(
     watch: [records(), tasks(), phases(), isSettled],
     reconcile: async (pass) => {
       if (!isSettled.get()) return;
-      const names = listVolumesToKeep(state.get(), observations.get(), self);
+      const names = listVolumesToKeep(state.get(), self);
       if (names.length === 0 && !mayKeepAny) return;
       mayKeepAny = true;
       await store.keep(names, pass);

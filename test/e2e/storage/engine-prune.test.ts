@@ -48,16 +48,27 @@ t.test("a prune deletes no data that a service uses", { skip, timeout: 300_000 }
   for (const service of ["part", "named", "anonymous"])
     await skein("exec", `shop/${service}`, "sh", "-c", `echo ${service} >/data/file`);
   // The image is in no registry, so a container must keep it from being pruned.
-  await sh(`docker run --detach ${image}; docker volume create unused`);
+  await sh(`docker run --detach --restart=always ${image}; docker volume create unused`);
 
   await skein("stop", "shop/whole");
-  await untilKept(1);
+  await untilKept(3);
   t.match(await prune(), /^unused$/m, "the prune deletes other volumes");
   t.equal(await read("part"), "part", "a folder of a synced volume survives");
 
+  await hosts.kill(1);
+  await hosts.start(1);
+  await prune();
+  hosts.startDaemon(1, "--runtime=docker");
+  await watch.untilReady();
+  for (const service of ["part", "named", "anonymous"]) {
+    await watch.until(`${service} runs again`, 60_000, async () => {
+      return (await watch.skein(1, "exec", `shop/${service}`, "hostname")).status === 0;
+    });
+    t.equal(await read(service), service, `${service} survives a prune before the daemon starts`);
+  }
+
   await skein("stop", "shop/part", "shop/anonymous");
   await skein("scale", "shop/named=0");
-  await untilKept(3);
   await prune();
   await skein("start", "shop/part", "shop/anonymous");
   await skein("scale", "shop/named=1");
@@ -65,8 +76,6 @@ t.test("a prune deletes no data that a service uses", { skip, timeout: 300_000 }
   t.equal(await read("anonymous"), "anonymous", "so does its anonymous volume");
   t.equal(await read("named"), "named", "the data of a service without replicas survives");
 
-  await skein("stop", "shop/named");
-  await untilKept(2);
   await skein("down", "-f", file, "--volumes", "--yes");
   t.notMatch(await sh("docker volume ls"), "shop_data", "down still deletes a kept volume");
   await untilKept(0);

@@ -1,4 +1,4 @@
-// Keeps the engine's prune commands from deleting volumes that no task's container mounts.
+// Keeps the engine's prune commands from deleting volumes while no task's container mounts them.
 
 import type { ContainerInfo } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
@@ -25,6 +25,8 @@ export class VolumeKeeper {
   readonly #nodeId: string;
   readonly #labels: Labels;
   readonly #lock = new Semaphore(1);
+  /** In whole seconds, like the creation times that the engine lists. */
+  readonly #daemonStartSeconds = Math.floor(Date.now() / 1_000);
   /** The volumes that are being removed, which no new keeper may mount. */
   readonly #released = new Set<{ readonly name: string }>();
 
@@ -48,6 +50,7 @@ export class VolumeKeeper {
     using _lock = await this.#lock.acquire(options);
     const wanted = await this.#selectPrunable(names, options);
     const keepers = await this.#list({ label: [`${keeperLabel}=${this.#nodeId}`] }, options);
+    if (keepers.length === 0 && (await this.#areHeldByOlderContainers(wanted, options))) return;
     const current = keepers.find((keeper) => {
       const differences = new Set(volumesOf(keeper)).symmetricDifference(new Set(wanted));
       return keeper.State === "running" && differences.size === 0;
@@ -93,6 +96,18 @@ export class VolumeKeeper {
       .map(({ name }) => name);
   }
 
+  /**
+   * Whether running containers that are older than this daemon mount all of these volumes. An
+   * upgrade leaves a node's containers exactly as they are, so a node that an earlier release ran
+   * gets its first keeper only when a task with a volume starts or stops.
+   */
+  async #areHeldByOlderContainers(names: readonly string[], options: Abortable): Promise<boolean> {
+    const running = await this.#list({ status: ["running"] }, options);
+    const older = running.filter(({ Created }) => Created < this.#daemonStartSeconds);
+    const held = new Set(older.flatMap(volumesOf));
+    return names.every((name) => held.has(name));
+  }
+
   /** Not cancellable: the engine could finish creating the container after an abort. */
   async #start(volumes: readonly string[], labels: Labels): Promise<void> {
     const errorPrefix = "Cannot start the container that keeps volumes from being pruned";
@@ -110,8 +125,8 @@ export class VolumeKeeper {
         NetworkMode: "none",
         CapDrop: ["ALL"],
         LogConfig: { Type: "none", Config: {} },
-        // It also runs after a reboot on which the daemon does not start.
-        RestartPolicy: { Name: "unless-stopped" },
+        // After a reboot, the engine starts it before it accepts a request to prune.
+        RestartPolicy: { Name: "always" },
       },
     };
     const create = () =>
@@ -132,7 +147,7 @@ export class VolumeKeeper {
     });
   }
 
-  #list(filters: { label: string[] }, options: Abortable): Promise<ContainerInfo[]> {
+  #list(filters: Record<string, string[]>, options: Abortable): Promise<ContainerInfo[]> {
     return this.#engine.call(
       "Cannot list containers",
       (abortSignal) => this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
