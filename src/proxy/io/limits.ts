@@ -105,7 +105,7 @@ export const sessionWindowBytes = 4 * streamWindowBytes;
 export const replayMaxBytes = 65_536;
 
 export const connectTimeoutMs = 1_000;
-/** Covers TCP, TLS and the remote proxy's status byte. */
+/** Covers TLS and the remote proxy's status byte. It starts once TCP has connected. */
 export const tunnelTimeoutMs = 3_000;
 /**
  * Concurrent dials to one remote endpoint, and the increase per request in flight there. Long-lived
