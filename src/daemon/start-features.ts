@@ -156,6 +156,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     pools: replication.pools,
     attachBackup: clusterBackup.attach,
     readStateUpload: clusterBackup.readUpload,
+    findEarlierKeep: clusterBackup.findEarlierKeep,
     automationCredentials: secrets.automationCredentials,
     webhookPort,
     openStoredLogins: registries.openStoredLogins,

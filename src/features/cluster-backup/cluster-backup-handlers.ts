@@ -8,6 +8,13 @@ import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import type { ExpiryClock } from "../../lib/expiry-clock.ts";
 import { type Abortable, whenCell } from "../../lib/index.ts";
 import { type FrozenRelease, outlineFor } from "../../model/spec/releases/frozen-releases.ts";
+import {
+  describeShorterKeep,
+  type Keep,
+  keepLiteral,
+  mergeKeeps,
+} from "../../model/spec/storage/backup-keep.ts";
+import { defaultBackup } from "../../model/spec/storage/protection-defaults.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
 import { findInvalidSettings } from "../../model/spec/storage/validate-protection.ts";
 import { resourceUses } from "../../model/state/admission/resource-uses.ts";
@@ -20,6 +27,7 @@ import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-
 import { reportCoverage } from "../../model/state/backups/coverage-report.ts";
 import { dataCoverage } from "../../model/state/backups/volume-backups.ts";
 import { type ClusterState, storedValueKey, storedValueUsers } from "../../model/state/index.ts";
+import { findValueVersion } from "../../model/state/secrets/stored-values.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { fanOut } from "../../transport/rpc.ts";
 import type { CheckStorageSupport } from "../backups/storage-support.ts";
@@ -30,7 +38,14 @@ type Deps = Pick<NodeContext, "state" | "observations" | "submit" | "clock"> & {
   readonly expiryClock: ExpiryClock;
   readonly checkStorageSupport: CheckStorageSupport;
   readonly readStateUpload: (options: Abortable) => Promise<StateUpload | undefined>;
+  readonly findEarlierKeep: FindEarlierKeep;
 };
+
+/** Finds the retention of this cluster's last backup in a repository, or why that cannot be opened. */
+export type FindEarlierKeep = (
+  spec: Pick<BackupSpec, "repository" | "secret">,
+  options: Abortable,
+) => Promise<{ readonly keep?: Keep | undefined; readonly error?: string | undefined }>;
 
 export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   getClusterBackup: {
@@ -74,8 +89,9 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
       if ("spec" in body && body.spec) checkSpec(body.spec);
       checkRules(state.get(), dataChangeOf(body)?.rules ?? []);
       checkSecret(state.get(), body);
+      const { change, warnings } = await carryOverKeep(deps, body, request);
       const earlier = state.get().clusterBackup ?? {};
-      const index = await update(body);
+      const index = await update(change);
       const startsBackup = body.kind !== "restore" && body.kind !== "cover";
       const hasEnded = (now: ClusterState) => {
         const { spec, isPaused, status } = now.clusterBackup ?? {};
@@ -86,7 +102,10 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
       };
       const after = await whenCell(state, hasEnded, request);
       const { status, requestedIndex } = after.clusterBackup ?? {};
-      if (status?.failure === undefined || status.index < index) return toView(deps, after);
+      if (status?.failure === undefined || status.index < index) {
+        const view = toView(deps, after);
+        return { ...view, warnings: [...warnings, ...view.warnings] };
+      }
       // A mistyped address must not replace one that works.
       const isUndone = body.kind === "configure" && requestedIndex === index;
       if (isUndone)
@@ -95,13 +114,48 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
           ...(earlier.spec && { spec: earlier.spec }),
           ...(body.data && { resetsData: true, ...(earlier.data && { data: earlier.data }) }),
         });
-      throw new ApiError(
-        "conflict",
-        `The cluster's state was not backed up${isUndone ? ", so the settings are unchanged" : ""}. ${status.failure.error}`,
-      );
+      throw notBackedUpError(status.failure.error, isUndone);
     },
   },
 };
+
+function notBackedUpError(cause: string, isUnchanged: boolean): ApiError {
+  return new ApiError(
+    "conflict",
+    `The cluster's state was not backed up${isUnchanged ? ", so the settings are unchanged" : ""}. ${cause}`,
+  );
+}
+
+/**
+ * Extends the retention for a repository that the cluster returns to, so that its backups do not
+ * expire unasked. Without `--keep`, every CLI sends the current retention or else the default.
+ */
+async function carryOverKeep(
+  { state, findEarlierKeep }: Deps,
+  change: Change,
+  options: Abortable,
+): Promise<{ readonly change: Change; readonly warnings: readonly string[] }> {
+  const unchanged = { change, warnings: [] };
+  if (change.kind !== "configure" || change.spec === undefined) return unchanged;
+  const { spec } = change;
+  const { spec: current, isPaused } = state.get().clusterBackup ?? {};
+  const isChosen = keepLiteral(spec) !== keepLiteral(current ?? defaultBackup);
+  // A paused cluster has made no backups yet.
+  if (isChosen || isPaused || spec.repository === current?.repository) return unchanged;
+  // The state machine refuses a missing secret.
+  if (!findValueVersion(state.get(), { kind: "secret", name: spec.secret })) return unchanged;
+  const { keep, error } = await findEarlierKeep(spec, options);
+  if (error !== undefined) throw notBackedUpError(error, true);
+  if (keep === undefined || describeShorterKeep(keep, spec) === undefined) return unchanged;
+  const merged = mergeKeeps(keep, spec);
+  const { thinning: _thinning, ...settings } = spec;
+  return {
+    change: { ...change, spec: { ...settings, ...merged } },
+    warnings: [
+      `the repository has earlier backups of this cluster, so the retention is ${keepLiteral(merged)} instead of ${keepLiteral(spec)}. To shorten it, which deletes backups, run the command again with --keep.`,
+    ],
+  };
+}
 
 function dataChangeOf(change: Change): DataChange | undefined {
   if (change.kind === "cover") return change;

@@ -37,6 +37,7 @@ function arrange(...commands: Command[]) {
     expiryClock: trustClock(systemClock),
     checkStorageSupport: async () => ({ repositories: {} }),
     readStateUpload: async () => undefined,
+    findEarlierKeep: async () => ({}),
     automationCredentials: {} as never,
   };
   const change = (body: RouteRequest<"updateClusterBackup">["body"]) =>

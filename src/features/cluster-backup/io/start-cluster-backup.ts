@@ -16,6 +16,7 @@ import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/rpc.ts";
 import type { BackupDeps } from "../../backups/io/backup-deps.ts";
+import { serveEarlierKeep } from "./earlier-keep-rpc.ts";
 import { createLocalClient } from "./local-client.ts";
 import type { UploadDeps } from "./upload-state.ts";
 
@@ -67,6 +68,7 @@ export function startClusterBackup(
   return {
     attach,
     readUpload,
+    findEarlierKeep: serveEarlierKeep(context, deps),
     warnings: () => (isLeader.get() ? clusterBackupWarnings(state.get(), clock.now()) : []),
     statusWarnings: () => {
       const gap = findBackupGap(state.get());

@@ -11,6 +11,8 @@ const dayMs = 86_400_000;
 /** `forever` is stored as a thousand years, which version 0.3 also obeys. */
 const foreverMs = 365_000 * dayMs;
 
+export const foreverKeep: Keep = { keepMs: foreverMs };
+
 export const keepSyntax =
   "a duration such as 30d, a list such as 2d,daily=14,weekly=8,monthly=12, or forever";
 
@@ -59,6 +61,16 @@ export function describeShorterKeep(before: Keep, after: Keep): string | undefin
   if (after.keepMs >= before.keepMs && !hasFewer) return undefined;
   const counts = formatCounts(after);
   return `backups older than ${formatDuration(after.keepMs)} will be deleted${counts && `, except ${counts}`}.`;
+}
+
+/** The shortest setting that keeps everything that either of the two keeps. */
+export function mergeKeeps(a: Keep, b: Keep): Keep {
+  if (keepsForever(a) || keepsForever(b)) return foreverKeep;
+  const thinning = { ...a.thinning };
+  for (const { period, count } of listCounts(b))
+    thinning[period] = Math.max(count, thinning[period] ?? 0);
+  const keepMs = Math.max(a.keepMs, b.keepMs);
+  return { keepMs, ...(Object.keys(thinning).length > 0 && { thinning }) };
 }
 
 function listCounts({ thinning }: Keep) {

@@ -105,6 +105,8 @@ export const dumpsMinVersion = 9;
 export const volumeKeeperMinVersion = 9;
 /** The header of an exported archive has its number. Earlier releases would then not read its lineage. */
 export const numberedExportsMinVersion = 9;
+/** Every leader can read the earlier retention of a backup repository. */
+export const earlierKeepMinVersion = 9;
 /** A container records the platforms of its image, and runs only on those. */
 export const platformImagesMinVersion = 9;
 /** Daemon settings that belong to the cluster. */
