@@ -267,6 +267,7 @@ class RunningAgent implements Agent {
       terminationMessageOf: (containerId) => this.#monitor.terminationMessages.get(containerId),
       isDrained: (task) => isSuspending || drained(task),
       isSuspending,
+      isRemoved: !state.get().nodes.has(self),
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
       runsAtMostOnce: (task) => {
         const state = this.#options.state.get();

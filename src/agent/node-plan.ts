@@ -34,6 +34,8 @@ export type NodePlanInput = {
   readonly runsAtMostOnce?: (task: Task) => boolean;
   /** The host is shutting down: containers stop and are kept, and none starts. */
   readonly isSuspending?: boolean;
+  /** The node was removed from the cluster. Its tasks are gone, but their data must stay. */
+  readonly isRemoved?: boolean;
   /** Tasks with an action in flight. The listing of their containers may be stale. */
   readonly busy: ReadonlySet<TaskId>;
   /** Wall clock, ms. */

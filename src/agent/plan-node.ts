@@ -64,7 +64,8 @@ export function planNode(input: NodePlanInput): NodePlan {
   for (const [taskId, orphans] of containers) {
     // No proxy routes to a task that is not in the cluster state, so orphans need no draining.
     if (known.has(taskId) || input.busy.has(taskId)) continue;
-    actions.push(buildStopAction({ id: taskId }, orphans, undefined));
+    const orphanOwner = input.isRemoved ? taskId : undefined;
+    actions.push(buildStopAction({ id: taskId }, orphans, undefined, { orphanOwner }));
   }
   return { actions, records, ...(nextWakeMs === undefined ? {} : { nextWakeMs }) };
 }
@@ -332,11 +333,17 @@ function isKeptUnhealthy(
   return input.wasDependencyDown?.(task, input.now - recoveryMs) === true;
 }
 
+type StopOptions = {
+  readonly isKept?: (container: Container) => boolean;
+  /** Keeps the anonymous volumes of a task that is no longer in the state. */
+  readonly orphanOwner?: string | undefined;
+};
+
 function buildStopAction(
   task: Task | Pick<Task, "id" | "stopGraceMs">,
   containers: readonly Container[],
   template: TaskTemplate | undefined,
-  { isKept = () => false }: { readonly isKept?: (container: Container) => boolean } = {},
+  { isKept = () => false, orphanOwner }: StopOptions = {},
 ): NodeAction {
   const known = template === undefined ? undefined : containersByName(template);
   const requests = containers.map((each): StopRequest => {
@@ -352,7 +359,7 @@ function buildStopAction(
       volumeOwner:
         "service" in task && !isSandboxed(each)
           ? volumeOwnerOf(task, containerNameOf(each))
-          : undefined,
+          : orphanOwner,
     };
   });
   return { kind: "stop", taskId: task.id, containers: requests };

@@ -69,7 +69,10 @@ async function removeContainers(runtime: ContainerRuntime, logger: Logger): Prom
       { containers: containers.length },
       "removing this node's containers; no action is needed",
     );
-    await Promise.all(containers.map(({ id }) => runtime.remove(id, { signal })));
+    // Passing an owner keeps anonymous volumes.
+    await Promise.all(
+      containers.map(({ id, taskId }) => runtime.remove(id, { volumeOwner: taskId, signal })),
+    );
   } catch (error) {
     logger.error(
       { error: messageOf(error) },
