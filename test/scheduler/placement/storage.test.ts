@@ -1,7 +1,8 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { buildOneOffSpec, containersOf } from "../../../src/model/spec/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, storageOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
+import { apply, storageOf, tasksOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../fake-cluster.ts";
@@ -117,6 +118,40 @@ t.test("services that are constrained apart each have their own path of one name
   const cluster = three();
   up(cluster, { one: "volumes: ['/srv/a:/a'], x-machines: [n1]" });
   t.equal(up(cluster, { two: "volumes: ['/srv/a:/a'], x-machines: [n2]" }), "n2");
+});
+
+/** Stops `db`, and returns the node of a one-off job that is derived from it. */
+function runOneOff(cluster: FakeCluster): string {
+  const spec = cluster.state.services.get(key("db"))?.spec;
+  const [container] = spec ? containersOf(spec.template) : [];
+  if (spec === undefined || container === undefined) throw new Error("db is not deployed.");
+  cluster.submit({
+    kind: "put_services",
+    specs: [{ ...spec, isStopped: true }],
+    nowMs: cluster.now,
+  });
+  cluster.run(30_000);
+  const job = buildOneOffSpec(spec, { name: "once", container });
+  cluster.submit({ kind: "put_services", specs: [job], nowMs: cluster.now });
+  cluster.run(30_000);
+  return tasksOf(cluster.state, key("once"))[0]?.nodeId ?? "-";
+}
+
+t.test("a one-off follows the path of its stopped service, not another user's", async (t) => {
+  for (const [other, own] of [
+    ["n1", "n2"],
+    ["n2", "n1"],
+  ]) {
+    const cluster = three();
+    const volumes = "volumes: ['/srv/a:/a']";
+    cluster.disks.set("n1:/srv/a", {}).set("n2:/srv/a", {});
+    up(cluster, {
+      other: `${volumes}, x-machines: [${other}]`,
+      db: `${volumes}, x-machines: [${own}]`,
+    });
+    t.equal(up(cluster, { db: volumes }), own);
+    t.equal(runOneOff(cluster), own);
+  }
 });
 
 t.test("of two unrecorded copies the operator chooses; replicas take one each", async (t) => {

@@ -354,8 +354,8 @@ function selectContainer({ note }: Session, { name, template }: ServiceSpec, tex
 }
 
 /**
- * Pins the one-off to the first replica's node if it uses host paths or synced folders. The
- * scheduler does that itself only for named volumes.
+ * Pins the one-off to the node of a running first replica if it uses host paths or synced folders.
+ * The scheduler follows recorded data itself, but files that are only read have no record.
  */
 async function resolvePlacement(
   { client, signal }: Session,

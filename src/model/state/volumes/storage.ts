@@ -1,6 +1,7 @@
 // Queries over storage records: where a mount's data is, and whether a node may use it.
 
-import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import { type NodeId, type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { oneOffOrigin } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findUnmetConstraint } from "../constraints.ts";
 import type { Observations } from "../observations.ts";
@@ -63,7 +64,8 @@ function mayMountAny(
 
 /**
  * The locations that placement must choose from. A service that is new to a host path joins its
- * other users where its constraints allow. It always follows a predecessor in its namespace.
+ * other users where its constraints allow. It always follows a predecessor in its namespace, and a
+ * one-off job or hook always follows its service.
  */
 export function requiredLocations(
   state: ClusterState,
@@ -75,6 +77,10 @@ export function requiredLocations(
   const spec = state.services.get(mount.service)?.spec;
   const record = storageOf(state).get(mount.name);
   if (record?.kind !== "path" || spec === undefined || mount.isShared || mount.binding) return [];
+  const origin = oneOffOrigin(spec);
+  const ofOrigin =
+    origin && findLocation(state, { ...mount, service: serviceKey(spec.namespace, origin) });
+  if (ofOrigin) return [ofOrigin];
   const inSlot = record.locations.filter(({ slot, hasData }) => slot === mount.slot && hasData);
   const allowed = inSlot.filter(({ nodeId, nodeName }) => {
     const node = state.nodes.get(nodeId) ?? { ...removedNode, id: nodeId, name: nodeName };
