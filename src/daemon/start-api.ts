@@ -92,6 +92,10 @@ function startApiFeatures(context: NodeContext, started: Started) {
       pinImage,
       findPlatformImages,
       checkStorageSupport,
+      keepClaims: async (...args): Promise<void> => {
+        const { keepClaims } = await import("../features/kubernetes/io/keep-claims.ts");
+        await keepClaims({ ...context, ...forKubernetes }, ...args);
+      },
     }),
     startDiagnostics(context, {
       ...started,

@@ -7,6 +7,7 @@ import { down } from "../../src/cli/commands/deploy/down.ts";
 import { plan } from "../../src/cli/commands/deploy/plan.ts";
 import { up } from "../../src/cli/commands/deploy/up.ts";
 import { KubeHarness } from "../features/kubernetes/harness.ts";
+import { statefulSet } from "../features/kubernetes/storage/manifests.ts";
 import { quietSession, statusWith } from "./views.ts";
 
 const config = (name: string, rest = "data: {price: $5 é}") =>
@@ -66,6 +67,30 @@ t.test("up applies a directory, and down keeps claims unless asked", async (t) =
   );
   t.equal(await run(down, "k8s"), `removed ${a}kept ${data}`);
   t.equal(await run(down, "k8s", { volumes: true }), `removed ${data}`);
+});
+
+t.test("down overrides a StatefulSet's `whenDeleted: Delete`, except with --volumes", async (t) => {
+  await using kube = await KubeHarness.start();
+  const spec = { persistentVolumeClaimRetentionPolicy: { whenDeleted: "Delete" } };
+  const run = connect(t, kube, { db: JSON.stringify(statefulSet("db", { spec })) });
+  for (const volumes of [false, true]) {
+    await run(up, "db");
+    kube.run();
+    t.equal(await run(down, "db", { volumes }), "removed StatefulSet shop/db\n");
+    kube.run();
+    t.equal((await kube.list("PersistentVolumeClaim", "shop")).length, volumes ? 0 : 1);
+  }
+});
+
+t.test("down refuses to remove the owner of a claim, except with --volumes", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, { a: config("a") });
+  await run(up, "a");
+  const { uid } = (await kube.get("ConfigMap", "a", "shop")).metadata;
+  const owners = `ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: a, uid: ${uid}}]`;
+  await kube.apply(claim.replace("name: data", `name: data, namespace: shop, ${owners}`));
+  await t.rejects(run(down, "a"), { code: "conflict", message: /shop\/a owns the claim data/ });
+  t.equal(await run(down, "a", { volumes: true }), "removed ConfigMap shop/a\n");
 });
 
 t.test("a manifest gives the same objects however it was saved", async (t) => {

@@ -9,7 +9,7 @@ import {
   type QueueableRequest,
   type SubmitOrQueue,
 } from "../../api/server/commit.ts";
-import type { Handlers } from "../../api/server/handler.ts";
+import type { CallerContext, Handlers } from "../../api/server/handler.ts";
 import { checkAdmission } from "../../api/server/rbac/admission.ts";
 import { anyRequest, namespaceDeployer, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
@@ -34,12 +34,20 @@ import {
   volumeLocationNodes,
 } from "../../model/state/index.ts";
 import { findHooks } from "../../model/state/migrations.ts";
-import { namespacesWithObjects, recordsOf } from "../../model/state/objects/stored-object.ts";
+import {
+  namespacesWithObjects,
+  type ObjectName,
+  recordsOf,
+} from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { listKeptStorage } from "./kept-storage.ts";
 
-type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly change: SubmitOrQueue };
+/** Makes sure that a Kubernetes workload's claims outlast it, or throws. */
+export type KeepClaims = (workload: ObjectName, caller: CallerContext) => Promise<void>;
+
+type Deps = FactsSource &
+  Pick<NodeContext, "submit"> & { readonly change: SubmitOrQueue; readonly keepClaims: KeepClaims };
 
 export const namespaceHandlers: Handlers<"namespaces", Deps> = {
   listNamespaces: {
@@ -138,11 +146,16 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
 };
 
 async function remove(
-  { facts, change }: Deps,
+  { facts, change, keepClaims }: Deps,
   command: Command,
   keys: readonly ServiceKey[],
   request: QueueableRequest,
 ) {
+  // A namespace with Kubernetes objects is never removed.
+  for (const key of command.kind === "remove_services" ? keys : []) {
+    const spec = facts().state.services.get(key)?.spec;
+    if (spec?.owner) await keepClaims({ ...spec.owner, namespace: spec.namespace }, request);
+  }
   const volumes = listKeptVolumes(facts().state, keys);
   const unnamedVolumesOn = nodesWithAnonymousVolumes(facts(), keys);
   const kept = listKeptStorage(facts().state, keys);

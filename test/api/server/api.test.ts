@@ -156,7 +156,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     ...bindHandlers(rolloutHandlers, deps),
     ...bindHandlers(jobHandlers, deps),
     ...bindHandlers(taskHandlers, deps),
-    ...bindHandlers(namespaceHandlers, deps),
+    ...bindHandlers(namespaceHandlers, { ...deps, keepClaims: async () => undefined }),
     ...bindHandlers(ingressHandlers, deps),
     ...bindHandlers(planHandlers, deps),
     ...bindHandlers(placementHandlers, deps),

@@ -5,6 +5,7 @@ import type { ServiceView } from "../../../api/contract/index.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
 import { type ManifestObject, readObjects } from "../../../features/kubernetes/client/manifests.ts";
 import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
+import { deletesClaims, retainClaims } from "../../../features/kubernetes/client/retain-claims.ts";
 import { isRouteObject, orderRoutes } from "../../../features/kubernetes/client/route-order.ts";
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
@@ -34,6 +35,7 @@ type Input = {
   readonly names: readonly string[];
 };
 type Item = Located & ManifestObject;
+type LiveItem = Item & { readonly live: KubeObject };
 
 const composeOnlyFlags = [
   "scale",
@@ -128,7 +130,10 @@ export async function downKubernetes(
   await using reader = await createSecretReader(session, secretNamespacesOf(items));
   const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const present = (
-    await forEach(items, async (item) => ((await api.find(item.path)) ? [item] : []))
+    await forEach(items, async (item) => {
+      const live = await api.find(item.path);
+      return live ? [{ ...item, live }] : [];
+    })
   ).flat();
   const { kept = [], removed = [] } = Object.groupBy(
     present.toReversed(),
@@ -137,7 +142,14 @@ export async function downKubernetes(
   );
   if (removed.length === 0 && !options.ifDeployed)
     throw new CliError("not_found", "These manifests have nothing left to remove. See: skein ls");
-  await confirmDestructive(session, options, "removes", () => removed.map(describe));
+  await confirmDestructive(session, options, "removes", () =>
+    removed.map((item) =>
+      options.volumes && deletesClaims(item.live)
+        ? `${describe(item)}, with its claims`
+        : describe(item),
+    ),
+  );
+  if (!options.volumes) await keepClaims(session, api, removed);
   const services = await findWorkloads(session, removed);
   await forEach(
     removed,
@@ -155,6 +167,27 @@ export async function downKubernetes(
     session.note(
       "the data of a claim stays unless its reclaim policy is Delete. See: skein volume ls\n",
     );
+}
+
+/** Runs before the first deletion, so that a refusal leaves all objects in place. */
+async function keepClaims(session: Session, api: ObjectClient, removed: readonly LiveItem[]) {
+  const byUid = new Map(removed.map((item) => [item.live.metadata?.uid, item]));
+  for (const namespace of new Set(removed.flatMap(({ object }) => namespaceOf(object) || []))) {
+    const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims`;
+    for (const claim of (await api.find<{ items: KubeObject[] }>(path))?.items ?? []) {
+      const [owner] =
+        claim.metadata?.ownerReferences?.flatMap(({ uid }) => byUid.get(uid) ?? []) ?? [];
+      if (owner)
+        throw new CliError(
+          "conflict",
+          `Nothing was removed: ${describe(owner)} owns the claim ${nameOf(claim)}, which would be deleted with it. Remove that owner reference, or add --volumes.`,
+        );
+    }
+  }
+  const sets = removed.filter(({ live }) => deletesClaims(live));
+  await forEach(sets, (set) => retainClaims(api, set));
+  for (const set of sets)
+    session.note(`keeping the claims of ${describe(set)}, despite its \`whenDeleted: Delete\`\n`);
 }
 
 async function locateAll(session: Session, options: Options, { files, names }: Input) {

@@ -7,7 +7,7 @@ import type { ApplyDeps } from "../apply-services.ts";
 import { backupHandlers } from "../backup-handlers.ts";
 import { ingressHandlers } from "../ingress-handlers.ts";
 import { jobHandlers } from "../job-handlers.ts";
-import { namespaceHandlers } from "../namespace-handlers.ts";
+import { type KeepClaims, namespaceHandlers } from "../namespace-handlers.ts";
 import { ownerHandlers } from "../owner-handlers.ts";
 import { planHandlers } from "../plan-handlers.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
@@ -28,7 +28,7 @@ export function startServices(
     "facts" | "change" | "hasQueuedChanges" | "pinImage" | "findPlatformImages"
   > &
     Pick<ProtectionDeps, "checkStorageSupport"> &
-    Pick<Scheduling, "pending">,
+    Pick<Scheduling, "pending"> & { readonly keepClaims: KeepClaims },
 ) {
   const { state, observations, runtime, clock } = context;
   const deps = { ...context, ...sources, isPortTaken };

@@ -154,6 +154,7 @@ export class SyncedCluster implements AsyncDisposable {
     const forServices = {
       ...node,
       change: submit,
+      keepClaims: async () => undefined,
       hasQueuedChanges: () => false,
       isPortTaken: async () => false,
       isCreatedFrom: async () => true,

@@ -19,12 +19,12 @@ import {
   type Reply,
 } from "../../../kubernetes/api/request.ts";
 import type { Interceptor, Proceed } from "../../../kubernetes/api/router.ts";
+import { wouldDeleteData } from "../../../kubernetes/io/keep-claims.ts";
 import { type KubeObject, nameOf, withMetadata } from "../../../kubernetes/object.ts";
 import { decodeBody } from "../../../kubernetes/schema/decode.ts";
 import { notFound, StatusError } from "../../../kubernetes/status.ts";
 import type { ChartOutput } from "../../render/rendered.ts";
 import { runOnceKinds } from "../../sync/desired-objects.ts";
-import { wouldDeleteData } from "../../sync/io/object-writer.ts";
 import type { SyncResult } from "../../sync/sync-request.ts";
 import type { Upgrade } from "../plan-release.ts";
 import { checkReleaseNamespace, hookEventsOf, keyOf } from "../release.ts";

@@ -2,21 +2,17 @@
 
 import { ApiError } from "../../../../api/contract/problem.ts";
 import { codeOf } from "../../../../lib/index.ts";
-import { diffMaps } from "../../../../lib/persistent-map.ts";
 import { dataKinds, findLive } from "../../../../model/state/automation/source-fingerprints.ts";
 import {
   formatResource,
   type ResourceName,
 } from "../../../../model/state/automation/source-inventory.ts";
 import type { Source } from "../../../../model/state/automation/source-phase.ts";
-import { apply, type ClusterState } from "../../../../model/state/index.ts";
-import {
-  hasRecord,
-  noObjects,
-  type StoredObject,
-} from "../../../../model/state/objects/stored-object.ts";
+import { hasRecord, type StoredObject } from "../../../../model/state/objects/stored-object.ts";
 import { ObjectClient } from "../../../kubernetes/client/object-client.ts";
+import { retainClaims } from "../../../kubernetes/client/retain-claims.ts";
 import { decodeCached } from "../../../kubernetes/io/body-codec.ts";
+import { wouldDeleteData } from "../../../kubernetes/io/keep-claims.ts";
 import type { LocalTransport } from "../../../kubernetes/io/local-transport.ts";
 import type { KubeObject } from "../../../kubernetes/object.ts";
 import { formatPaths, union } from "../../../kubernetes/patch/field-set.ts";
@@ -131,11 +127,8 @@ export class ObjectWriter {
     const stored = find();
     if (stored === undefined) return true;
     const located = await this.#locate(stored);
-    if (hasRecord(stored, "claim-set") && stored.record.deletesWithService) {
-      const spec = { persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain" } };
-      const object = { ...located.object, spec };
-      await this.#api.apply({ ...located, object }, { manager: "skein-prune" });
-    }
+    if (hasRecord(stored, "claim-set") && stored.record.deletesWithService)
+      await retainClaims(this.#api, located);
     if (wouldDeleteData(this.#transport.state(), find() ?? stored)) return false;
     await this.#api.delete(located);
     return true;
@@ -154,18 +147,6 @@ function chooseManager({ kind, directives }: DesiredObject, { name, spec }: Sour
   if (kind === "Namespace" && spec.allowsCluster) return `skein-source-${name}`;
   // The labels that an admin has given to a namespace or claim must stay.
   return dataKinds.includes(kind) || directives.keepsForeignFields ? "skein" : sourceManager;
-}
-
-export function wouldDeleteData(state: ClusterState, object: StoredObject): boolean {
-  const command = { kind: "delete_object", object, basedOn: object.version, nowMs: 0 } as const;
-  const { objects = noObjects } = apply(state, state.index + 1, command).state;
-  return [...diffMaps(state.objects ?? noObjects, objects)].some(
-    ({ before, after }) =>
-      before &&
-      dataKinds.includes(before.kind) &&
-      before.deletedAtMs === undefined &&
-      (after === undefined || after.deletedAtMs !== undefined),
-  );
 }
 
 /** Paths only, since any value may be a secret. */
