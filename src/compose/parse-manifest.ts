@@ -64,6 +64,8 @@ export type ParseManifestOptions = {
    * data or access.
    */
   readonly allowIgnored?: boolean;
+  /** The services are only to be removed, so a `secret://` in a variable does no harm. */
+  readonly isRemoval?: boolean;
   /** Ignores `x-ingress-from`, so that services have only the routes that are written out. */
   readonly withoutLabelRoutes?: boolean;
   /** The active profiles. `*` activates all. */
@@ -205,6 +207,7 @@ function compileProject(
       namespace,
       volumes,
       isAwaited,
+      isRemoval: options.isRemoval,
       readFile,
       projectPath,
       budget,

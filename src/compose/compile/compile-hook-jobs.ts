@@ -58,7 +58,7 @@ export function readHookSteps(
   const { diagnostics } = context;
   const readShared = (step: Section, suffix: string) => {
     const environment = compileVariables(step, context);
-    reportSecretReferences(step, environment, context.declaredFiles);
+    reportSecretReferences(step, environment, context);
     return {
       name: member.slice(0, maxNameLength - suffix.length) + suffix,
       member,

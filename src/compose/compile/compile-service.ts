@@ -57,6 +57,7 @@ export type ServiceContext = EnvironmentContext & {
   readonly templateBudget: ExpansionBudget;
   /** Undefined for a service of an inactive profile, whose files may be declared elsewhere. */
   readonly declaredFiles: DeclaredFiles | undefined;
+  readonly isRemoval: boolean | undefined;
   /** Whether other services wait for this one to complete. */
   readonly isAwaited: boolean;
   /** The network mode of its whole pod. */
@@ -141,7 +142,7 @@ export function compileService(
   };
   context.budget.spendJson(spec, position);
   checkTemplates(spec, section, context.templateBudget);
-  reportSecretReferences(section, template.environment, context.declaredFiles);
+  reportSecretReferences(section, template.environment, context);
   return { spec, ports, rules, section, position };
 }
 
@@ -152,13 +153,15 @@ export function compileService(
 export function reportSecretReferences(
   section: Section,
   environment: TaskTemplate["environment"],
-  declaredFiles: DeclaredFiles | undefined,
+  { declaredFiles, isRemoval }: ServiceContext,
 ): void {
+  // Releases before 0.5 deployed such a file, so `down` must still take it.
+  if (isRemoval) return;
   for (const [name, value] of Object.entries(environment)) {
     if (!value.startsWith("secret://")) continue;
     const secret = declaredFiles?.secrets.find(({ key }) => value === `secret://${key}`);
     if (secret === undefined) continue;
-    section.diagnostics.unsupported(
+    section.diagnostics.neverIgnored(
       section.pairs("environment").get(name)?.position ?? section.position,
       `uncloud's \`secret://\` in the variable \`${excerpt(name)}\` is not supported yet`,
       `mount it with \`secrets\` and read \`/run/secrets/${excerpt(secret.key)}\`, or write \`\${VARIABLE}\``,

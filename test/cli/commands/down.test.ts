@@ -14,7 +14,11 @@ services:
 
 type Named = { readonly name: string };
 
-const directory = t.testdir({ "compose.yaml": file });
+const directory = t.testdir({
+  "compose.yaml": file,
+  "uncloud.yaml": `${file}  api: {image: api:1, environment: {P: "secret://db"}}
+secrets: {db: {external: true}}`,
+});
 
 /** Runs `skein down` with these services deployed, and returns the groups that it removes. */
 async function runDown(names: readonly string[], flags = {}): Promise<readonly string[]> {
@@ -35,6 +39,10 @@ async function runDown(names: readonly string[], flags = {}): Promise<readonly s
 t.test("down removes dependents first, even if some services are already gone", async (t) => {
   t.strictSame(await runDown(["db", "web", "worker"]), ["web worker", "db"]);
   t.strictSame(await runDown(["db"]), ["db"]);
+});
+
+t.test("down takes a file with `secret://` in a variable, which 0.4 deployed", async (t) => {
+  t.strictSame(await runDown(["api"], { file: ["uncloud.yaml"] }), ["api"]);
 });
 
 t.test("down lists the file's services if none is deployed", async (t) => {

@@ -146,6 +146,19 @@ t.test("invalid hooks and uncloud's unsupported settings are refused", async (t)
   t.strictSame(findProblems(webFile("environment: {P: 'secret://other'}")), []);
 });
 
+t.test("--allow-ignored does not accept `secret://` in a variable", async (t) => {
+  const variable = "environment: {P: 'secret://db'}";
+  for (const keys of [variable, `pre_start: [{command: a, ${variable}}]`]) {
+    const text = `${webFile(keys)}secrets: {db: {file: ./db}}`;
+    matchWhole(
+      t,
+      findProblems(text, { allowIgnored: true }),
+      [/`secret:\/\/` .* never ignored/],
+      keys,
+    );
+  }
+});
+
 t.test("a job that only a dependency implies is retried only if the file says so", async (t) => {
   const retries: Readonly<Record<string, number>> = {
     "": 0,

@@ -74,7 +74,7 @@ export async function down(
     );
   // A file deployed with --allow-ignored must also be removable.
   const flags = { profile: ["*"], ...expandDirectories(session, options), allowIgnored: true };
-  const files = { ...(await loadManifestFiles(session, flags)), services: names };
+  const files = { ...(await loadManifestFiles(session, flags)), services: names, isRemoval: true };
   if (files.files.some(isKubernetesManifest))
     return await (await import("./kubernetes.ts")).downKubernetes(session, options, {
       ...files,
