@@ -32,6 +32,7 @@ export function makeSession(
     ? undefined
     : process.env["SKEIN_NAMESPACE"] || context?.namespace;
   const namespace = options.namespace ?? defaultNamespace;
+  const defaultSource = process.env["SKEIN_NAMESPACE"] ? "SKEIN_NAMESPACE" : "context";
   const output = parseOutputFormat(options);
   const sanitize = (text: string) =>
     escapeControls(output === "json" ? text : qualifyResult(text, options));
@@ -51,6 +52,7 @@ export function makeSession(
       return workingDirectory();
     },
     namespace: namespace === undefined ? undefined : validateNamespace(namespace),
+    namespaceSource: options.namespace === undefined ? defaultSource : undefined,
     workloadKind: options.workloadKind,
     context: context?.name,
     project: () => {

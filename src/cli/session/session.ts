@@ -11,6 +11,8 @@ export type Session = {
   readonly environment: NodeJS.ProcessEnv;
   readonly workingDirectory: string;
   readonly namespace: string | undefined;
+  /** What selected `namespace`, if the command line did not. */
+  readonly namespaceSource?: "SKEIN_NAMESPACE" | "context" | undefined;
   /** The kind that named services must have, as typed in `delete job web`. */
   readonly workloadKind?: string | undefined;
   /** The name of the context that `client` uses, if any. */
@@ -48,6 +50,19 @@ export type Session = {
 export function show<T>(session: Session, value: T, asTable: (value: T) => string): void {
   session.print(
     session.output === "json" ? `${JSON.stringify(value, undefined, 2)}\n` : asTable(value),
+  );
+}
+
+/** For a setting that covers all namespaces without `-n`: says if a default has narrowed it. */
+export function noteDefaultNamespace(session: Session, subject: string): void {
+  const { namespace, namespaceSource, context } = session;
+  if (namespace === undefined || namespaceSource === undefined) return;
+  const [source, remedy] =
+    namespaceSource === "context"
+      ? [`the context ${context}`, "use a context without a namespace"]
+      : [namespaceSource, `unset ${namespaceSource}`];
+  session.note(
+    `notice: ${subject} covers only the namespace ${namespace}, which ${source} selects. For all namespaces, ${remedy}.\n`,
   );
 }
 

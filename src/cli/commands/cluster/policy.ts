@@ -8,7 +8,7 @@ import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDropped, singleFlag } from "../../session/confirm-dropped.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
-import { type Session, show } from "../../session/session.ts";
+import { noteDefaultNamespace, type Session, show } from "../../session/session.ts";
 import { listPolicySettings, type PolicyFlags, parsePolicyFlags } from "./policy-flags.ts";
 
 /** `skein policy set POLICY` */
@@ -19,6 +19,7 @@ export async function setPolicy(
 ): Promise<void> {
   const { client, signal } = session;
   const body = { ...(await parsePolicyFlags(session, flags)), dryRun };
+  noteDefaultNamespace(session, `the policy ${name}`);
   const policies = await client
     .call("listPolicies", { query: {}, signal })
     .catch(rethrowAsOldDaemon);

@@ -13,7 +13,7 @@ import { maxValueBytes } from "../../../model/spec/storage/stored-value-spec.ts"
 import { formatAge, formatTable } from "../../output/table.ts";
 import { askHidden } from "../../session/ask-hidden.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { type Session, show } from "../../session/session.ts";
+import { noteDefaultNamespace, type Session, show } from "../../session/session.ts";
 
 type LoginOptions = { readonly username?: string; readonly passwordStdin?: boolean };
 
@@ -32,6 +32,7 @@ export async function logIn(
       "Invalid registry address. Name the registry as in image names: HOST[:PORT], such as registry.example.com:5000",
     );
   }
+  noteDefaultNamespace(session, "the login");
   const login = await readLogin(session, registry, options);
   const { verdict, reason } = await client.call("checkLogin", {
     body: { registry, login },
