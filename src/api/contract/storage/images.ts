@@ -54,7 +54,12 @@ export const pushedImageSchema = z.object({
   failures,
 });
 
-export const prunedImagesSchema = z.object({ removed: z.array(imageCopySchema), failures });
+export const prunedImagesSchema = z.object({
+  removed: z.array(imageCopySchema),
+  failures,
+  /** The nodes that were not asked, because they are down. */
+  downNodes: z.array(z.string()).default([]),
+});
 export const offeredImageSchema = z.object({ isThere: z.boolean(), notices: z.array(z.string()) });
 export const loadedImageSchema = z.object({ missing: z.array(blobRefSchema) });
 

@@ -151,6 +151,8 @@ export async function pruneImages(
         )
         .join("") || "nothing to remove\n",
   );
+  for (const node of pruned.downNodes)
+    session.note(`warning: ${node} is down, so its images were not pruned. See: skein node ls\n`);
   throwOnFailures(pruned.failures);
 }
 
