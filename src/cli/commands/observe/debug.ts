@@ -39,7 +39,7 @@ export async function bundle(
   if (file === "-") return;
   show(session, { file, missing }, () => `wrote ${file}\n`);
   session.note(
-    "It contains names, addresses, images and host names, but no environment values or secrets.\n",
+    "It contains names, addresses, images and host names. Environment values and secrets are redacted, but review it before you share it.\n",
   );
 }
 
