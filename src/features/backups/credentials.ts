@@ -31,6 +31,10 @@ export function parseCredentials(secret: string, address: string): Credentials {
   if (/[\0\uFFFD]/.test(text)) throw invalid("is not text. Save it as UTF-8");
   const isBare = !text.includes("\n") && !assignment.test(text);
   const credentials = isBare ? { RESTIC_PASSWORD: text } : parseLines(text, invalid);
+  if (credentials.CA_CERTIFICATE && !credentials.CA_CERTIFICATE.includes("-----BEGIN "))
+    throw invalid(
+      "has no certificate in CA_CERTIFICATE. Give the PEM text itself, not a file name",
+    );
   const missing = requiredKeys(address).filter((key) => !credentials[key]);
   if (missing.length === 0) return credentials;
   throw invalid(

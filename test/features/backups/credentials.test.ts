@@ -39,6 +39,7 @@ t.test("parseCredentials names what is wrong, and quotes no value", async (t) =>
     ["PASSWORD=hidden", "unsupported key PASSWORD"],
     ["# RESTIC_PASSWORD=hidden", "lacks RESTIC_PASSWORD"],
     ["RESTIC_PASSWORD=hidden # checked", "may begin a comment"],
+    ["RESTIC_PASSWORD=a\nCA_CERTIFICATE=./hidden.pem", "the PEM text itself"],
     ["hidden\0", "not text"],
   ] as const)
     t.throws(() => parseCredentials(text, address), new RegExp(`^(?!.*hidden).*${problem}`));

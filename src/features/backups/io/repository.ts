@@ -102,7 +102,7 @@ const remedies = [
   ],
   [
     /signed by unknown authority/,
-    "Its certificate has an unknown issuer. Add CA_CERTIFICATE to the secret.",
+    "Its certificate has an unknown issuer. Add CA_CERTIFICATE to the secret, with the PEM text of the issuer's certificate.",
   ],
 ] as const;
 
