@@ -87,8 +87,8 @@ export function decideCoverage(
   const { backup, coverage } = inputs.protectionOf(name) ?? {};
   if (backup) {
     // A class gives the repository, but only the claim knows its application.
-    const { before, acceptsLive } = coverage ?? {};
-    return { spec: withOverrides(backup, coverage && { before, acceptsLive }), origin: "own" };
+    const { before, acceptsLive, stops } = coverage ?? {};
+    return { spec: withOverrides(backup, { before, acceptsLive, stops }), origin: "own" };
   }
   const rule = findRule(inputs, name);
   if ((rule ?? coverage)?.isOff) return { gap: "opted_out" };

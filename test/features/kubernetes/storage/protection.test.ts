@@ -1,5 +1,6 @@
 import t from "tap";
 import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
+import { backupSpecOf } from "../../../../src/model/state/backups/volume-backups.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
 import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
 import { protectedStorage } from "../../../../src/model/state/volumes/declared-protection.ts";
@@ -140,6 +141,19 @@ t.test("a claim gets a warning only if no node can have its pool", async (t) => 
   matchWhole(t, warningsWith(""), [
     { claim: { name: "data-db-0" }, reason: "ProvisioningFailed", detail: /n1: .*btrfs-progs/ },
   ]);
+});
+
+t.test("a claim stops its pods for the backups that its class sets up", async (t) => {
+  await using api = await start();
+  await api.apply(withParameters(backup), claim("data", safe), deployment("web", "data"));
+  api.run();
+  const [volume = ""] = protectedStorage(api.cluster.state).keys();
+  t.notOk(backupSpecOf(api.cluster.state, volume)?.stops);
+  await api.request("PATCH", "/api/v1/namespaces/default/persistentvolumeclaims/data", {
+    body: { metadata: { annotations: { "skein/backupStop": "true" } } },
+    contentType: "application/merge-patch+json",
+  });
+  t.has(backupSpecOf(api.cluster.state, volume), { repository: "/b", stops: true });
 });
 
 t.test("a class opts out of the cluster's backup, and a claim overrides it", async (t) => {
