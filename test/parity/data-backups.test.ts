@@ -103,4 +103,29 @@ testParity([
     },
     expected: { raised: ["backup_unsafe: pg_dumpall"], declined: [] },
   },
+  {
+    situation: "a restored dump raises an alert at once, until a backup says that it is loaded",
+    run: async (web) => {
+      await deployCovered(web);
+      await setBackupKeys(web, { before: "make-dump", dump: "/data/dump.sql" });
+      const { name, location } = backupOf(web);
+      const listAlertsWith = (changes: { dumpRestoredAtMs?: number }) => {
+        const { repository } = spec;
+        const status = { lineage: "1", cluster: "c", repository, sinceMs: 0, ...changes };
+        const lineage = backupOf(web).status?.lineage;
+        const { nodeId } = location;
+        web.cluster.submit({
+          kind: "record_backup",
+          name,
+          nodeId,
+          status,
+          ...(lineage && { lineage }),
+        });
+        const alerts = detectBackupAlerts({ state: web.cluster.state, nowMs: 0 } as AlertContext);
+        return alerts.map(({ reason }) => reason);
+      };
+      return { restored: listAlertsWith({ dumpRestoredAtMs: 0 }), loaded: listAlertsWith({}) };
+    },
+    expected: { restored: ["dump_not_loaded"], loaded: [] },
+  },
 ]);

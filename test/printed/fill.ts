@@ -40,6 +40,7 @@ const holes: readonly Substitution[] = [
   [/^(?:file|sourceFile|targetFile)$/, "shop_data.tgz", /^skein volume (?:export|import) /],
   [/^volume$/, "shop_data"],
   [/(?:^|\.)name$|^shown$/, "n3", /^skein node /],
+  [/^clients\.join/, "shop/web", /^skein stop /],
   [/^name$|^volumes\.join/, "shop_data", /^skein volume /],
   [/name$|^secret|^chain$/, "tls", /^skein (?:secret|config-file|«valueCommands)/],
   [/name$|^registry/, "registry.example.com", /^skein registry /],

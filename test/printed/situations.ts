@@ -69,7 +69,7 @@ const engineSituations: readonly Situation[] = (
       isFirst: true,
     },
     {
-      pattern: /^skein backup - \| gpg /,
+      pattern: /^skein backup - .*\| gpg /,
       before: ["gpg --batch --passphrase '' --quick-gen-key ops future-default"],
     },
     {
@@ -156,7 +156,10 @@ const nodeSituations: readonly Situation[] = [
     before: [steps.withClientToken, "skein ctx add prod 10.0.0.1 --token-file prod.token"],
     after: [steps.dropContexts],
   },
-  { pattern: /^skein (?:cluster-name|whoami|kubeconfig|audit)\b|^chmod 600 key\.pem$/ },
+  {
+    pattern:
+      /^skein (?:cluster-name|whoami|kubeconfig|audit)\b|^chmod 600 (?:key\.pem|cluster-backup\.env)$/,
+  },
   { pattern: /^skein token revoke /, before: [steps.withToken] },
   { pattern: /^skein firewall enable\b/, after: ["skein firewall disable"] },
   {

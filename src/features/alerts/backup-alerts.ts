@@ -13,6 +13,7 @@ import {
   describeDatabaseRemedy,
   findUnsafeDatabase,
 } from "../../model/state/backups/live-database.ts";
+import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
 import { recentDrop } from "../../model/state/backups/size-drop.ts";
 import {
   isDatedAhead,
@@ -124,6 +125,14 @@ function* findProblems(
       cause: `The backup of ${volume} on ${node} has read the files of ${databaseNames[database.type]} while they were in use, so it may be corrupt.`,
       remedy: `${describeDatabaseRemedy(context.state, backup, database)}.`,
       actions: [retry],
+    };
+  }
+  if (hasUnloadedDump(backup, context.nowMs)) {
+    yield {
+      reason: "dump_not_loaded",
+      cause: `${volume} on ${node} was restored from files that were in use, so its database may be corrupt.`,
+      remedy: "Stop the database's clients and load the restored dump. Then take a backup.",
+      actions: [{ ...retry, label: "Once the dump is loaded" }],
     };
   }
   const drop = recentDrop(status, context.nowMs);

@@ -27,6 +27,7 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "backup_overdue",
   "backup_missing",
   "backup_unsafe",
+  "dump_not_loaded",
   "backup_shrank",
   "no_backend",
   "job_overdue",

@@ -56,6 +56,10 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
   await cluster.must("skein up -f wiki.yaml; skein exec wiki/app sh -c 'echo first >/pages/start'");
 
   const psql = "skein exec shop/db psql -U shop -At -c";
+  const expectRefusedRestore = async () => {
+    const restore = "skein volume restore shop_data --from backup --replace";
+    t.match(await cluster.type(restore, {}), { status: 2, output: /skein stop shop\/web$/m });
+  };
   const transcript = findTranscriptRunBy(import.meta.filename, "docs/how-to/backup-and-restore.md");
   const results = await runTranscript(transcript.blocks, {
     type: cluster.type,
@@ -70,6 +74,11 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
       },
       { command: /^VERSION=2 skein up/, status: 1 },
       { prose: /deleted all orders/, before: [`${psql} 'delete from orders'`] },
+      { command: /^skein stop -n shop web/, before: [expectRefusedRestore] },
+      {
+        command: /^skein cp shop\/db/,
+        before: [() => cluster.untilPrinted("skein status --json || true", /dump_not_loaded/)],
+      },
       { command: /^skein job run /, after: [`${psql} 'select total from orders'`] },
     ],
   });

@@ -4,6 +4,7 @@ import type { BackupSource, BackupStep } from "../../../api/contract/storage/vol
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
+import { confirmClientsStopped } from "../../backup/database-clients.ts";
 import { describeDump, summarizeLiveRead } from "../../backup/format-dump.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
@@ -93,6 +94,7 @@ export async function restoreFromBackup(
   if (plan.warning) session.note(`warning: ${plan.warning}\n`);
   const liveRead = summarizeLiveRead(backup);
   if (liveRead) session.note(`warning: ${source} was ${liveRead}\n`);
+  await confirmClientsStopped(session, backup, plan.volume, flags);
   if (plan.presentData) await confirmReplacement(session, plan, source, flags);
   const decided = { id: backup.id, node: plan.node, replace: flags.replace || !!plan.presentData };
   const stream = client.stream("restoreVolumeBackup", {
