@@ -4,7 +4,6 @@ import type { BackupSource, BackupStep } from "../../../api/contract/storage/vol
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { confirmClientsStopped } from "../../backup/database-clients.ts";
 import { describeDump, summarizeLiveRead } from "../../backup/format-dump.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
@@ -12,6 +11,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { qualifyDataName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
+import { confirmClientsStopped } from "./database-clients.ts";
 import { listKnownVolumes } from "./volume.ts";
 import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
 

@@ -59,7 +59,7 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
         signal,
         timeoutMs: pruneTimeoutMs,
       });
-      return { removed: copies, failures, downNodes: peers.downNodes() };
+      return { removed: copies, failures, downNodes: [...peers.downNodes()] };
     },
   },
   imageTransfers: {

@@ -1,11 +1,11 @@
 // Keeps applications from writing to a restored database before its dump is loaded.
 
-import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
-import { isJobMode } from "../../model/spec/index.ts";
-import { isSwitchedOff } from "../../model/spec/service-queries.ts";
-import { dependsOn } from "../project/dependencies.ts";
-import { confirm, type YesFlag } from "../session/confirm.ts";
-import type { Session } from "../session/session.ts";
+import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
+import { isJobMode } from "../../../model/spec/index.ts";
+import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
+import { dependsOn } from "../../project/dependencies.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
+import type { Session } from "../../session/session.ts";
 
 /**
  * A restore starts the database on the restored files. If a dump has to be loaded afterwards, that

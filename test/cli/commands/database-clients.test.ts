@@ -1,6 +1,6 @@
 import t from "tap";
 import type { BackupView } from "../../../src/api/contract/storage/volume-backups.ts";
-import { confirmClientsStopped } from "../../../src/cli/backup/database-clients.ts";
+import { confirmClientsStopped } from "../../../src/cli/commands/storage/database-clients.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { quietSession, serviceView } from "../views.ts";
