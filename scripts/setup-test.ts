@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
 import { authenticatorPrefix, findMissingAuthenticatorPackages } from "./authenticator.ts";
 import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts";
+import { composePrefix, findMissingComposePackages } from "./compose-tool.ts";
 import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
@@ -67,10 +68,11 @@ try {
   const isFull = tier === "full" || tier === "long";
   const kubernetes = isFull ? findMissingKubePackages() : [];
   const backups = isFull ? findMissingBackupPackages() : [];
+  const compose = isFull ? findMissingComposePackages() : [];
   const delivery = isFull ? findMissingDeliveryPackages() : [];
   const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
   const release = isFull ? findMissingReleasePackages() : [];
-  const conda = [...kubernetes, ...backups, ...delivery, ...authenticator, ...release];
+  const conda = [...kubernetes, ...backups, ...compose, ...delivery, ...authenticator, ...release];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   const ends = isFull ? versionEnds.filter((end) => !hasVersionedTools(end)) : [];
@@ -82,6 +84,7 @@ try {
     for (const engine of engines) await unpackEngine(engine);
     if (kubernetes.length > 0) await installCondaPackages(kubernetes);
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
+    if (compose.length > 0) await installCondaPackages(compose, composePrefix);
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
     if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
     if (release.length > 0) await installCondaPackages(release, releaseToolsPrefix);

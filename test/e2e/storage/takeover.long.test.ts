@@ -2,13 +2,14 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
+import { composeProgram } from "../../../scripts/compose-tool.ts";
 import { skein } from "../../../scripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
 import { buildImage } from "../images/build.ts";
 
-/** `SKEIN_COMPOSE` names another Compose program than Debian's. */
-const compose = process.env["SKEIN_COMPOSE"] ?? "/usr/bin/docker-compose";
+/** `SKEIN_COMPOSE` names another Compose program than the one that `setup:test` installs. */
+const compose = process.env["SKEIN_COMPOSE"] ?? composeProgram;
 const skip = notLong ?? clusterUnavailable() ?? (!existsSync(compose) && `needs ${compose}`);
 const timeout = 1_200_000;
 const postgres = "skein-test/postgres:1";

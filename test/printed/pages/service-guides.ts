@@ -1,3 +1,4 @@
+import { composeProgram } from "../../../scripts/compose-tool.ts";
 import type { PageSetup } from "../transcripts/setup.ts";
 
 /** For a page that shows what its containers really print or serve. One node starts fastest. */
@@ -11,13 +12,7 @@ export const pages: readonly PageSetup[] = [
   {
     page: "docs/how-to/migrate-from-compose.md",
     ...oneEngine,
-    // Debian's Compose is a program of its own, and joins the parts of a name with underscores.
-    // That version cannot recreate a container on Docker 25 or newer, so it removes it first.
-    replace: {
-      "docker compose up -d --force-recreate": "docker-compose rm --force && docker-compose up -d",
-      "docker compose": "docker-compose",
-      "shop-web-1": "shop_web_1",
-    },
+    replace: { "docker compose": composeProgram },
   },
   {
     page: "docs/how-to/connect-services.md",
