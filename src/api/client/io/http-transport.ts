@@ -26,7 +26,7 @@ export type HttpTransport = ApiTransport & Required<Pick<ApiTransport, "openExec
 
 const defaultRemedy =
   process.platform === "linux"
-    ? 'Is "skein daemon" running on this host? Use --host to select another node, or the socket in your own data directory.'
+    ? 'Is "skein daemon" running on this host? Use --host to select another node, as in --host ssh://HOST, or the socket in your own data directory.'
     : "Nodes run on Linux. Select one with --host or --context, or set up servers: skein node add ssh://HOST";
 
 /** Connects to the local Unix socket. `remedy` is added to the error if no daemon responds. */

@@ -22,7 +22,7 @@ export async function confirmClientsStopped(
   if (command === undefined || method !== "live" || volume !== backup.volume) return;
   const clients = await listClients(session, command.task);
   if (clients.length === 0) return;
-  const problem = `Loading the dump will delete what ${clients.join(", ")} can write after this restore.`;
+  const problem = `The database is used by ${clients.join(", ")}. Whatever is written to it after this restore will be lost when you load the dump.`;
   const remedy = `To prevent that, first run: skein stop ${clients.join(" ")}`;
   await confirm(session, {
     yes,
