@@ -80,6 +80,8 @@ t.test("servers are installed by hand, by cloud-init and by Ansible", options, a
     n3.must("apt-get install --yes python3-apt"),
     grantLogin(workstation, n3, "n3"),
   ]);
+  await workstation.must("apt-get install --yes /home/ann/skein_*.deb");
+  await grantLogin(workstation, n1, "n1");
 
   const type = typeOn(workstation, servers);
   /** Copies the token from the output into the reader's file. */

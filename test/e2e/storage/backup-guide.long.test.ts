@@ -72,7 +72,7 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
         before: ["skein exec wiki/app sh -c 'echo mistake >/pages/start'"],
         after: ["skein exec wiki/app cat /pages/start | grep first"],
       },
-      { command: /^VERSION=2 skein up/, status: 1 },
+      { command: /^skein up/, prose: /version 2 has a mistake/, status: 1 },
       { prose: /deleted all orders/, before: [`${psql} 'delete from orders'`] },
       { command: /^skein stop -n shop web/, before: [expectRefusedRestore] },
       {
