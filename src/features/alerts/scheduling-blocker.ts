@@ -1,6 +1,8 @@
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus } from "../../lib/units.ts";
 import { reservationOf } from "../../model/spec/index.ts";
+import { locationsOfData } from "../../model/state/backups/data-locations.ts";
 import { findUnmetPlatform, findUnmetRule } from "../../model/state/constraints.ts";
 import {
   type ClusterNode,
@@ -139,11 +141,7 @@ function describeBlocker(
     case "not_alive":
       return {
         cause: only(`${byCount(count, "is", "are")} unreachable`),
-        remedy: `bring back ${names}${orAnother}`,
-        actions: [
-          doctorAction(first.nodeName),
-          ...(volume === undefined ? [] : [resetVolumeAction(volume)]),
-        ],
+        ...adviseOnUnreachable(context, refusals),
       };
     case "draining":
       return {
@@ -216,6 +214,25 @@ function describeBlocker(
         isTransient: true,
       };
   }
+}
+
+/** Offers to start empty only if there is no backup to restore. */
+function adviseOnUnreachable(
+  { state }: AlertContext,
+  { first, nearest, volume }: RejectionSummary,
+): Pick<SchedulingBlocker, "remedy" | "actions"> {
+  const bringBack = `bring back ${formatNodeNames(nearest)}`;
+  const diagnose = doctorAction(first.nodeName);
+  if (volume === undefined)
+    return { remedy: `${bringBack}, or add a suitable node`, actions: [diagnose] };
+  const location = locationsOfData(state, volume).find(({ nodeId }) => nodeId === first.nodeId);
+  const backup = location?.backup?.success;
+  if (backup === undefined)
+    return { remedy: bringBack, actions: [diagnose, resetVolumeAction(volume)] };
+  return {
+    remedy: `${bringBack}, or remove ${first.nodeName} from the cluster and restore the backup of ${formatIsoTime(backup.atMs)}`,
+    actions: [diagnose],
+  };
 }
 
 function describeStorageBlocker(

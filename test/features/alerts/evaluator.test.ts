@@ -125,6 +125,29 @@ t.test("node_lost is raised before no_place for the tasks pinned to that node", 
   t.strictSame(harness.texts(), []);
 });
 
+t.test("data on an unreachable node is offered its backup, instead of a reset", async (t) => {
+  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as const;
+  const { world, looking: harness } = deployService({
+    ...replicas(1),
+    ...pinnedTo("n3"),
+    template: template({ mounts }),
+  });
+  world.setMember("n3", "failed");
+  const adviceAfter = (ms: number) => {
+    harness.run(ms);
+    const alert = harness.alerts().find(({ reason }) => reason === "no_place");
+    return [alert?.remedy, ...(alert?.actions ?? []).map(({ command }) => command)].join(" ");
+  };
+  t.match(adviceAfter(30_000), "skein volume reset data");
+
+  const success = { atMs: 1_000, id: "a", bytes: 1 };
+  const status = { lineage: "a", cluster: "a", repository: "/backups", sinceMs: 0, success };
+  world.submit({ kind: "record_backup", name: "data", nodeId: nodeId("n3"), status });
+  const advice = adviceAfter(30_000);
+  t.match(advice, "restore the backup of 1970-01-01T00:00:01");
+  t.notMatch(advice, "volume reset");
+});
+
 t.test("an upgrading node raises node_lost only after a minute", async (t) => {
   const { world, looking: harness } = deployService(replicas(0));
   harness.reportOverrides.set("n2", { isUpgrading: true });
