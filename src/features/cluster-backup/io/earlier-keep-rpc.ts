@@ -3,19 +3,14 @@
 import { z } from "zod";
 import { ApiError } from "../../../api/contract/problem.ts";
 import { abortOnChange } from "../../../lib/cell.ts";
-import {
-  type Abortable,
-  messageOf,
-  selectChanges,
-  whenCell,
-  withTimeout,
-} from "../../../lib/index.ts";
+import { type Abortable, messageOf, selectChanges } from "../../../lib/index.ts";
 import { backupSpec } from "../../../model/spec/storage/protection-spec.ts";
 import {
   clusterVersionOf,
   earlierKeepMinVersion,
 } from "../../../model/state/fsm/cluster-version.ts";
 import { nodeName } from "../../../model/state/index.ts";
+import { noLeaderError, waitForLeader } from "../../../node/consensus/wait-for-leader.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { describeRpcFailure, NotServedError } from "../../../transport/rpc.ts";
 import { serveStream, streamProtocol } from "../../../transport/rpc-stream.ts";
@@ -32,10 +27,8 @@ const protocol = streamProtocol({
   }),
 });
 
-const electionWaitMs = 10_000;
-
 export function serveEarlierKeep(context: NodeContext, deps: BackupDeps): FindEarlierKeep {
-  const { state, raft, clock, self } = context;
+  const { state, raft, self } = context;
   const leaderChanges = selectChanges(raft.status, ({ leader }) => [leader]);
   const ask = serveStream(context, protocol, async function* (access, options) {
     const { readEarlierKeep } = await import("./earlier-keep.ts");
@@ -46,24 +39,15 @@ export function serveEarlierKeep(context: NodeContext, deps: BackupDeps): FindEa
   });
 
   return async ({ repository, secret }, { signal }: Abortable) => {
-    const reason = new ApiError(
-      "no_quorum",
-      "The cluster has no leader, or it has just changed. Try again, or see: skein status",
-    );
-    const { leader } = await withTimeout(
-      clock,
-      { timeoutMs: electionWaitMs, reason, signal },
-      (limit) => whenCell(raft.status, (status) => status.leader !== undefined, { signal: limit }),
-    );
-    if (leader === undefined) throw reason;
+    const leader = await waitForLeader(context, { signal });
     using term = abortOnChange([leaderChanges], { signal });
     try {
       const [response] = await Array.fromAsync(ask(leader, { repository, secret }, term));
-      if (response === undefined || term.signal.aborted) throw reason;
+      if (response === undefined || term.signal.aborted) throw noLeaderError();
       return response;
     } catch (cause) {
       signal.throwIfAborted();
-      if (term.signal.aborted) throw reason;
+      if (term.signal.aborted) throw noLeaderError();
       const hasOlderNodes = clusterVersionOf(state.get()) < earlierKeepMinVersion;
       if (cause instanceof NotServedError && hasOlderNodes) return {};
       throw new ApiError("unreachable", describeRpcFailure(cause, "The leader"), { cause });

@@ -3,14 +3,8 @@
 import { z } from "zod";
 import { ApiError, isProblemCode } from "../../../api/contract/problem.ts";
 import { abortOnChange } from "../../../lib/cell.ts";
-import {
-  type Abortable,
-  codeOf,
-  messageOf,
-  selectChanges,
-  whenCell,
-  withTimeout,
-} from "../../../lib/index.ts";
+import { type Abortable, codeOf, messageOf, selectChanges, whenCell } from "../../../lib/index.ts";
+import { noLeaderError, waitForLeader } from "../../../node/consensus/wait-for-leader.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { NetworkError } from "../../../transport/errors.ts";
 import { describeRpcFailure } from "../../../transport/rpc.ts";
@@ -23,13 +17,11 @@ const protocol = {
   response: z.unknown(),
 };
 
-const electionWaitMs = 5_000;
-
 export function serveLeaderCalls(
   context: NodeContext,
   load: () => Promise<LeaderOperations>,
 ): CallLeader {
-  const { raft, isLeader, clock } = context;
+  const { raft, isLeader } = context;
   const leaderChanges = selectChanges(raft.status, ({ leader }) => [leader]);
   const watchPeer = (_: unknown, options: Abortable) => abortOnChange([leaderChanges], options);
   const call = servePullStream(
@@ -44,21 +36,12 @@ export function serveLeaderCalls(
 
   return async (name, request, { signal }) => {
     const { parseResponse } = await import("../leader-calls.ts");
-    const reason = new ApiError(
-      "no_quorum",
-      "The cluster has no leader, or it has just changed. Try again, or see: skein status",
-    );
-    const { leader } = await withTimeout(
-      clock,
-      { timeoutMs: electionWaitMs, reason, signal },
-      (limit) => whenCell(raft.status, (status) => status.leader !== undefined, { signal: limit }),
-    );
-    if (leader === undefined) throw reason;
+    const leader = await waitForLeader(context, { signal });
     try {
       const [response] = await Array.fromAsync(call(leader, { name, request }, { signal }));
       return parseResponse(name, response);
     } catch (cause) {
-      if (raft.status.get().leader !== leader) throw reason;
+      if (raft.status.get().leader !== leader) throw noLeaderError();
       if (cause instanceof NetworkError)
         throw new ApiError("unreachable", describeRpcFailure(cause, "The leader"), { cause });
       const code = codeOf(cause);
