@@ -126,11 +126,12 @@ t.test("node_lost is raised before no_place for the tasks pinned to that node", 
 });
 
 t.test("data on an unreachable node is offered its backup, instead of a reset", async (t) => {
-  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as const;
   const { world, looking: harness } = deployService({
     ...replicas(1),
     ...pinnedTo("n3"),
-    template: template({ mounts }),
+    template: template({
+      mounts: [{ kind: "volume", source: "data", target: "/data", readOnly: false }],
+    }),
   });
   world.setMember("n3", "failed");
   const adviceAfter = (ms: number) => {
