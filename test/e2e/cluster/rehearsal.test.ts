@@ -65,3 +65,30 @@ t.test(
     t.match(await original.skein("status"), { stdout: "has disappeared" });
   },
 );
+
+t.test(
+  "backups that are turned on again through a follower keep their retention",
+  { skip, timeout: 300_000 },
+  async (t) => {
+    const directory = shortDirectory(t);
+    const [leader, follower] = [3, 4].map((number) => {
+      const [name, address] = [`n${number}`, `127.0.159.${number}`];
+      const node = new DemoNode({ name, address, directory, runtime: "process" });
+      t.teardown(() => node.remove());
+      return node;
+    }) as [DemoNode, DemoNode];
+    await startCluster([leader, follower]);
+    const [repository, file] = [join(directory, "repository"), join(directory, "password")];
+    mkdirSync(repository);
+    writeFileSync(file, "open sesame");
+    await leader.skein("secret", "set", "key", file);
+    const turnOn = ["backup", "--to", repository, "--secret", "key"];
+    t.match(await leader.skein(...turnOn, "--keep", "forever"), { status: 0 });
+    t.match(await leader.skein("backup", "--off"), { status: 0 });
+
+    const { status, stdout, stderr } = await follower.skein(...turnOn);
+    t.equal(status, 0);
+    t.match(stdout + stderr, "the retention is forever instead of 30d");
+    t.match(await follower.skein(...turnOn, "--keep", "30d"), { status: 0, stdout: "30 days" });
+  },
+);
