@@ -250,6 +250,8 @@ t.test(
     t.match(await a.must("skein status"), /^range +10\.58\.0\.0\/15$/m);
 
     await a.must(`${startAgain}; npm install -g /home/ann/skein.tgz`);
+    // The former daemon's connections linger in TIME-WAIT, and make its range look used.
+    await a.eventually('test -z "$(ss -Htan dst 10.58.0.0/15)"');
     t.match(await a.must(withReply("y", "skein install")), "Use 10.58.0.0/15? [Y/n]");
     t.match(await a.must("skein status"), /^range +10\.58\.0\.0\/15$/m);
 
@@ -363,8 +365,10 @@ t.test("the systemd commands in docs and messages work as printed", { ...options
   const variables = await a.must("cat /etc/skein/daemon.env");
   t.match(variables, /SKEIN_TRUSTED_PROXY=.?cloudflare/);
   t.match(variables, /SKEIN_DNS_HOOK_ZONE=.?shop\.test/);
-  await a.must(`printf '[Service]\\nNice=3\\n' >/tmp/edited
-    SYSTEMD_EDITOR='cp /tmp/edited' script -qec 'systemctl edit skein' /dev/null`);
+  // systemd may pass a line number before the file.
+  const editor = 'for file; do :; done; printf "[Service]\\nNice=3\\n" >"$file"';
+  await a.must(`printf %s '${editor}' >/tmp/editor
+    SYSTEMD_EDITOR='sh /tmp/editor' script -qec 'systemctl edit skein' /dev/null`);
   await a.must("sudo systemctl restart skein", "ann");
   t.equal(await a.must("systemctl show -p Nice skein"), "Nice=3");
   await a.must("sudo systemctl stop skein", "ann");
