@@ -19,7 +19,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   backups: 4,
   capacity: 2,
   certificates: 18,
-  "cluster-backup": 4,
+  "cluster-backup": 5,
   diagnostics: 27,
   events: 29,
   exec: 4,
