@@ -56,6 +56,17 @@ function checkSystem(task) {
 }
 
 /**
+ * For a global install from a git URL, npm builds in a clone in its cache, and then deletes the
+ * clone. Without `--install-links`, it reports success and leaves only a link to that clone.
+ */
+function refuseDanglingInstall() {
+  const { npm_config_cache: cache, npm_config_global, npm_config_install_links } = process.env;
+  const isInCache = cache !== undefined && root.startsWith(join(cache, "_cacache"));
+  if (isInCache && npm_config_global === "true" && npm_config_install_links !== "true")
+    fail("npm cannot install this globally from a git URL. Add --install-links to the command.");
+}
+
+/**
  * Whether every package in the lock file is installed. Most optional packages are for other
  * platforms, so the pinned Node.js represents those for this one.
  */
@@ -114,6 +125,8 @@ async function installPackages() {
     [
       // Required even if NODE_ENV or npm's settings omit them.
       ...["ci", "--include=dev", "--include=optional"],
+      // `npm install -g GIT_URL` runs this script with its own settings in the environment.
+      ...["--global=false", `--prefix=${root}`],
       ...["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
     ],
     { stdio: ["ignore", 2, 2], env: npmEnvironment() },
@@ -145,6 +158,7 @@ function nodeBinary() {
 
 const [task, ...args] = process.argv.slice(2);
 checkSystem(task);
+refuseDanglingInstall();
 await ensurePackages();
 const node = nodeBinary();
 const end = await run(node, [join(root, "scripts", `${task}.ts`), ...args], {
