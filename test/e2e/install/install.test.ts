@@ -77,3 +77,16 @@ t.test("a package installed from a git URL deploys and serves a service", { skip
   ]);
   await smokeTest(t, join(app, "node_modules", ".bin", "skein"));
 });
+
+t.test(
+  "a global install from a git URL asks for --install-links, and works",
+  { skip },
+  async (t) => {
+    const directory = shortDirectory(t);
+    run(directory, "git", "clone", "--quiet", "--bare", root, "skein.git");
+    const install = ["install", "-g", "--prefix", directory, `git+file://${directory}/skein.git`];
+    t.throws(() => runOnline(directory, "npm", ...install), /Add --install-links/);
+    runOnline(directory, "npm", ...install, "--install-links");
+    await smokeTest(t, join(directory, "bin", "skein"));
+  },
+);
