@@ -85,7 +85,10 @@ t.test(
     const directory = shortDirectory(t);
     run(directory, "git", "clone", "--quiet", "--bare", root, "skein.git");
     const install = ["install", "-g", "--prefix", directory, `git+file://${directory}/skein.git`];
-    t.throws(() => runOnline(directory, "npm", ...install), /Add --install-links/);
+    t.throws(
+      () => runOnline(directory, "npm", ...install, "--loglevel=error"),
+      /Add --install-links/,
+    );
     runOnline(directory, "npm", ...install, "--install-links");
     await smokeTest(t, join(directory, "bin", "skein"));
   },
