@@ -10,6 +10,7 @@ import { findDatabase, watchForDatabases } from "../../../src/features/backups/i
 import { assert } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { update } from "../cluster-backup/fixtures.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
@@ -162,6 +163,30 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
   t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");
   await restore();
   t.equal(await countCommandsAfter(dayMs), 1, "so does a day");
+});
+
+t.test("a scheduled backup waits two minutes for the pool that its volume asks for", async (t) => {
+  const { backups, restic, time, deploy, world, deps } = await arrange(t);
+  Object.assign(deps.clock, { monotonic: () => time.nowMs });
+  restic.on("backup", printSummary);
+  const [service] = world.state.services.values();
+  const { replication } =
+    parseValid(
+      "services: {db: {image: db, volumes: ['data:/data']}}\nvolumes: {data: {x-copies: 1}}",
+    ).services.flatMap(({ volumes = {} }) => Object.values(volumes))[0] ?? {};
+  const data = { ...service?.spec.volumes?.["data"], coverage: { cron: "@hourly" } };
+  deploy({ volumes: { data } });
+  await backups.runDue(options);
+  const before = restic.callsOf("backup").length;
+  deploy({ volumes: { data: { ...data, replication } } });
+  const countBackupsAfter = async (ms: number) => {
+    time.nowMs += ms;
+    await backups.runDue(options);
+    return restic.callsOf("backup").length - before;
+  };
+  t.equal(await countBackupsAfter(dayMs), 0, "it is due, and waits");
+  t.equal(await countBackupsAfter(119_000), 0);
+  t.equal(await countBackupsAfter(1_000), 1, "without a pool, it runs all the same");
 });
 
 t.test("the backup of a sibling does not replace a restored dump", async (t) => {

@@ -5,6 +5,7 @@ import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { findUnloadedDump } from "../../../model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
+import { desiredGroupOf } from "../../../model/state/replication/desired-groups.ts";
 import { groupForVolume } from "../../../model/state/replication/groups.ts";
 import { type CronJob, CronRunner } from "../../volumes/cron-runner.ts";
 import { findReadBlocker } from "../../volumes/io/volume-locks.ts";
@@ -24,6 +25,8 @@ import { stagingPath } from "./snapshot-layout.ts";
 
 /** Lets an application initialize new data before its first backup. */
 const firstBackupDelayMs = 60_000;
+/** How long a backup waits for a conversion to begin. A volume that gets no pool still needs one. */
+const poolWaitMs = 120_000;
 
 export type ListRequest = {
   readonly volume: string;
@@ -40,6 +43,8 @@ export class NodeBackups {
   readonly #listings = new Semaphore(2);
   readonly #restoring = new Set<string>();
   readonly #cleaned: Promise<void>;
+  /** The volumes that ask for a pool and are in none, with the monotonic time since when. */
+  #awaitingPool: ReadonlyMap<string, number> = new Map();
 
   constructor(deps: BackupDeps) {
     this.#deps = deps;
@@ -58,6 +63,7 @@ export class NodeBackups {
     await this.#cleaned;
     for (const { volume, spec } of this.#members())
       await ensureStatus(this.#deps, { volume, repository: spec.repository }, options);
+    this.#trackAwaitedPools();
     const jobs = [
       ...this.#batches().map((batch) => this.#backupJob(batch)),
       ...this.#maintenanceJobs(),
@@ -152,6 +158,30 @@ export class NodeBackups {
       .find(Boolean);
   }
 
+  #trackAwaitedPools(): void {
+    const { state, clock } = this.#deps;
+    const awaiting = this.#batches()
+      .filter(({ group }) => group === undefined)
+      .flatMap(({ members }) => members.map(({ volume }) => volume))
+      .filter((volume) => desiredGroupOf(state.get(), volume)?.policy !== undefined);
+    this.#awaitingPool = new Map(
+      awaiting.map((volume) => [volume, this.#awaitingPool.get(volume) ?? clock.monotonic()]),
+    );
+  }
+
+  /**
+   * A restored volume is plain until its conversion begins, and its backup is often due at once.
+   * That backup would read a database while it starts, instead of a snapshot.
+   */
+  #findAwaitedPool({ members }: Batch): string | undefined {
+    const nowMs = this.#deps.clock.monotonic();
+    const isAwaited = members.some(({ volume }) => {
+      const sinceMs = this.#awaitingPool.get(volume);
+      return sinceMs !== undefined && nowMs - sinceMs < poolWaitMs;
+    });
+    return isAwaited ? "It is about to be converted." : undefined;
+  }
+
   /** A request for a restored volume says that the dump is loaded. One for its sibling does not. */
   #findUnloadedDumpBeside(volume: string, { members }: Batch): string | undefined {
     const nowMs = this.#deps.clock.now();
@@ -171,7 +201,9 @@ export class NodeBackups {
           ...members.map(({ status }) => status?.success?.atMs ?? status?.sinceMs ?? Infinity),
         ),
       findBlocker: () =>
-        this.#findBlocker(batch) ?? findUnloadedDump(members, this.#deps.clock.now()),
+        this.#findBlocker(batch) ??
+        this.#findAwaitedPool(batch) ??
+        findUnloadedDump(members, this.#deps.clock.now()),
       run: async ({ signal }) => {
         hasRun = true;
         // The jobs before it may have taken hours.
