@@ -21,7 +21,7 @@ process.env["PATH"] = deliveryToolsPath;
 
 const cluster = await DockerCluster.boot(scope, [released, released]);
 cpSync(join(import.meta.dirname, "recording"), cluster.directory, { recursive: true });
-await cluster.form("--certificate-lifetime=3650d");
+await cluster.form("--certificate-lifetime=3650d", "--address-range=private");
 console.log(await cluster.sh(1, "sh -ex populate.sh 2>&1"));
 
 await Promise.all(cluster.numbers.map((number) => cluster.hosts.signalDaemon(number, "SIGTERM")));

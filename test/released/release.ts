@@ -11,6 +11,7 @@ export const releases = {
   "0.2": { version: "0.2.0", commit: "5981e792" },
   "0.3": { version: "0.3.0", commit: "98ce1d67" },
   "0.4": { version: "0.4.0", commit: "cede891cd" },
+  "0.5": { version: "0.5.0", commit: "d549d4650" },
 } as const satisfies Record<string, Release>;
 
 export const release: string = releases["0.1"].commit;

@@ -4,6 +4,7 @@
 //   files                   waits for SIGTERM
 //   files read PATH...      prints files
 //   files write PATH TEXT   writes a line durably
+//   files copy FROM TO      copies a file durably
 //   files serve             responds to every request on port 80 with "served"
 
 #include <fcntl.h>
@@ -42,6 +43,10 @@ int main(int argc, char **argv) {
   if (argc == 4 && strcmp(argv[1], "write") == 0) {
     int file = open(argv[2], O_WRONLY | O_CREAT | O_TRUNC | O_SYNC, 0644);
     return write(file, argv[3], strlen(argv[3])) < 0 || write(file, "\n", 1) < 0;
+  }
+  if (argc == 4 && strcmp(argv[1], "copy") == 0) {
+    int file = open(argv[3], O_WRONLY | O_CREAT | O_TRUNC | O_SYNC, 0644);
+    return sendfile(file, open(argv[2], O_RDONLY), NULL, 4096) < 0;
   }
   for (int i = 2; i < argc; i++) {
     if (sendfile(STDOUT_FILENO, open(argv[i], O_RDONLY), NULL, 4096) < 0) return 1;

@@ -9,6 +9,9 @@ echo "RESTIC_PASSWORD=the password of a test" >restic.env
 echo "the passphrase of a test" >passphrase
 mkdir volume-backups cluster-backups before
 
+# The other node will remember a later generation of this disk.
+cp /var/lib/skein/generations.json before/older-generations.json
+
 # A pool whose first backup, snapshot and live data all differ.
 skein up -f ledger.yaml
 skein exec ledger/db /files write /rows/row "in the backup"
@@ -45,6 +48,12 @@ skein up -f office.yaml
 skein exec office/desk /files write /proc/1/fd/1 "from the removed container"
 skein restart office/desk
 
+# A second run of the pre_start job would overwrite the schema.
+skein up -f till.yaml
+skein exec till/db /files write /sales/schema "edited after the migration"
+skein exec till/db /files write /sales/row "in the first dump"
+
+skein node settings set --trusted-proxy 10.98.0.2
 skein node address set 10.98.0.100
 skein owner reserve port 9100
 skein source key >before/age-recipient
@@ -56,13 +65,18 @@ skein secret set cluster-backup restic.env
 # Everything above was sealed with the first cluster key.
 skein node rotate-key --yes
 
+# A token pins the CA, so it is created after the rotation. No token lasts longer than a year.
+skein token create --role deploy --name previews --namespace-prefix pr- --ttl 365d >previews.token
+
 # The namespace attic remains only in the cluster's backup.
 skein up -f attic.yaml
 skein exec attic/box /files write /things/row "in the cluster's backup"
 skein backup --to /run/shared/cluster-backups --secret cluster-backup --cron @yearly \
   --keep forever --data
 skein down --volumes --yes --namespace attic
+skein exec till/db /files write /sales/row "in the second dump"
 skein backup --now
+skein exec till/db /files write /sales/row "live"
 skein backup backup.json --passphrase-file passphrase
 
 skein volume ls | grep 'ledger_rows *protected.*standby'
@@ -76,6 +90,11 @@ skein node rotate-key --status --json >before/key-rotation.json
 skein node address show --json >before/address.json
 skein backup --status --json >before/backup.json
 skein logs office/desk --previous --json >before/logs.json
+skein volume snapshots till_sales --json >before/dumps.json
+skein job runs till/db-pre-start-1 --json >before/runs.json
+skein node settings show --json >before/settings.json
+skein token ls --json >before/tokens.json
+skein status --json >before/status.json
 
 # Helm and kubectl keep caches in the home directory.
 export HOME=/run/home KUBECONFIG=/run/kubeconfig
