@@ -40,4 +40,5 @@ export const releaseSources: readonly ReleaseSources[] = [
   },
   { name: "0.3", commit: "98ce1d67", ...layout },
   { name: "0.4", commit: "cede891cd", ...layout },
+  { name: "0.5", commit: "d549d4650", ...layout },
 ];
