@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { clientAction } from "../command-action.ts";
 import { collect, yesFlag } from "./arguments.ts";
 
@@ -18,11 +18,9 @@ export function addUpgradeCommand(program: Command): void {
         "the tarball of the Node that it pins (default: from npm, if needed)",
         collect,
       )
-      .option("--ssh", "use SSH for nodes whose daemon is too old to receive a package")
-      .option(
-        "-e, --rsh <COMMAND>",
-        "like --ssh, with this command instead of `ssh`; may contain {host} or {name}",
-      ),
+      // Accepted without effect: every daemon receives the package through the cluster.
+      .addOption(new Option("--ssh").hideHelp())
+      .addOption(new Option("-e, --rsh <COMMAND>").hideHelp()),
     async (session, [source], options) =>
       (await import("../commands/cluster/upgrade.ts")).upgrade(
         session,

@@ -12,6 +12,7 @@ import {
 } from "../../agent/runtime/io/docker/engine-socket.ts";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
+import { requireRollingUpgradePath } from "../../features/upgrade/index.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
 import {
   lacksNeedrestartException,
@@ -147,6 +148,10 @@ export async function install(
   ];
   const wasRunning = (await readUnitProperty("MainPID")) !== "0";
   const isStartDue = changes.length > 0 || !wasRunning;
+  const { current, next } = findVersionChange(root, paths.data, installPaths.command);
+  const changesVersion =
+    wasRunning && isStartDue && !isDelegated && current !== undefined && current !== next;
+  if (changesVersion) requireRollingUpgradePath([{ name: settings.name, version: current }]);
   const steps = [
     ...changes,
     ...(await planHostAdaptations(session)),
@@ -157,7 +162,7 @@ export async function install(
   else if (dryRun) session.print(`It would:\n${formatSteps(steps)}`);
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
     session.note(groupExistsNote);
-  if (wasRunning && isStartDue && !isDelegated) await warnOfVersionChange(session, root, paths);
+  if (changesVersion) await warnOfVersionChange(session, paths);
   if (dryRun) return;
   const isJoining = settings.join.length > 0 && loadCredentials(paths.data) === undefined;
   try {
@@ -199,15 +204,13 @@ async function chooseRangeOfNewCluster(
 }
 
 /** Says what another version means for the connections through this node's running proxy. */
-async function warnOfVersionChange(session: Session, root: string, paths: Paths): Promise<void> {
-  const { current, next } = findVersionChange(root, paths.data, installPaths.command);
-  if (current === undefined || current === next) return;
+async function warnOfVersionChange(session: Session, paths: Paths): Promise<void> {
   const status = await fetchLocalStatus(paths.apiSocket, session.signal);
   if (status === undefined) return;
-  const changes = [{ name: status.node.name, from: current, to: next }];
+  const nodes = [status.node.name];
   const client = createApiClient(socketTransport(paths.apiSocket));
-  checkOldProxyLimit(session, status, { changes, mayDefer: true });
-  await warnOfLostConnections({ ...session, client }, changes);
+  checkOldProxyLimit(session, status, { nodes, mayDefer: true });
+  await warnOfLostConnections({ ...session, client }, nodes);
 }
 
 async function checkPrerequisites(

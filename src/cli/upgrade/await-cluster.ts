@@ -4,7 +4,7 @@ import { upgradeStartTimeoutMs } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
 import type { ProtectedVolumeView } from "../../api/contract/storage/replication.ts";
 import { listRestartBlockers } from "../../features/nodes/restart-blockers.ts";
-import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
+import { type Clock, messageOf } from "../../lib/index.ts";
 import { systemClock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -86,18 +86,15 @@ export class RestartGate {
 }
 
 async function listDelays(session: Session, nodes: readonly NodeView[]): Promise<readonly Delay[]> {
-  let volumes: readonly ProtectedVolumeView[] = [];
+  let volumes: readonly ProtectedVolumeView[];
   try {
     const signal = timeoutSignal(attemptTimeoutMs, session.signal);
     volumes = await session.client.call("listProtectedVolumes", { signal });
   } catch (error) {
     session.signal.throwIfAborted();
-    // Release 0.2 has neither this route nor volume operations. Any other failure only delays,
-    // because it too may be a fault of the old version.
-    if (codeOf(error) !== "not_found") {
-      const message = `the volumes cannot be listed (${messageOf(error)})`;
-      return [{ kind: "cluster", name: "volumes", message }];
-    }
+    // The failure only delays, because it too may be a fault of the old version.
+    const message = `the volumes cannot be listed (${messageOf(error)})`;
+    return [{ kind: "cluster", name: "volumes", message }];
   }
   return listBlockers(nodes, volumes).filter(({ onUpgrade }) => onUpgrade === "delay");
 }

@@ -59,12 +59,6 @@ export async function loadPackage(
     );
   }
   const { blob, metadata: manifest, paths } = await load(session, source, parsePackageManifest);
-  if (manifest.skein === undefined) {
-    throw new CliError(
-      "usage",
-      `${source} is older than this CLI and does not support upgrade verification. To roll back the last upgrade: skein upgrade --rollback`,
-    );
-  }
   const missing = ["bin/skein", "dist/main.mjs"].find((path) => !paths.has(path));
   if (missing !== undefined)
     throw new CliError(

@@ -4,7 +4,7 @@ import { type Abortable, codeOf } from "../../lib/index.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import type { Session } from "../session/session.ts";
 
-export const pollMs = { cluster: 250, ssh: 2_000 };
+const pollMs = 250;
 export const attemptTimeoutMs = 15_000;
 export const finalCodes: readonly string[] = ["unauthorized", "forbidden", "usage"];
 
@@ -20,7 +20,7 @@ type RetryOptions = {
 /** Retries until the deadline. */
 export async function retryDuringRestart<T>(
   session: Session,
-  { withinMs, graceMs = () => 0, intervalMs = pollMs.cluster, final = finalCodes }: RetryOptions,
+  { withinMs, graceMs = () => 0, intervalMs = pollMs, final = finalCodes }: RetryOptions,
   attempt: (options: Abortable) => Promise<T>,
 ): Promise<T> {
   const deadlineMs = clock.monotonic() + withinMs;

@@ -6,7 +6,7 @@ import { UpgradeError } from "./errors.ts";
  */
 export function requireClusterVersionSupport(
   { name, rules: maxSupported }: SkeinVersion,
-  clusterVersion = 0,
+  clusterVersion: number,
 ): void {
   if (maxSupported >= clusterVersion) return;
   throw new UpgradeError(

@@ -2,6 +2,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
+import { releases } from "../../released/release.ts";
 import { notLong } from "../../tier.ts";
 import { DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
@@ -10,7 +11,6 @@ import { build, buildOlder, pack } from "../upgrade/packages.ts";
 const options = { skip: notLong ?? debianHostPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(options.timeout);
 
-const release03 = "98ce1d67";
 const isArmed = "systemctl is-active --quiet skein-shutdown";
 const script =
   'trap "busybox sleep 2; echo stop >>/data/log; exit" TERM; echo start >>/data/log; busybox sleep 9999 & wait';
@@ -27,9 +27,9 @@ const project = JSON.stringify({
   volumes: { data: {} },
 });
 
-t.test("an upgrade from 0.3 adds a unit that acts only at a shutdown", options, async (t) => {
+t.test("after an upgrade, the shutdown unit acts only at a shutdown", options, async (t) => {
   const directory = shortDirectory(t);
-  const older = await buildOlder(join(directory, "older"), release03);
+  const older = await buildOlder(join(directory, "older"), releases["0.5"].commit);
   if (older === undefined) throw new Error("This test needs the git history.");
   cpSync(process.execPath, join(older, `node_modules/node-linux-${process.arch}/bin/node`));
   await using hosts = new DebianHosts("server");

@@ -73,17 +73,6 @@ export class Fleet {
     return Object.assign(collect(child), { child });
   }
 
-  /** Writes a script that substitutes for ssh, and returns its path. */
-  remoteShell(): string {
-    const cases = numbers.map((number) => {
-      const [, , pid] = this.hosts.pathOf(number, "").split("/");
-      return `${this.hosts.address(number)}) exec nsenter -t ${pid} -m -u -n -p sh -c "$2" ;;`;
-    });
-    const path = join(this.#directory, "enter");
-    writeFileSync(path, `#!/bin/sh\ncase $1 in\n${cases.join("\n")}\nesac\n`, { mode: 0o755 });
-    return path;
-  }
-
   /** The nodes' versions, without build metadata. */
   async versions(): Promise<readonly string[]> {
     return (await this.watch.nodes(1)).map(({ version }) => version.replace(/\+\w+/, ""));

@@ -9,9 +9,6 @@ import { writeInventory } from "../../../scripts/release/inventory.ts";
 import { root } from "../../../scripts/run.ts";
 import { checkOutRelease } from "../../released/release.ts";
 
-/** The first commit published after release 0.1. It predates `skein upgrade`. */
-export const olderCommit = "d70e4b4";
-
 /** The version of this checkout. The tests pack its successors as 9.0.N. */
 export const ownVersion: string = JSON.parse(
   readFileSync(join(root, "package.json"), "utf8"),
@@ -37,10 +34,7 @@ export function build(directory: string): Promise<string> {
 }
 
 /** Builds an earlier commit. Returns undefined in a shallow clone. */
-export async function buildOlder(
-  directory: string,
-  commit: string = olderCommit,
-): Promise<string | undefined> {
+export async function buildOlder(directory: string, commit: string): Promise<string | undefined> {
   const program = checkOutRelease(dirname(directory), commit);
   if (program === undefined) return undefined;
   const sources = dirname(dirname(program));

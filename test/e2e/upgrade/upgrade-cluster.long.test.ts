@@ -4,10 +4,10 @@ import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
 import { Fleet, numbers } from "./fleet.ts";
-import { build, buildOlder, faults, olderCommit, ownVersion, pack } from "./packages.ts";
+import { build, faults, ownVersion, pack } from "./packages.ts";
 
 const options = { skip: notLong ?? testHostsUnavailable() ?? false, timeout: 900_000 };
-t.setTimeout(4 * options.timeout);
+t.setTimeout(3 * options.timeout);
 
 const all = (version: string) => numbers.map(() => version);
 const verifiedNodes = (stderr: string) =>
@@ -111,45 +111,5 @@ t.test(
     await fleet.watch.untilReady();
     t.strictSame(await fleet.versions(), all(ownVersion), "also after a power loss");
     t.match(hosts.daemonLog(victim), /went down during verification/);
-  },
-);
-
-t.test(
-  `daemons of ${olderCommit} are upgraded through a remote shell`,
-  { ...options },
-  async (t) => {
-    const directory = shortDirectory(t);
-    const older = await buildOlder(join(directory, "old"));
-    if (older === undefined) {
-      t.pass("skipped", { skip: `git has no ${olderCommit} here: the clone is shallow` });
-      return;
-    }
-    const built = await build(join(directory, "new"));
-    const fleet = await Fleet.start(t, older);
-    const good = pack(built, "9.0.0");
-    const rsh = `--rsh=${fleet.remoteShell()}`;
-    t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
-
-    await fleet.expectZeroDowntime(t, async () => {
-      const crash = await fleet.upgrade(pack(built, "9.0.1", { fault: faults.crashes }), rsh);
-      t.match(crash, { status: 1, stderr: crashed("0.2.0") });
-      t.equal(verifiedNodes(crash.stderr).length, 1);
-      const { status, stderr } = await fleet.upgrade(good, rsh);
-      t.equal(status, 0, stderr);
-      t.strictSame(await fleet.versions(), all("9.0.0"));
-      await untilOnly(fleet, "9.0.0");
-    });
-    await fleet.watch.until("the cluster version is raised", 30_000, async () =>
-      (await fleet.hosts.skein(1, "ls")).stdout.includes("198.18."),
-    );
-    t.match(await fleet.upgrade("--rollback"), {
-      status: 7,
-      stderr: /Cannot downgrade to 0\.2\.0: it supports cluster versions up to 2/,
-    });
-
-    await fleet.hosts.kill(2);
-    await fleet.hosts.start(2);
-    fleet.hosts.startDaemon(2);
-    await t.resolves(untilOnly(fleet, "9.0.0"), "the installed command starts the new version");
   },
 );

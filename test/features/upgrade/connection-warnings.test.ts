@@ -16,8 +16,8 @@ const tasks = [
   { namespace: "solo", service: "web", node: "n2", listens: ["80"] },
 ].map((task) => ({ ...task, status: "running" }));
 
-/** Returns the warnings before the named nodes change from one version to another. */
-async function warn(names: string[], from: string, to: string, outboundOnly?: string) {
+/** Returns the warnings before the named nodes restart. */
+async function warn(names: string[], outboundOnly?: string) {
   const services = new Map(
     tasks.map(({ namespace, service: name }) => [name, { namespace, name, spec: { namespace } }]),
   );
@@ -31,26 +31,13 @@ async function warn(names: string[], from: string, to: string, outboundOnly?: st
   const notes: string[] = [];
   const client = { call } as unknown as Session["client"];
   const session = quietSession(client, { note: (text) => notes.push(text) });
-  await warnOfLostConnections(
-    session,
-    names.map((name) => ({ name, from, to })),
-  );
+  await warnOfLostConnections(session, names);
   return notes.join("");
 }
 
-t.test("an upgrade from 0.4 names the services that connect across nodes", async (t) => {
-  const all = await warn(["n1", "n2", "n3"], "0.4.0", "0.5.0+1a2b3c4d");
-  t.match(all, /each other: mq\/broker, shop\/db, shop\/far\n/);
-  t.match(await warn(["n3"], "0.4.0", "0.5.0"), /each other: shop\/db, shop\/far\n/);
-});
-
-t.test("a rollback to 0.4 warns too, and an upgrade from 0.5 does not", async (t) => {
-  t.match(await warn(["n2"], "0.5.0", "0.4.0"), /each other: mq\/broker\n/);
-  t.equal(await warn(["n1", "n2", "n3"], "0.5.0", "0.10.0"), "");
-});
-
-t.test("every upgrade names the services whose connections the daemons relay", async (t) => {
-  t.match(await warn(["n1"], "0.5.0", "0.5.1", "n2"), /outbound-only n2.*affect: mq\/broker\n/);
+t.test("an upgrade names the services whose connections the daemons relay", async (t) => {
+  t.equal(await warn(["n1", "n2", "n3"]), "");
+  t.match(await warn(["n1"], "n2"), /outbound-only n2.*affect: mq\/broker\n/);
 });
 
 t.test("an upgrade leaves room for a rollback, which is never refused", async (t) => {
@@ -58,8 +45,11 @@ t.test("an upgrade leaves room for a rollback, which is never refused", async (t
     const notes: string[] = [];
     const proxy = { node: "n1", pid: 1, replacedAt: "2027-01-01T00:00:00Z" };
     const oldProxies = Array.from({ length: count }, () => proxy);
-    const changes = [{ name: "n1", from: "0.5.0", to: "0.5.1" }];
-    checkOldProxyLimit({ note: (text) => notes.push(text) }, { oldProxies }, { changes, mayDefer });
+    checkOldProxyLimit(
+      { note: (text) => notes.push(text) },
+      { oldProxies },
+      { nodes: ["n1"], mayDefer },
+    );
     return notes.join("");
   };
   t.equal(check(oldProxiesMax - 2, false), "");

@@ -230,28 +230,22 @@ t.test(
   },
 );
 
-t.test(
-  "verification runs at the old cluster version, and each package's maximum is recorded",
-  async (t) => {
-    for (const [rulesInForce, previous] of [
-      [2, 3],
-      [5, 5],
-    ]) {
-      const { home, upgrader, launch, offer } = createNode(t);
-      const daemon = `echo "$SKEIN_TRIAL_1" >${home}/terms; echo '${JSON.stringify({ kind: "well", rulesInForce })}' >&3; exec sleep 600`;
-      await offer("2", daemon, { "package.json": manifest("2", 8) }, 1_234);
-      await launch();
-      t.strictSame(JSON.parse(readFileSync(join(home, "terms"), "utf8")), {
-        watchMs: 1_234,
-        rules: 3,
-      });
-      t.has(upgrader.status(), {
-        current: { name: "2", rules: 8 },
-        previous: { name: "1", rules: previous },
-      });
-    }
-  },
-);
+t.test("verification runs at the cluster version of the previous package", async (t) => {
+  const { home, upgrader, launch, offer } = createNode(t);
+  const daemon = `echo "$SKEIN_TRIAL_1" >${home}/terms; ${reportsHealthy}`;
+  await offer("2", daemon, { "package.json": manifest("2", 8) }, 1_234);
+  await launch();
+  t.strictSame(JSON.parse(readFileSync(join(home, "terms"), "utf8")), { watchMs: 1_234, rules: 3 });
+  t.has(upgrader.status(), { current: { name: "2", rules: 8 }, previous: { name: "1", rules: 3 } });
+});
+
+t.test("this release fails the verification of one before the previous release", async (t) => {
+  const { data, installed, upgrader, launch, offer } = createNode(t);
+  await offer("2", `exec ${root}/bin/skein daemon --data-dir ${data} --runtime process`);
+  t.equal(await launch(), installed);
+  t.match(upgrader.status().failure, /^a rolling upgrade needs Skein 0\.5 .* Either .* Or stop /);
+  t.strictSame(readdirSync(data), ["versions"], "it has not opened the node's data");
+});
 
 t.test(
   "a node does not roll back to a package that lacks the current cluster version",

@@ -4,7 +4,7 @@ import type { UpgradeStatus } from "../../../src/api/contract/cluster/upgrade.ts
 import {
   planRollback,
   planUpgrade,
-  sortForUpgrade,
+  sortForRestart,
   type UpgradeCandidate,
   type VersionChange,
 } from "../../../src/features/upgrade/index.ts";
@@ -63,10 +63,6 @@ t.test("followers are upgraded first, and the leader last", async (t) => {
     members.map(({ name }) => candidate(name)),
     version("3"),
   );
-  t.strictSame(describe(sortForUpgrade(changes, members)), ["follower 3", "voter 3", "leader 3"]);
-  t.strictSame(describe(sortForUpgrade(changes, members, new Set(["follower", "voter"]))), [
-    "leader 3",
-    "voter 3",
-    "follower 3",
-  ]);
+  const sorted = sortForRestart(changes, ({ node }) => node.name, members);
+  t.strictSame(describe(sorted), ["follower 3", "voter 3", "leader 3"]);
 });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type NodeView } from "../../../src/api/contract/index.ts";
+import type { NodeView } from "../../../src/api/contract/index.ts";
 import { protectedVolumeViews } from "../../../src/api/views/protected-volumes.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { awaitHealthyCluster, RestartGate } from "../../../src/cli/upgrade/await-cluster.ts";
@@ -119,15 +119,11 @@ t.test("a standby that is behind blocks a reboot, but not an upgrade", async (t)
 
 t.test("a daemon that cannot list volumes can still be upgraded", async (t) => {
   const world = new GateWorld();
-  const failWith = (code: string) => () => {
-    throw new CodedError(code, "no volumes");
+  world.listVolumes = () => {
+    throw new CodedError("internal", "no volumes");
   };
-  world.listVolumes = failWith("not_found");
-  await world.wait();
-  t.ok(world.isOpen, "at once for release 0.2, which lacks the route");
-  world.listVolumes = failWith("internal");
   await world.wait();
   t.notOk(world.isOpen);
   await world.clock.advance(300_000);
-  t.ok(world.isOpen, "after the delay for any other error");
+  t.ok(world.isOpen, "after the delay");
 });

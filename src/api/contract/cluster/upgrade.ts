@@ -24,11 +24,6 @@ export const skeinVersionSchema = z.object({
   rules: z.int(),
   /** True if an operator installed this version, rather than an upgrade. */
   isInstalled: z.boolean().optional(),
-  /**
-   * The version predates upgrades: it serves no upgrade requests and cannot report its health
-   * during verification.
-   */
-  isMute: z.boolean().optional(),
 });
 
 const releasePackageSchema = z.object({
@@ -42,10 +37,7 @@ const releasePackageSchema = z.object({
 const run = z.string().min(1).max(64);
 const watchMs = z.number().min(0).max(maxUpgradeWatchMs);
 
-/**
- * An upgrade step for one node, sent by peer RPC or through a remote shell. `look` only reads the
- * status, and `back` rolls back.
- */
+/** An upgrade step for one node. `look` only reads the status, and `back` rolls back. */
 export const upgradeRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("look") }),
   z.object({ kind: z.literal("claim"), run, by: z.string().max(300) }),
@@ -69,8 +61,8 @@ export const upgradeStatusSchema = z.object({
   /** The Node.js version that `current` pins. `arch` is Node's name for the CPU architecture. */
   node: z.string(),
   arch: z.string().regex(/^\w+$/),
-  /** The active cluster version. Known only if the daemon responds. */
-  rulesInForce: z.int().optional(),
+  /** The active cluster version. */
+  rulesInForce: z.int(),
 });
 
 export type SkeinVersion = z.infer<typeof skeinVersionSchema>;
@@ -85,6 +77,7 @@ export const verificationOptionsSchema = z.object({ watchMs: z.number(), rules: 
 export const verificationMessageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
   z.object({ kind: z.literal("alive") }),
+  // The launcher of 0.5 requires `rulesInForce`.
   z.object({ kind: z.literal("well"), rulesInForce: z.int() }),
   z.object({ kind: z.literal("unwell"), reason: z.string() }),
 ]);
@@ -122,7 +115,7 @@ export const routes = {
   askUpgrade: {
     method: "POST",
     path: "/v1/nodes/:node/upgrade",
-    summary: "Run one upgrade step on a node; not_found if its daemon predates upgrades",
+    summary: "Run one upgrade step on a node",
     params: nodeParams,
     body: upgradeRequestSchema,
     response: upgradeStatusSchema,

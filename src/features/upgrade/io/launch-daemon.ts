@@ -6,9 +6,14 @@ import { parseArgs } from "node:util";
 import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
+import {
+  isOperable,
+  rollingUpgradeRule,
+  upgradePaths,
+} from "../../../model/state/fsm/upgrade-path.ts";
 import { ensureSecureDirectory } from "../../../node/identity/secure-directory.ts";
 import { defaultDataDirectory } from "../../../node/settings.ts";
-import { originalProgramPath } from "./legacy-package.ts";
+import { programPath } from "./package.ts";
 import { chooseVersion, execProgram } from "./select-version.ts";
 import { takeVerification } from "./verification.ts";
 import { VersionStore } from "./version-store.ts";
@@ -35,7 +40,8 @@ export async function launchDaemon(
   args: readonly string[],
 ): Promise<UpgradeVerification | undefined> {
   const verification = takeVerification();
-  if (verification !== undefined) return verification;
+  if (verification !== undefined)
+    return isOperable(verification) ? verification : refuseRollingUpgrade(verification);
   const note = (text: string) => process.stderr.write(`skein: ${text}\n`);
   try {
     const data = resolveDataDirectory(args, process.env);
@@ -52,9 +58,7 @@ export async function launchDaemon(
     const { failure } = versions.read();
     if (state.trial !== undefined && failure !== undefined)
       process.env[failureVariable] = `${state.trial.of.name} failed verification: ${failure}`;
-    return realpathSync(chosen) === root
-      ? undefined
-      : execProgram(originalProgramPath(chosen), args);
+    return realpathSync(chosen) === root ? undefined : execProgram(programPath(chosen), args);
   } catch (error) {
     note(messageOf(error));
     // systemd does not restart the daemon after status 2.
@@ -62,10 +66,18 @@ export async function launchDaemon(
   }
 }
 
-export function resolveDataDirectory(
-  args: readonly string[],
-  environment: NodeJS.ProcessEnv,
-): string {
+/**
+ * Fails a verification whose predecessor cannot run beside this release. That happens before the
+ * daemon opens its data or its proxy, so the node returns to the predecessor unchanged.
+ */
+function refuseRollingUpgrade({ report }: UpgradeVerification): never {
+  // The predecessor ends the sentence.
+  const reason = `${rollingUpgradeRule}. ${upgradePaths}`.slice(0, -1);
+  report({ kind: "unwell", reason });
+  return process.exit(1);
+}
+
+function resolveDataDirectory(args: readonly string[], environment: NodeJS.ProcessEnv): string {
   const options = { "data-dir": { type: "string" } } as const;
   const given = parseArgs({ args: [...args], options, strict: false }).values["data-dir"];
   return typeof given === "string"

@@ -20,7 +20,7 @@ type NodeUpgraderOptions = {
   readonly read: ReadBlob;
   /** Relaunches the daemon, which starts the verification. */
   readonly restart: () => Promise<void>;
-  readonly clusterVersion?: () => number;
+  readonly clusterVersion: () => number;
 };
 
 /** The node's side of an upgrade. All of its state is on disk and survives a daemon restart. */
@@ -88,7 +88,7 @@ export class NodeUpgrader {
       staged: this.#versions.staged(),
       node: pinnedNode(readPackageManifest(this.#versions.rootOf(current)), process.arch),
       arch: process.arch,
-      rulesInForce: this.#options.clusterVersion?.(),
+      rulesInForce: this.#options.clusterVersion(),
     };
   }
 
@@ -115,7 +115,7 @@ export class NodeUpgrader {
         `${state.trial.of.name} is still being verified on this node. Wait for the result, then try again.`,
       );
     if (state.current.name === verification.of.name) return;
-    requireClusterVersionSupport(verification.of, this.#options.clusterVersion?.());
+    requireClusterVersionSupport(verification.of, this.#options.clusterVersion());
     this.#versions.write({ ...state, trial: verification, failure: undefined });
     try {
       await this.#options.restart();

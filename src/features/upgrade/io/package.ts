@@ -8,10 +8,8 @@ import { z } from "zod";
 const manifestSchema = z.looseObject({
   name: z.literal("skein"),
   version: z.string().regex(/^\d[\w.-]{0,43}(\+[\w.-]+)?$/),
-  /**
-   * `rules` is the highest supported cluster version. Absent in a package that predates upgrades.
-   */
-  skein: z.looseObject({ rules: z.int() }).optional(),
+  /** `rules` is the highest supported cluster version. An installed 0.1 declares none. */
+  skein: z.looseObject({ rules: z.int() }).default({ rules: 1 }),
   optionalDependencies: z.record(z.string(), z.string()).default({}),
 });
 

@@ -12,9 +12,6 @@ import {
 import { UpgradeError } from "../index.ts";
 import { computeBuildStamp, readPackageManifest } from "./package.ts";
 
-/** The cluster version supported by every upgradable package that declares none. */
-const defaultClusterVersion = 2;
-
 /**
  * The installed version reads what any later one writes, so fields may be added but never changed.
  * `trial` is the pending verification, and `of` the version under test.
@@ -139,9 +136,7 @@ export class VersionStore {
 
 export function readPackageVersion(root: string): SkeinVersion {
   const { version, skein } = readPackageManifest(root);
-  return skein
-    ? { name: version, rules: skein.rules }
-    : { name: version, rules: defaultClusterVersion, isMute: true };
+  return { name: version, rules: skein.rules };
 }
 
 /** Makes `bin/skein` of the package in `from` delegate to version `to` in this directory. */
