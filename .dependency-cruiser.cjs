@@ -234,7 +234,7 @@ const rules = [
     to: { path: `^src/${name}/`, pathNot: `^src/${name}/(index\\.ts$|io/)` },
   })),
   { name: "no-test-in-src", from: { path: "^src/" }, to: { path: "^(test|sim|scripts)/" } },
-  { name: "no-cycle", from: { path: "^(src|sim|test)/" }, to: { circular: true } },
+  { name: "no-cycle", from: { path: "^(src|sim|test|scripts)/" }, to: { circular: true } },
 ];
 
 module.exports = {

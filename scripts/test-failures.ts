@@ -3,7 +3,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { TapLines } from "./tap-lines.ts";
 import type { JobResult } from "./test-jobs.ts";
-import { isDeferred, type PlannedJob, type Tier } from "./test-plan.ts";
+import { isDeferred, type PlannedJob } from "./test-plan.ts";
+import type { Tier } from "./test-tiers.ts";
 
 /** How long a file took, ms. */
 export type FileTime = readonly [file: string, ms: number];

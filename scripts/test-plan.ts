@@ -1,13 +1,10 @@
+// Decides from a test file's path when and how it runs. The tags in `NAME.TAG….test.ts` are
+// described in CONTRIBUTING.md.
+
 import { basename } from "node:path";
 import type { SandboxEngine, TestEngine } from "./engines/engines.ts";
 import type { TestJob } from "./test-jobs.ts";
-
-/**
- * Decides from a test file's path when and how it runs. The tags in `NAME.TAG….test.ts` are
- * described in CONTRIBUTING.md.
- */
-export const tiers = ["fast", "ci", "full", "long"] as const;
-export type Tier = (typeof tiers)[number];
+import { type Tier, tiers } from "./test-tiers.ts";
 
 const modes = ["isolated", "alone", "shared", "online"] as const;
 const knownTags: readonly string[] = [...tiers, ...modes];

@@ -1,6 +1,7 @@
 import type { TapTotals } from "./tap-lines.ts";
 import type { FileTime } from "./test-failures.ts";
-import { isDeferred, type Tier } from "./test-plan.ts";
+import { isDeferred } from "./test-plan.ts";
+import type { Tier } from "./test-tiers.ts";
 
 type Results = TapTotals & {
   readonly times: readonly FileTime[];

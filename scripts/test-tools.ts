@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { findProgram } from "../src/lib/io/find-program.ts";
-import { type Tier, tiers } from "./test-plan.ts";
+import { type Tier, tiers } from "./test-tiers.ts";
 
 /** The Debian packages that each tier adds, and a program or file that shows one to be installed. */
 const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {

@@ -29,12 +29,11 @@ import {
   planJobs,
   runsIn,
   selectShard,
-  type Tier,
   tierEngines,
-  tiers,
   usesHostEngine,
 } from "./test-plan.ts";
 import { summarize } from "./test-summary.ts";
+import { type Tier, tiers } from "./test-tiers.ts";
 
 /**
  * `npm test`, `npm run test:ci` and `npm run test:full`. Installs nothing. Every job gets a line

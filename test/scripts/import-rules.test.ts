@@ -28,6 +28,14 @@ const cases: readonly { readonly from: string; readonly to: string; readonly rul
 
 type Report = { summary: { violations: { from: string; rule: { name: string } }[] } };
 
+function listViolations(cwd: string, folder: string) {
+  const program = join(root, "node_modules/.bin/depcruise");
+  const flags = ["--config", join(root, ".dependency-cruiser.cjs"), "--output-type", "json"];
+  const output = execFileSync(process.execPath, [program, folder, ...flags], { cwd });
+  const { summary }: Report = JSON.parse(output.toString());
+  return summary.violations;
+}
+
 t.test("each planted import breaks its rule, and no other", async (t) => {
   const cwd = t.testdir({ "tsconfig.json": "{}" });
   const write = (path: string, text: string) => {
@@ -40,15 +48,23 @@ t.test("each planted import breaks its rule, and no other", async (t) => {
     write(`${from}/case-${index}.ts`, `import "${isBuiltIn ? to : `./${relative(from, to)}`}";\n`);
   }
 
-  const program = join(root, "node_modules/.bin/depcruise");
-  const flags = ["--config", join(root, ".dependency-cruiser.cjs"), "--output-type", "json"];
-  const output = execFileSync(process.execPath, [program, "src", ...flags], { cwd });
-  const { summary }: Report = JSON.parse(output.toString());
+  const violations = listViolations(cwd, "src");
 
   for (const [index, { from, to, rule }] of cases.entries()) {
-    const broken = summary.violations
+    const broken = violations
       .filter((violation) => violation.from === `src/${from}/case-${index}.ts`)
       .map((violation) => violation.rule.name);
     t.strictSame(broken, rule === undefined ? [] : [rule], `${from} imports ${to}`);
   }
+});
+
+t.test("a cycle is refused in the scripts too, also through a type", async (t) => {
+  const cwd = t.testdir({
+    "tsconfig.json": "{}",
+    scripts: { "a.ts": 'import "./b.ts";', "b.ts": 'import type {} from "./a.ts";' },
+  });
+  t.strictSame(
+    listViolations(cwd, "scripts").map(({ rule }) => rule.name),
+    ["no-cycle"],
+  );
 });

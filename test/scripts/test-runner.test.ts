@@ -10,10 +10,10 @@ import {
   planJobs,
   runsIn,
   selectShard,
-  tiers,
   usesHostEngine,
 } from "../../scripts/test-plan.ts";
 import { summarize } from "../../scripts/test-summary.ts";
+import { tiers } from "../../scripts/test-tiers.ts";
 
 t.test("a file's tag chooses its tier, and without a tag its folder does", async (t) => {
   const cases = {
