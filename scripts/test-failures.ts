@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { TapLines } from "./tap-lines.ts";
-import type { JobResult } from "./test-jobs.ts";
+import { endOfFile, type JobResult } from "./test-jobs.ts";
 import { isDeferred, type PlannedJob } from "./test-plan.ts";
 import type { Tier } from "./test-tiers.ts";
 
@@ -15,9 +15,6 @@ type Failure = {
   /** The run's random seed, which `--failed` uses again. */
   readonly seed?: string | undefined;
 };
-
-/** `test-together.ts` prints this line after each file. */
-const endOfFile = /^# (\S+) took (\d+) ms$/;
 
 export function listFileTimes(job: PlannedJob, { lines, tookMs }: JobResult): readonly FileTime[] {
   if (job.files.length === 1) return [[job.name, tookMs]];

@@ -36,6 +36,9 @@ type JobOptions = {
   readonly signal: AbortSignal;
 };
 
+/** `test-together.ts` prints this line after each file. */
+export const endOfFile = /^# (\S+) took (\d+) ms$/;
+
 /** A hanging test reports its own timeout. If it cannot, it is stopped this many seconds later. */
 const graceSeconds = 15;
 
@@ -54,25 +57,29 @@ export async function runJobs<Job extends TestJob>(
   },
 ): Promise<void> {
   const { concurrency, signal, onLine, onResult } = options;
-  const queue = jobs.values();
+  const queue = [...jobs];
   let ended = 0;
   onLine("TAP version 14");
   async function work(): Promise<void> {
-    for (const job of queue) {
+    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
       if (signal.aborted) return;
       const result = await runJob(job, options);
       if (signal.aborted) return;
+      // If a file has ended the process, the files after it get a new one.
+      const startedCount = result.lines.filter((line) => endOfFile.test(line)).length + 1;
+      const notStarted = job.files.slice(startedCount);
+      if (notStarted.length > 0) queue.unshift({ ...job, files: notStarted });
       const { lines, problem, tookMs } = result;
       ended += 1;
       onLine(`# Subtest: ${job.name}`);
       for (const line of lines) if (line !== "TAP version 14") onLine(`    ${line}`);
       onLine(`${problem === undefined ? "" : "not "}ok ${ended} - ${job.name} # time=${tookMs}ms`);
       if (problem !== undefined) for (const line of ["---", problem, "..."]) onLine(`  ${line}`);
-      onResult(job, result);
+      onResult({ ...job, files: job.files.slice(0, startedCount) }, result);
     }
   }
   await Promise.all(Array.from({ length: concurrency }, work));
-  onLine(`1..${jobs.length}`);
+  onLine(`1..${ended}`);
 }
 
 /** Resolves when the job's process has ended, and every process that it started. */
