@@ -1,3 +1,4 @@
+import { AsyncLocalStorage, createHook } from "node:async_hooks";
 import {
   chmodSync,
   mkdirSync,
@@ -15,6 +16,7 @@ import {
   openSubpath,
   pathOfHandle,
 } from "../../../src/features/volumes/io/pods/untrusted-tree.ts";
+import { messageOf } from "../../../src/lib/index.ts";
 
 const modeOf = (...parts: string[]) => statSync(join(...parts)).mode & 0o7777;
 
@@ -47,33 +49,54 @@ t.test("openSubpath refuses paths that leave the volume, and creates nothing the
   t.same(readdirSync(outside), ["file"]);
 });
 
+/**
+ * Runs `work`, and calls `interfere` just before its file system request number `step`. No request
+ * is in progress then, so several changes appear as one.
+ */
+async function interfereAt<T>(step: number, interfere: () => void, work: () => Promise<T>) {
+  const isInWork = new AsyncLocalStorage<true>();
+  let requests = 0;
+  const hook = createHook({
+    init(_id, type) {
+      if (type !== "FSREQPROMISE" || !isInWork.getStore()) return;
+      requests += 1;
+      if (requests === step) interfere();
+    },
+  }).enable();
+  try {
+    const result = await isInWork.run(true, work);
+    return { result, hasInterfered: requests >= step };
+  } finally {
+    hook.disable();
+  }
+}
+
 t.test("openSubpath stays inside while a directory is swapped with a symlink", async (t) => {
   const { root } = createVolume(t);
   const swap = () => {
-    for (const [from, to] of [
-      ["dir", "spare"],
-      ["absolute", "dir"],
-      ["spare", "absolute"],
-    ] as const)
-      renameSync(join(root, from), join(root, to));
+    renameSync(join(root, "dir"), join(root, "spare"));
+    renameSync(join(root, "absolute"), join(root, "dir"));
+    renameSync(join(root, "spare"), join(root, "absolute"));
   };
-  const seen = new Set<string>();
-  // Each round swaps later than the one before, until the swap comes after the last step.
-  for (let delay = 0, isDone = false; !isDone; delay += 1) {
-    const opening = openSubpath(root, "dir/file").then(
-      (handle) => {
-        isDone = true;
-        return handle;
-      },
-      () => undefined,
-    );
-    for (let turn = 0; turn < delay; turn += 1) await new Promise(setImmediate);
-    swap();
-    await using handle = await opening;
-    if (handle) seen.add(readFileSync(pathOfHandle(handle), "utf8"));
+  const read = async () => {
+    await using handle = await openSubpath(root, "dir/file");
+    return readFileSync(pathOfHandle(handle), "utf8");
+  };
+  const outcomes = new Set<string>();
+  for (let step = 1; ; step += 1) {
+    const { result, hasInterfered } = await interfereAt(step, swap, () => read().catch(messageOf));
+    if (!hasInterfered) break;
+    outcomes.add(result);
     swap();
   }
-  t.same([...seen], ["inside"]);
+  t.strictSame(
+    [...outcomes],
+    [
+      "the subPath dir/file leads outside the volume",
+      "the symlink dir leads outside the volume, or nowhere",
+      "inside",
+    ],
+  );
 });
 
 t.test(
