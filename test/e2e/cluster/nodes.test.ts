@@ -215,8 +215,14 @@ services:
   });
 
   const unavailable = firewallUnavailable(hosts, 1) ?? false;
-  await t.test("firewalls leave only the cluster port open", { skip: unavailable }, async () => {
+  await t.test("firewalls leave only the cluster port open", { skip: unavailable }, async (t) => {
+    const connects = (target: number) =>
+      hosts.exec(2, ["busybox", "nc", "-w", "2", "10.98.0.1", String(target), "-e", "true"])
+        .status === 0;
+    t.ok(connects(port), "the published port is open before");
     for (const number of [1, 2, 3, 4]) denyAllBut(hosts, number, [7946]);
+    t.notOk(connects(port), "the published port is closed");
+    t.ok(connects(7946), "the cluster port is open");
   });
 
   await t.test("a fourth node joins and gets tasks within 10 s", async (t) => {
