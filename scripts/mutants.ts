@@ -20,21 +20,18 @@ const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["agent", { cluster: 4 }],
   ["proxy/discovery", { cluster: 2 }],
   ["proxy", { cluster: 2 }],
-  ["model/state/admission", {}],
   ["features/replication", { replication: 4 }],
-  ["features/backups", {}],
-  ["features/cluster-backup", {}],
-  ["features/gitops", {}],
 ]);
 
 /** For the folders that `test/` does not mirror. */
 const testFolders = new Map([["model/state/admission", "{api/server/admission,features/policy}"]]);
 
 function exitWithUsage(message: string): never {
-  const folders = [...seedsByFolder.keys()].join("|");
   const options =
     "[--count 200] [--seed 1] [--file NAME] [--guards] [--tests GLOB] [--jobs N] [--again]";
-  console.error(`${message}\nusage: npm run mutants -- ${folders} ${options}`);
+  console.error(
+    `${message}\nusage: npm run mutants -- FOLDER ${options}\nFOLDER is below src/, such as raft.`,
+  );
   process.exit(2);
 }
 
@@ -69,12 +66,16 @@ const { values, positionals } = parseArgs({
   },
 });
 const folder = positionals.join(" ");
-const seeds = seedsByFolder.get(folder) ?? exitWithUsage(`Unknown folder "${folder}".`);
+if (folder === "" || !existsSync(`src/${folder}`)) exitWithUsage(`Unknown folder "${folder}".`);
+const seeds = seedsByFolder.get(folder) ?? {};
 const count = parsePositiveInteger("--count", values.count);
 const seed = parsePositiveInteger("--seed", values.seed);
 const jobs = parsePositiveInteger("--jobs", values.jobs);
 const tests = values.tests ? globSync(values.tests) : listDefaultTests(folder);
-if (tests.length === 0) exitWithUsage(`No file matches --tests ${values.tests}.`);
+if (tests.length === 0)
+  exitWithUsage(
+    `There are no tests in ${values.tests ?? `test/${folder}`}; choose some with --tests.`,
+  );
 const pattern = `src/${folder}/**/${values.file.replace(/\.ts$/, "")}.ts`;
 const sample = await sampleMutants(pattern, { count, seed, onlyGuards: values.guards });
 if (sample.length === 0) exitWithUsage(`There is nothing to mutate in ${pattern}.`);
