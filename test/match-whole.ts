@@ -9,6 +9,12 @@ export function matchWhole(t: Test, found: unknown, pattern: unknown, message = 
   t.match(found, pattern, message);
 }
 
+/** Like {@link matchWhole}, but values must be equal, as for `t.hasStrict`. */
+export function hasWhole(t: Test, found: unknown, pattern: unknown, message = "has"): void {
+  t.equal(findLengthMismatch(found, pattern, ""), undefined, message);
+  t.hasStrict(found, pattern, message);
+}
+
 /** Describes the first array whose length differs from the pattern's. */
 function findLengthMismatch(found: unknown, pattern: unknown, path: string): string | undefined {
   if (typeof pattern !== "object" || pattern === null || pattern instanceof RegExp)

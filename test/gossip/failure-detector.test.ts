@@ -6,6 +6,7 @@ import { selectNeighbours, selectWatchTargets } from "../../src/gossip/watch-rin
 import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { NetworkError } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
+import { hasWhole } from "../match-whole.ts";
 
 /** Tests the failure detector against scripted peers. */
 
@@ -561,7 +562,7 @@ t.test("the round timer has a slack of one sixth of the interval", async (t) => 
   const clock = new VirtualClock();
   const sleeps = t.capture(clock, "sleep", clock.sleep);
   await using _ = new Harness({}, { clock, timing: { ...timing, pingIntervalMs: 600 } });
-  t.has(sleeps()[0]?.args, [600, { slackMs: 100 }]);
+  hasWhole(t, sleeps()[0]?.args, [600, { slackMs: 100 }]);
 });
 
 for (const [name, lastContactMs, isOpen, frozenMs, pings] of [

@@ -3,6 +3,7 @@ import { simSigner } from "../../sim/gossip/signer.ts";
 import { type GossipOptions, gossipTimings } from "../../src/gossip/index.ts";
 import { DelayHistory, maxSlowdown, slowdownHoldMs } from "../../src/gossip/slowdown.ts";
 import { assert, type Clock } from "../../src/lib/index.ts";
+import { hasWhole } from "../match-whole.ts";
 import { claim, record, self, startWithPeers } from "./scripted-peers.ts";
 
 /** Tests what a node does while it, or one of its peers, lacks CPU time. */
@@ -116,7 +117,7 @@ t.test("a starved node merges its reports, but refutes at once", async (t) => {
   const refutation = { ...claim(self, "alive", 6), slowdown: maxSlowdown };
   t.strictSame(a.published.splice(0), [{ kind: "claims", claims: [refutation] }]);
   await clock.advance(2_000);
-  t.has(a.published, [{ record: { version: 20 } }], "then the last one");
+  hasWhole(t, a.published, [{ record: { version: 20 } }], "then the last one");
 });
 
 t.test("a starved node checks one signature and notifies once per batch of deltas", async (t) => {

@@ -10,6 +10,7 @@ import { nothingPlanned, replanRoutes } from "../../src/proxy/route-planner.ts";
 import { flattenTable } from "../../src/proxy/table/indexed-table.ts";
 import { web } from "../compose/parse.ts";
 import { sourceSpec } from "../features/gitops/controller/world.ts";
+import { hasWhole } from "../match-whole.ts";
 import { put, stateAfter } from "../model/state/states.ts";
 
 const host = "hooks.shop.test";
@@ -38,7 +39,12 @@ function cluster(sources: readonly string[], ingress?: string): ClusterState {
 t.test("a webhook host gets one exact route, a certificate and open ports", async (t) => {
   const state = cluster(["shop"]);
   const [route, ...others] = planRoutes({ ...node, state }).hostRoutes;
-  t.has(route, { host, path, isExact: true, backend: { endpoints: [{ via: { port: 4000 } }] } });
+  hasWhole(t, route, {
+    host,
+    path,
+    isExact: true,
+    backend: { endpoints: [{ via: { port: 4000 } }] },
+  });
   t.strictSame(others, []);
   t.equal(desiredCertificates(state).get(host)?.source, issuer);
   const ports = planOpenPorts({ ...node, state, clusterPort: 7946 });

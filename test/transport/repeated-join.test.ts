@@ -5,6 +5,7 @@ import { joinCluster } from "../../src/transport/io/join/join.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { caFingerprint, createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
+import { matchWhole } from "../match-whole.ts";
 import { newIdentity, startJoinService } from "./real-nodes.ts";
 
 type Seed = {
@@ -69,10 +70,8 @@ t.test("a repeated join survives the failure detector dropping the member", asyn
 });
 
 t.test("the connection of a repeated join still has a deadline", async (t) => {
-  await t.rejects(
-    joinAgain(t, ({ clock }) => clock.advance(31_000)),
-    { code: "unreachable", failures: [{ kind: "interrupted" }] },
-  );
+  const error = await t.rejects(joinAgain(t, ({ clock }) => clock.advance(31_000)));
+  matchWhole(t, error, { code: "unreachable", failures: [{ kind: "interrupted" }] });
 });
 
 t.test("a commit that times out means a slow cluster, unless there is no leader", async (t) => {

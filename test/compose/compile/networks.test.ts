@@ -2,6 +2,7 @@ import { deepStrictEqual } from "node:assert";
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { parseValid, web, webFile } from "../parse.ts";
 
 /** Compiles a file, checks that it round-trips, and returns its services by name. */
@@ -115,7 +116,7 @@ networks: {front: , back: }`);
     attachments: [{ key: "back" }, { key: "front", aliases: ["www"] }],
     aliases: ["one", "two"],
   });
-  t.hasStrict(services.get("db")?.network, { links: { app: "site" }, allow: ["site"] });
+  hasWhole(t, services.get("db")?.network, { links: { app: "site" }, allow: ["site"] });
 });
 
 t.test("An init container inherits network_mode: none from its pod", async (t) => {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import type { StatusView } from "../../../src/api/contract/index.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { neighbour, type Sample, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
@@ -166,7 +167,7 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
     for (const name of ["m3", "m1"]) await must(2, "node", "drain", "-d", name);
     await until("m2 serves it", () => holders().join() === "2" && answers() && answersUdp());
     t.equal(readiness(1), "drained");
-    t.has(await hosts.request([site], 1), [{ status: 200 }]);
+    hasWhole(t, await hosts.request([site], 1), [{ status: 200 }]);
     for (const name of ["m3", "m1"]) await must(2, "node", "resume", name);
     await settle();
     t.same(holders(), [2], "it does not move back");
@@ -292,9 +293,9 @@ t.test("one address survives the faults of its holders", { skip, timeout: 900_00
     const file = join(directory, "call.json");
     const lastCall = () => JSON.parse(readFileSync(file, "utf8"));
     await must(1, "node", "address", "set", "--hook", "tee", file);
-    t.has(lastCall(), { preferred: { name: "m1" }, nodes: [{ name: "m1" }, { name: "m2" }] });
+    hasWhole(t, lastCall(), { preferred: { name: "m1" }, nodes: [{ name: "m1" }, { name: "m2" }] });
     await must(1, "daemon-shutdown");
-    t.has(lastCall(), { preferred: { name: "m2" }, nodes: [{ name: "m2" }] });
+    hasWhole(t, lastCall(), { preferred: { name: "m2" }, nodes: [{ name: "m2" }] });
   });
 
   if (!t.passing())

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { Test } from "tap";
+import { hasWhole } from "../../match-whole.ts";
 import type { ProbeCluster } from "./cluster.ts";
 import { parseExchanges, probeService } from "./probe.ts";
 import { checkMove, checkNames } from "./shop.ts";
@@ -67,7 +68,7 @@ export async function fallbacks(t: Test, cluster: ProbeCluster): Promise<void> {
     const networks = { default: { name: "edge", external: true } };
     await cluster.up("laptop", { networks, services: { plain } });
     await cluster.untilReachable(clients[2], "plain:8080");
-    t.has(parseExchanges(await cluster.skein("logs", "-n", "laptop")), [{ by: "db" }]);
+    hasWhole(t, parseExchanges(await cluster.skein("logs", "-n", "laptop")), [{ by: "db" }]);
     t.has(await clients[2].connect("plain.laptop:8080"), { by: "plain" });
   });
 }

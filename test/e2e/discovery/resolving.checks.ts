@@ -1,4 +1,5 @@
 import type { Test } from "tap";
+import { hasWhole } from "../../match-whole.ts";
 import { neighbour } from "../test-hosts.ts";
 import type { ProbeCluster } from "./cluster.ts";
 import { manyAddresses, outsidePort, wildcard } from "./outside.ts";
@@ -143,7 +144,7 @@ export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
       await cluster.skein("logs", "-n", "pod", "site", "-c", "migrate"),
     );
     const app = await cluster.inside("pod/site");
-    t.has(connections, [{ by: "db", from: await app.address("site.1") }]);
+    hasWhole(t, connections, [{ by: "db", from: await app.address("site.1") }]);
     await cluster.skein("down", "-n", "pod");
   });
 }

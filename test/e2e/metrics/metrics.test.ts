@@ -6,7 +6,7 @@ import { capture, request, skein } from "../../../scripts/demo/cluster.ts";
 import type { MetricHistory, MetricsView } from "../../../src/api/contract/index.ts";
 import type { TopRow } from "../../../src/cli/commands/observe/top/columns.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/kernel-counters.ts";
-import { matchWhole } from "../../match-whole.ts";
+import { hasWhole, matchWhole } from "../../match-whole.ts";
 import { untilValue } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
 import { startPair } from "./pair.ts";
@@ -85,7 +85,7 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
 
   await t.test("top nodes shows capacity, reservations and usage", async (t) => {
     const rows = await n1.json<TopRow[]>("top", "nodes");
-    t.has(rows, [
+    hasWhole(t, rows, [
       { object: "node/n1" },
       { object: "node/n2", cpuReservedMillis: 200, memoryReservedBytes: 2 ** 26 },
     ]);

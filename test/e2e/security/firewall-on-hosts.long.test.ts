@@ -2,6 +2,7 @@ import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import type { FirewallPort, FirewallView } from "../../../src/api/contract/index.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
@@ -53,7 +54,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
 
   for (const number of [1, 2]) {
     t.has(await firewall(number, "enable", "--allow=9100"), { state: "trial" });
-    t.has(await firewall(number, "confirm"), { state: "on", warnings: [] });
+    hasWhole(t, await firewall(number, "confirm"), { state: "on", warnings: [] });
   }
   const ports = ["8080:7000", "8053:7000/udp", "7001"];
   const services = {

@@ -25,6 +25,7 @@ import { nodeId } from "../../../src/lib/index.ts";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
 import type { SavedObject } from "../../../src/model/state/objects/object-commands.ts";
 import { serviceSpec, template } from "../../builders.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { sourceSpec } from "../gitops/controller/world.ts";
 import { emptyBackup, refusal, scriptApi } from "./scripted-api.ts";
 
@@ -55,7 +56,7 @@ const location = { slot: 1, nodeId: nodeId("old"), nodeName: "old", users: [], h
 const record = { name: "data", kind: "volume" as const, locations: [location] };
 
 t.test("a backup fails if any of its parts cannot be fetched", async (t) => {
-  t.has(await collectBackup(scriptApi(complete), lock), { objects: [secret] });
+  hasWhole(t, await collectBackup(scriptApi(complete), lock), { objects: [secret] });
   for (const route of [
     "backupObjects",
     "backupAutomations",

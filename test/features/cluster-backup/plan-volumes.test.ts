@@ -7,6 +7,7 @@ import {
   type SavedRecord,
 } from "../../../src/features/cluster-backup/plan-volumes.ts";
 import { type NodeId, serviceKey } from "../../../src/lib/index.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { status } from "./fixtures.ts";
 
 const location = {
@@ -164,8 +165,10 @@ t.test("a global service's data goes to the node of the same name", async (t) =>
       locations: [{ ...backedUp, slot: 0 }],
       target: { storage: [], nodes: [{ id: "new", name }], disks: [] },
     }).data;
-  t.has(planOn("n1"), [{ target: "vacant", location: { nodeId: "new" }, backup: { id: "db2" } }]);
-  t.has(planOn("n2"), [{ target: "no_node" }]);
+  hasWhole(t, planOn("n1"), [
+    { target: "vacant", location: { nodeId: "new" }, backup: { id: "db2" } },
+  ]);
+  hasWhole(t, planOn("n2"), [{ target: "no_node" }]);
 });
 
 t.test("a directory comes back with the one around it", async (t) => {

@@ -5,6 +5,7 @@ import { openWaitMs, readTimeoutMs } from "../../../src/features/logs/saved/log-
 import { retention } from "../../../src/features/logs/saved/retention.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { clusterOf, task } from "../../builders.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { startLogCluster } from "./log-cluster.ts";
 
 const since = new Date(0).toISOString();
@@ -27,7 +28,7 @@ t.test("replaced tasks are read in order with since, and the last one with previ
   t.strictSame(await read({ since, match: "2" }), ["a2", "b2"]);
   t.strictSame(await read({ since, object: "shop/web/t1" }), ["a1", "a2"]);
   t.strictSame(await read({ previous: "true" }), ["b1", "b2"]);
-  t.has(await Array.fromAsync(open({ since, tail: 1 })), [
+  hasWhole(t, await Array.fromAsync(open({ since, tail: 1 })), [
     { text: "a2", task: "web.1", node: "n1", revision: 1, isRetired: true },
     { text: "b2", revision: 2, isRetired: true },
     { text: "c1", revision: 3, isRetired: false },

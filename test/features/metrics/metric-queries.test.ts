@@ -1,5 +1,6 @@
 import t from "tap";
 import { stepMs, tickAt } from "../../../src/lib/stats/index.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { MetricsCluster } from "./metrics-cluster.ts";
 
 function request(
@@ -23,14 +24,14 @@ t.test("service metrics sum all nodes, and can be filtered by node", async (t) =
   const traffic = { requestsPerSecond: 10, failuresPerSecond: 1, p50Ms: 3.06, p95Ms: 425 };
   const { rows } = await cluster.list({ of: "tasks,services,routes" });
   t.equal(rows.length, 5);
-  t.has(rows, [
+  hasWhole(t, rows, [
     { object: "task/shop/web.2", node: "n2", cpuMillis: 250, requestsPerSecond: null },
     { object: "task/shop/web.10", node: "n1", cpuMillis: 100 },
     { object: "service/blog/web", cpuMillis: null, requestsPerSecond: null },
     { object: "service/shop/web", cpuMillis: 350, memoryBytes: 1_650, ...traffic },
     { object: "route/shop.test/", services: ["web"], cpuMillis: null, ...traffic },
   ]);
-  t.has((await cluster.list({ of: "services", namespace: "shop", node: "n2" })).rows, [
+  hasWhole(t, (await cluster.list({ of: "services", namespace: "shop", node: "n2" })).rows, [
     { object: "service/shop/web", cpuMillis: 250, requestsPerSecond: 1 },
   ]);
   await t.rejects(cluster.list({ of: "tasks", node: "n3" }), { code: "not_found" });

@@ -5,6 +5,7 @@ import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import type { AddressHookCall } from "../../../src/model/state/automation/public-address.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
 import { createCluster, hook, setAddress } from "./cluster.ts";
 
@@ -120,7 +121,7 @@ t.test("a failing hook raises an alert, backs off, and holds up a planned stop",
   });
   t.ok((await world.run(20)).length < 10);
   t.notOk(hasWithdrawn);
-  t.has(alerts.query(), [{ reason: "address_hook_failed" }]);
+  hasWhole(t, alerts.query(), [{ reason: "address_hook_failed" }]);
   t.notMatch(JSON.stringify(alerts.query()), "hunter2");
   world.isHookFailing = false;
   await world.changeLeader();

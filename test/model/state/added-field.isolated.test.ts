@@ -23,6 +23,7 @@ import { applyAll, clusterOf, serviceSpec, updateTasks } from "../../builders.ts
 import { servicesWithVolume } from "../../features/cluster-backup/newer-content.ts";
 import { emptyBackup } from "../../features/cluster-backup/scripted-api.ts";
 import { sessionOfDaemon } from "../../features/services/older-daemon.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { startSingleStore } from "../../node/consensus/single-store.ts";
 
 const tasksSchema = commandSchema.options.find(({ shape }) => shape.kind.value === "update_tasks");
@@ -64,7 +65,7 @@ t.test("an added field is refused at every older cluster version", async (t) => 
 t.test("an added field is accepted at the newest cluster version", async (t) => {
   const { submit, signal, store } = startSingleStore(maxClusterVersion);
   for (const { command } of cases) t.has(await submit(command, { signal }), { kind: "accepted" });
-  t.has([...store.state.get().services.values()], [{ spec: added }]);
+  hasWhole(t, [...store.state.get().services.values()], [{ spec: added }]);
 });
 
 t.test("a field that no schema has is not taken for a newer one", async (t) => {

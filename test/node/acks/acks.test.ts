@@ -16,6 +16,7 @@ import { createLagCheck } from "../../../src/node/consensus/log-head.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf, task } from "../../builders.ts";
+import { hasWhole } from "../../match-whole.ts";
 import { reportEntry } from "../../model/state/reports.ts";
 
 const idOf = (number: number) => nodeId(`n${number}`);
@@ -207,7 +208,7 @@ t.test(
     }
     await clock.advance(10_000);
     t.equal(sent.length, 1);
-    t.has(reportOf(1), { routesIndex: 20, awaited: ["new"] });
+    hasWhole(t, reportOf(1), { routesIndex: 20, awaited: ["new"] });
     node(1).awaited.set([]);
     await clock.advance(0);
     t.strictSame(reportOf(1)?.awaited, []);

@@ -162,8 +162,14 @@ t.test("of UDP ports and ranges, only the taken ports close, and only on this no
   t.strictSame((await node.route()).ports, ["9001-9099/tcp", "9101-9199/tcp"]);
   const service = node.table.services.get("shop/web") ?? {};
   t.ok(isPublished(service, "udp", 53), "its tasks still serve the clients of other nodes");
-  t.has(service, {
-    openings: [{ port: 53 }, { port: 9001, target: 81 }, { port: 9101, target: 181 }],
+  matchWhole(t, service, {
+    openings: [
+      { port: 53, isWithheld: true },
+      { port: 9001, target: 81 },
+      { port: 9101, target: 181 },
+      { port: 9000, target: 80, isWithheld: true },
+      { port: 9100, target: 180, isWithheld: true },
+    ],
   });
 });
 

@@ -12,6 +12,7 @@ import {
 } from "../../../src/proxy/io/middleware/password-verifier.ts";
 import { RateLimiter } from "../../../src/proxy/middleware/rate-limiter.ts";
 import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
+import { hasWhole } from "../../match-whole.ts";
 import {
   backend,
   exchangeRaw,
@@ -135,7 +136,11 @@ t.test("rate limits are per client and survive unrelated route changes", async (
   const entry = { rate_limit: "2/h", trusted_proxies: ["private"] };
   const { get, change } = await startMiddlewareHarness(t, [entry]);
   const from = (address: string) => get("/", { headers: { "x-forwarded-for": address } });
-  t.has([await from("2001:db8::1"), await from("2001:db8::2")], [{ status: 200 }, { status: 200 }]);
+  hasWhole(
+    t,
+    [await from("2001:db8::1"), await from("2001:db8::2")],
+    [{ status: 200 }, { status: 200 }],
+  );
   await change([entry, { path: "/new" }]);
   t.match(await from("2001:db8::3"), { status: 429, headers: { "retry-after": /^1\d{3}$/ } });
   t.has(await from("2001:db8:1::1"), { status: 200 });

@@ -6,6 +6,7 @@ import { readSettings } from "../../../src/node/settings.ts";
 import { readProxyHeader, writeProxyHeader } from "../../../src/proxy/http/proxy-header.ts";
 import { AddressRanges } from "../../../src/proxy/ip-address.ts";
 import { resolveForwardedClient } from "../../../src/proxy/middleware/forwarded.ts";
+import { hasWhole } from "../../match-whole.ts";
 import {
   exchangeRaw,
   freePort,
@@ -121,7 +122,8 @@ t.test("AddressRanges matches by prefix length", async (t) => {
 });
 
 t.test("the trusted proxy flags are validated", async (t) => {
-  t.has(
+  hasWhole(
+    t,
     readSettings(
       { trustedProxy: ["::1, private", "192.0.2.1"] },
       { SKEIN_PROXY_PROTOCOL: "80,443" },

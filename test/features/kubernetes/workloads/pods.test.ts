@@ -2,6 +2,7 @@ import t from "tap";
 import { taskViews } from "../../../../src/api/views/service-views.ts";
 import { serviceKey, taskId } from "../../../../src/lib/index.ts";
 import type { ContainerLifecycle } from "../../../../src/model/state/task.ts";
+import { hasWhole } from "../../../match-whole.ts";
 import { KubeHarness } from "../harness.ts";
 import { behaviourOf, patch, pod, rows, taskIds, template, workload } from "./manifests.ts";
 
@@ -20,7 +21,7 @@ t.test("a container's command, ports and resources compile to the task template"
     }),
   );
   t.match(warnings, "GPUs are not reserved");
-  t.has(api.cluster.state.services.get(serviceKey("default", "web"))?.spec.template, {
+  hasWhole(t, api.cluster.state.services.get(serviceKey("default", "web"))?.spec.template, {
     entrypoint: ["sh"],
     command: ["-x"],
     hostPorts: [{ target: 80, published: 8080 }],

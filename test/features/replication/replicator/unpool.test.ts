@@ -1,5 +1,6 @@
 import t, { type Test } from "tap";
 import { updateGroup } from "../../../../src/model/state/replication/group-commands.ts";
+import { hasWhole } from "../../../match-whole.ts";
 import { database, n1, writer } from "../planner/planned-cluster.ts";
 import { protectedCluster } from "./cluster.ts";
 
@@ -32,7 +33,7 @@ t.test("a volume leaves its pool with its last write, and keeps its backups", as
   t.strictSame(a.store.directories.get("data"), ["a", "last"]);
   const record = cluster.state.storage?.get("data");
   t.strictSame(record?.protection, { backup });
-  t.has(record?.locations, [{ nodeId: n1, hasData: true }]);
+  hasWhole(t, record?.locations, [{ nodeId: n1, hasData: true }]);
   t.equal(cluster.state.volumeGroups, undefined);
   t.equal(cluster.state.volumeLocks, undefined);
   t.equal(a.store.pools.size + b.store.pools.size, 0);

@@ -5,6 +5,7 @@ import t from "tap";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 import { readMessage, writeMessage } from "../../../../src/proxy/discovery/io/dns/dns-message.ts";
 import type { Resolution } from "../../../../src/proxy/discovery/resolution.ts";
+import { hasWhole } from "../../../match-whole.ts";
 import { addresses, dataOf, edns, query, records, serve } from "../dns-fixtures.ts";
 
 const withAddresses = (count: number) =>
@@ -25,7 +26,7 @@ async function resolve(name: string): Promise<Resolution> {
 
 t.test("the server answers authoritatively and preserves the question's case", async (t) => {
   const { ask } = await serve(t, { resolve });
-  t.hasStrict(await ask(query("wEb")), {
+  hasWhole(t, await ask(query("wEb")), {
     id: 7,
     rcode: "NOERROR",
     flag_aa: true,
@@ -103,7 +104,7 @@ t.test("malformed and unsupported queries are rejected or dropped", async (t) =>
   t.equal((await ask(query("web", "A", { flags: 5 << 11 }))).rcode, "NOTIMP");
   t.equal((await ask(query("web", "AXFR"))).rcode, "NOTIMP");
   const newer = await ask(query("web", "A", edns(512, { ednsVersion: 1 })));
-  t.hasStrict(newer.additionals, [{ extendedRcode: 1, ednsVersion: 0 }]);
+  hasWhole(t, newer.additionals, [{ extendedRcode: 1, ednsVersion: 0 }]);
   const unanswered = [Buffer.of(1), query("web", "A", { type: "response" }), query("ignored")];
   t.equal((await ask(...unanswered, query("web", "A", { id: 8 }))).id, 8);
   t.same(await askByTcp(query("ignored")), []);

@@ -5,6 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import packet from "dns-packet";
 import t, { type Test } from "tap";
 import type { DnsServerOptions } from "../../../../src/proxy/discovery/io/dns/dns-server.ts";
+import { hasWhole } from "../../../match-whole.ts";
 import {
   addresses,
   type Behaviour,
@@ -45,7 +46,7 @@ t.test("queries go to the first upstream, with random ids and source ports", asy
   ]);
   const request = query("fAr.test", "A", edns(4096, { flags: packet.DNSSEC_OK }));
   for (const reply of await Promise.all([1, 2, 3, 4].map(() => ask(request)))) {
-    t.hasStrict(reply, {
+    hasWhole(t, reply, {
       id: 7,
       flag_aa: false,
       questions: [{ name: "fAr.test" }],
@@ -54,7 +55,7 @@ t.test("queries go to the first upstream, with random ids and source ports", asy
   }
   for (const key of ["id", "port"] as const)
     t.ok(new Set(first.received.map((each) => each[key])).size > 1, key);
-  t.hasStrict(first.received[0], {
+  hasWhole(t, first.received[0], {
     flag_rd: true,
     additionals: [{ udpPayloadSize: 1232, flag_do: true }],
   });
@@ -138,9 +139,9 @@ t.test("an alias answer includes the records of its target", async (t) => {
   const replies = [{ answers }, nxDomain];
   const { ask, first } = await startForwarder(t, () => replies.splice(0, 1));
   const alias = { type: "CNAME", name: "db", ttl: 5, data: "near.test" };
-  t.hasStrict((await ask(query("db"))).answers, [alias, ...answers]);
-  t.hasStrict(await ask(query("db", "AAAA")), { rcode: "NXDOMAIN", answers: [alias] });
-  t.hasStrict(first.received[1]?.questions, [{ name: "near.test", type: "AAAA" }]);
+  hasWhole(t, (await ask(query("db"))).answers, [alias, ...answers]);
+  hasWhole(t, await ask(query("db", "AAAA")), { rcode: "NXDOMAIN", answers: [alias] });
+  hasWhole(t, first.received[1]?.questions, [{ name: "near.test", type: "AAAA" }]);
   t.same(dataOf(await ask(query("db", "CNAME"))), ["near.test"]);
 });
 

@@ -8,6 +8,7 @@ import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
+import { hasWhole } from "../../../match-whole.ts";
 import { fieldsFrame, flags, frame } from "../../fixtures/frames.ts";
 import {
   exchangeRaw,
@@ -70,7 +71,7 @@ t.test("an HTTP/2 request is translated for an HTTP/1 replica", async (t) => {
     cookie: ["c=1", "d=2"],
     "x-forwarded-for": "192.0.2.1",
   });
-  t.has(headers, { ":status": 200, "set-cookie": ["a=1", "b=2"], "x-word": "\xc3\xa0" });
+  hasWhole(t, headers, { ":status": 200, "set-cookie": ["a=1", "b=2"], "x-word": "\xc3\xa0" });
   t.has(JSON.parse(body), {
     url: "/p?q",
     host: "a.test",
