@@ -5,14 +5,36 @@ import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import type { Test } from "tap";
+import { deliveryToolsPath, findDeliveryTool } from "../../scripts/delivery-tools.ts";
+import { isInstalled } from "../../scripts/test-tools.ts";
 import type { KeyRotationView } from "../../src/api/contract/cluster/key-rotation.ts";
 import type { LogEntry } from "../../src/api/contract/index.ts";
 import type { PublicAddressView } from "../../src/api/contract/network/public-address.ts";
 import { defaultSocket } from "../e2e/cluster-observer.ts";
 import { matchWhole } from "../match-whole.ts";
+import { notFull } from "../tier.ts";
 import { untilValue } from "../until.ts";
 import type { DockerCluster } from "./docker-cluster.ts";
-import { readFiles, readRecorded, untilRunning } from "./recorded-cluster.ts";
+import {
+  checkClaim,
+  checkEmptyCommit,
+  checkPool,
+  checkPoolRestores,
+  checkSettings,
+  checkStandby,
+} from "./recorded-checks.ts";
+import {
+  fromClusterBackups,
+  inFullTier,
+  readFiles,
+  readRecorded,
+  untilRunning,
+} from "./recorded-cluster.ts";
+
+const hasHelm = findDeliveryTool("helm") !== undefined && isInstalled("bwrap");
+const withHelm = { skip: notFull ?? (!hasHelm && "needs helm and bwrap") };
+const withKeepalived = { skip: notFull ?? (!isInstalled("keepalived") && "needs keepalived") };
+if (!withHelm.skip) process.env["PATH"] = deliveryToolsPath;
 
 const floatingAddress = "10.98.0.100";
 
@@ -26,7 +48,84 @@ type SecretList = {
   }[];
 };
 
-export async function checkRotatedKey(t: Test, cluster: DockerCluster): Promise<void> {
+/**
+ * Checks the nodes that have started on their recorded data. `slowChecks` has the options of the
+ * subtests for which the ci tier has time with only one release.
+ */
+export async function testRecordedNodes(
+  t: Test,
+  cluster: DockerCluster,
+  slowChecks: typeof inFullTier,
+): Promise<void> {
+  await t.test("the cluster key is the rotated one", (t) => checkRotatedKey(t, cluster));
+
+  await t.test("tasks read their pool, claim, configs and resealed secrets", async (t) => {
+    await checkPool(t, cluster, "live");
+    await checkClaim(t, cluster);
+    await checkSettings(t, cluster);
+  });
+
+  await t.test("restricted routes admit only their clients", slowChecks, (t) =>
+    checkRestrictedRoutes(t, cluster),
+  );
+
+  await t.test("the log of a removed container is read", (t) => checkSavedLogs(t, cluster));
+
+  await t.test("the floating address is set", (t) => checkAddressSetting(t, cluster));
+
+  await t.test("a node serves the floating address", withKeepalived, (t) =>
+    checkAddressHolder(t, cluster),
+  );
+
+  await t.test(
+    "the sources sync a new commit without replacing anything",
+    slowChecks,
+    async (t) => {
+      await checkEmptyCommit(t, cluster);
+      await checkHelmRelease(t, cluster);
+    },
+  );
+
+  await t.test("Helm reads the release, and upgrades it for a change", withHelm, (t) =>
+    checkHelmUpgrade(t, cluster),
+  );
+
+  await t.test("a deleted namespace is restored with its data", slowChecks, async (t) => {
+    await cluster.sh(1, `skein restore ${fromClusterBackups} -n attic`);
+    await untilRunning(cluster, ["attic/box"]);
+    t.equal(
+      await readFiles(cluster, "attic/box", "/things/row /run/secrets/pin"),
+      "in the cluster's backup\n1234",
+    );
+  });
+
+  await t.test("the standby takes over with the latest data", inFullTier, (t) =>
+    checkStandby(t, cluster),
+  );
+
+  await t.test("the snapshot and the volume's backup are restored", slowChecks, (t) =>
+    checkPoolRestores(t, cluster),
+  );
+}
+
+/** What both kinds of cluster backup restore. */
+export async function checkRestoredCluster(t: Test, cluster: DockerCluster): Promise<void> {
+  await checkSettings(t, cluster);
+  await checkRestrictedRoutes(t, cluster);
+  await checkHelmRelease(t, cluster);
+  const { isSuspended, holders } = await showAddress(cluster);
+  t.equal(isSuspended, true, "the floating address is suspended");
+  t.strictSame(holders, [], "no node holds it");
+  t.match(await cluster.sh(1, "skein owner ls"), /port +9100/, "the port is still reserved");
+}
+
+/** What only the repositories restore. The cluster's backup has also saved the pool again. */
+export async function checkRestoredData(t: Test, cluster: DockerCluster): Promise<void> {
+  await checkPool(t, cluster, "live");
+  await checkClaim(t, cluster);
+}
+
+async function checkRotatedKey(t: Test, cluster: DockerCluster): Promise<void> {
   const { hosts } = cluster;
   const rotation = await hosts.skeinJson<KeyRotationView>(1, "node", "rotate-key", "--status");
   t.has(rotation, { phase: "idle", generation: 1, keysToReseal: 0 });
@@ -38,7 +137,7 @@ export async function checkRotatedKey(t: Test, cluster: DockerCluster): Promise<
   t.match(await cluster.sh(1, `${remote} ls`), /ledger/, "a new token works on the other node");
 }
 
-export async function checkRestrictedRoutes(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkRestrictedRoutes(t: Test, cluster: DockerCluster): Promise<void> {
   await untilRunning(cluster, ["office/desk", "shop/shop"]);
   for (const number of cluster.numbers) {
     const address = cluster.hosts.address(number);
@@ -61,7 +160,7 @@ async function untilServed(cluster: DockerCluster, address: string, host: string
 }
 
 /** Helm lists a release from its Secrets, one for each revision. The ci tier has no Helm. */
-export async function checkHelmRelease(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkHelmRelease(t: Test, cluster: DockerCluster): Promise<void> {
   const recorded: SecretList = readRecorded(cluster, "shop-secrets");
   const secrets = await listSecrets(cluster, "shop");
   matchWhole(
@@ -98,7 +197,7 @@ async function listSecrets({ hosts }: DockerCluster, namespace: string): Promise
 }
 
 /** Needs Helm and bubblewrap. */
-export async function checkHelmUpgrade(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkHelmUpgrade(t: Test, cluster: DockerCluster): Promise<void> {
   await cluster.sh(1, "umask 077; skein kubeconfig >kubeconfig");
   const helm = "HOME=/run/home helm --kubeconfig kubeconfig --namespace shop";
   const readHistory = async () =>
@@ -119,14 +218,14 @@ export async function checkHelmUpgrade(t: Test, cluster: DockerCluster): Promise
 }
 
 /** Holds with or without keepalived. */
-export async function checkAddressSetting(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkAddressSetting(t: Test, cluster: DockerCluster): Promise<void> {
   const view = await showAddress(cluster);
   matchWhole(t, view, { address: floatingAddress, nodes: [{ name: "m1" }, { name: "m2" }] });
   t.notOk(view.isSuspended, "the address is not suspended");
 }
 
 /** Needs keepalived. */
-export async function checkAddressHolder(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkAddressHolder(t: Test, cluster: DockerCluster): Promise<void> {
   await untilServed(cluster, floatingAddress, "office.test");
   const oneHolder = untilValue(
     "one node holds the address",
@@ -136,7 +235,7 @@ export async function checkAddressHolder(t: Test, cluster: DockerCluster): Promi
   await t.resolves(oneHolder);
 }
 
-export function showAddress({ hosts }: DockerCluster): Promise<PublicAddressView> {
+function showAddress({ hosts }: DockerCluster): Promise<PublicAddressView> {
   return hosts.skeinJson(1, "node", "address", "show");
 }
 
@@ -154,7 +253,7 @@ export function postponeLogExpiry({ directory, numbers }: DockerCluster): void {
   }
 }
 
-export async function checkSavedLogs(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkSavedLogs(t: Test, cluster: DockerCluster): Promise<void> {
   const recorded: readonly LogEntry[] = readRecorded(cluster, "logs");
   matchWhole(t, recorded, [{ text: "from the removed container", isRetired: true }]);
   for (const number of cluster.numbers) {

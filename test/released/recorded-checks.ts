@@ -85,9 +85,12 @@ export async function checkPoolRestores(t: Test, cluster: DockerCluster): Promis
   await checkPool(t, cluster, "in the backup");
 }
 
-/** Forms a new cluster, and restores the recorded backup file into it. */
-export async function restoreBackupFile(cluster: DockerCluster): Promise<void> {
+/** Forms a new cluster, and restores the recorded backup file into it. Returns the output. */
+export async function restoreBackupFile(cluster: DockerCluster): Promise<string> {
   await cluster.sh(1, "docker load --input image.tar");
   await cluster.form();
-  await cluster.sh(1, "skein restore --detach backup.json --passphrase-file passphrase");
+  return await cluster.sh(
+    1,
+    "skein restore --detach backup.json --passphrase-file passphrase 2>&1",
+  );
 }

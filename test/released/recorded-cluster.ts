@@ -31,13 +31,9 @@ export async function bootWithArchive(t: Test, commit: string): Promise<DockerCl
   return cluster;
 }
 
-/** Starts the Git server and the recorded nodes, and waits until the recorded tasks run again. */
-export async function startRecordedNodes(cluster: DockerCluster): Promise<void> {
+/** Gives each host its recorded image, volumes and data directory. */
+export async function installRecordedData(cluster: DockerCluster): Promise<void> {
   const { hosts, numbers } = cluster;
-  await cluster.sh(
-    1,
-    `mkdir /run/sshd; /usr/sbin/sshd -f /run/shared/sshd_config -o ${sshdWithoutHome}`,
-  );
   await Promise.all(
     numbers.map(async (number) => {
       await cluster.sh(
@@ -50,7 +46,16 @@ export async function startRecordedNodes(cluster: DockerCluster): Promise<void> 
       await hosts.restartEngine(number);
     }),
   );
-  for (const number of numbers) hosts.startDaemon(number);
+}
+
+/** Starts the Git server and the recorded nodes, and waits until the recorded tasks run again. */
+export async function startRecordedNodes(cluster: DockerCluster): Promise<void> {
+  await cluster.sh(
+    1,
+    `mkdir /run/sshd; /usr/sbin/sshd -f /run/shared/sshd_config -o ${sshdWithoutHome}`,
+  );
+  await installRecordedData(cluster);
+  for (const number of cluster.numbers) cluster.hosts.startDaemon(number);
   await cluster.untilReady();
   await cluster.untilVersionRaised();
   await untilRunning(cluster, listRunningServices(readRecorded(cluster, "tasks")));
@@ -59,6 +64,10 @@ export async function startRecordedNodes(cluster: DockerCluster): Promise<void> 
 /** Returns what a command printed in the recorded cluster. */
 export function readRecorded({ directory }: DockerCluster, name: string) {
   return JSON.parse(readFileSync(join(directory, "before", `${name}.json`), "utf8"));
+}
+
+export function readBackupFormat({ directory }: DockerCluster): number {
+  return JSON.parse(readFileSync(join(directory, "backup.json"), "utf8")).skeinBackup;
 }
 
 export function readFiles(cluster: DockerCluster, service: string, paths: string): Promise<string> {
