@@ -1,6 +1,7 @@
 // Docker nodes on test hosts, each of which runs a release or this checkout.
 
 import { rmSync } from "node:fs";
+import { skein as ownSkein } from "../../scripts/run.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
@@ -53,6 +54,16 @@ export class DockerCluster {
   /** Selects a host's CLI, and the daemon that it starts next. */
   async install(number: number, skein: string): Promise<void> {
     await this.sh(number, `ln -sf '${skein}' ${program}`);
+  }
+
+  /** Stops the daemons of these hosts, and then starts this checkout's. Containers keep running. */
+  async upgrade(...numbers: readonly number[]): Promise<void> {
+    await Promise.all(numbers.map((number) => this.hosts.signalDaemon(number, "SIGTERM")));
+    for (const number of numbers) {
+      await this.install(number, ownSkein);
+      this.hosts.startDaemon(number);
+    }
+    await this.untilReady();
   }
 
   /** Starts a new cluster on all hosts. */

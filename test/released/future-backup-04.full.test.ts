@@ -1,6 +1,6 @@
 // Restores from a repository that release 0.4 wrote while its clock was ahead for a moment.
 
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { skein } from "../../scripts/run.ts";
@@ -9,7 +9,8 @@ import type { BackupView } from "../../src/api/contract/storage/volume-backups.t
 import { shortDirectory } from "../e2e/directory.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
 import { DockerCluster } from "./docker-cluster.ts";
-import { checkOutRelease, releases } from "./release.ts";
+import { releases, requireRelease } from "./release.ts";
+import { withSteppedClock } from "./stepped-clock.ts";
 
 const skip = testHostsUnavailable() ?? (!isInstalled("restic") && "needs restic");
 const timeout = 800_000;
@@ -26,31 +27,10 @@ services:
     deploy: {update_config: {monitor: 0s}}
 volumes: {data: {}}`;
 
-/** Returns a program that runs `release` with a wall clock of its own, and a function to set it. */
-function withSteppedClock(directory: string, release: string) {
-  const [offset, preload, program] = ["offset", "clock.cjs", "skein"].map((name) =>
-    join(directory, name),
-  ) as [string, string, string];
-  const setDaysAhead = (days: number) => {
-    writeFileSync(`${offset}.new`, String(days * 86_400_000));
-    renameSync(`${offset}.new`, offset);
-  };
-  setDaysAhead(0);
-  const readOffset = `Number(require("node:fs").readFileSync(${JSON.stringify(offset)}, "utf8"))`;
-  writeFileSync(preload, `const { now } = Date; Date.now = () => now() + ${readOffset};`);
-  const script = `#!/bin/sh\nNODE_OPTIONS=--require=${preload} exec ${release} "$@"\n`;
-  writeFileSync(program, script, { mode: 0o755 });
-  return { program, setDaysAhead };
-}
-
 t.test("a backup of 0.4 from the future hides no later one", { skip, timeout }, async (t) => {
   const directory = shortDirectory(t);
-  const released = checkOutRelease(directory, releases["0.4"].commit);
-  if (released === undefined) {
-    t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
-    return;
-  }
-  const { program, setDaysAhead } = withSteppedClock(directory, released);
+  const released = requireRelease(directory, releases["0.4"]);
+  const { program, setOffset } = withSteppedClock(directory, released);
   const cluster = await DockerCluster.boot(t, [program, skein]);
   const { hosts, watch } = cluster;
   const backUp = (row: string, command = "backup --now") =>
@@ -64,9 +44,9 @@ t.test("a backup of 0.4 from the future hides no later one", { skip, timeout }, 
 
   await cluster.sh(1, "skein up; skein secret set backup secret");
   await backUp("first", "backup --to /run/shared/repository --secret backup --data");
-  setDaysAhead(365);
+  setOffset(365 * 86_400_000);
   await backUp("future");
-  setDaysAhead(0);
+  setOffset(0);
   await cluster.sh(1, "skein secret set later secret");
   await backUp("corrected");
 
@@ -92,9 +72,5 @@ t.test("a backup of 0.4 from the future hides no later one", { skip, timeout }, 
     t.match(table, /dated in the future/, table);
     await backUp("mistake", "volume restore shop_data --from backup --replace");
     t.equal(await readRow(1), "upgraded");
-  });
-
-  await t.test("0.4 still reads the repository", async (t) => {
-    t.match(await cluster.sh(1, `${released} restore ${from} --list`), /shop_data/);
   });
 });

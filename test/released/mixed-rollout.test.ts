@@ -1,3 +1,5 @@
+// Rolling updates under load, while a cluster is upgraded from the previous release node by node.
+
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,22 +9,15 @@ import { makeDirectories } from "../../scripts/demo/image.ts";
 import type { NodeView } from "../../src/api/contract/index.ts";
 import { assert, messageOf } from "../../src/lib/index.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
-import { notFull } from "../tier.ts";
 import { until } from "../until.ts";
-import { checkOutRelease, type Release, releases } from "./release.ts";
-
-/** Rolling updates under load, while a cluster is upgraded from a release node by node. */
+import { previousRelease, requireRelease } from "./release.ts";
 
 const port = 18_157;
 const timeout = 600_000;
 
-async function testRollouts(t: Test, release: Release): Promise<void> {
+t.test("rolling updates in a cluster of old and upgraded nodes", { timeout }, async (t) => {
   const directory = clusterDirectory(t);
-  const released = checkOutRelease(directory, release.commit);
-  if (released === undefined) {
-    t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
-    return;
-  }
+  const released = requireRelease(directory, previousRelease);
   const images = makeDirectories(directory);
   const programOf = (name: string) => join(directory, `skein-${name}`);
   const create = (number: number) => {
@@ -102,14 +97,4 @@ async function testRollouts(t: Test, release: Release): Promise<void> {
   await t.test("no request fails while the last node is upgraded", async (t) => {
     await expectNoFailure(t, Promise.all([up(n2, 2, "5s"), restart(n1, skein)]));
   });
-}
-
-t.test("rolling updates in a cluster of 0.2 and new nodes", { timeout }, (t) =>
-  testRollouts(t, releases["0.2"]),
-);
-
-t.test(
-  "rolling updates in a cluster of 0.4 and new nodes",
-  { skip: notFull ?? false, timeout },
-  (t) => testRollouts(t, releases["0.4"]),
-);
+});

@@ -1,22 +1,17 @@
 import { readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import t, { type Test } from "tap";
+import t from "tap";
 import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterUnavailable, ProbeCluster } from "../e2e/discovery/cluster.ts";
 import { probeService } from "../e2e/discovery/probe.ts";
-import { notFull } from "../tier.ts";
-import { checkOutRelease, type Release, releases } from "./release.ts";
+import { previousRelease, requireRelease } from "./release.ts";
 
 const skip = clusterUnavailable() ?? false;
 
-async function testDiscovery(t: Test, release: Release): Promise<void> {
+t.test("services on an old node and an upgraded node reach each other", { skip }, async (t) => {
   const directory = shortDirectory(t);
-  const released = checkOutRelease(directory, release.commit);
-  if (released === undefined) {
-    t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
-    return;
-  }
+  const released = requireRelease(directory, previousRelease);
   const skein = join(directory, "skein");
   symlinkSync(released, skein);
   const cluster = await ProbeCluster.start(t, { skein });
@@ -37,7 +32,7 @@ async function testDiscovery(t: Test, release: Release): Promise<void> {
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const versionOn = async (node: number) =>
     JSON.parse((await hosts.skein(node, "status", "--json")).stdout).version;
-  t.strictSame([await versionOn(1), await versionOn(2)], [release.version, version]);
+  t.strictSame([await versionOn(1), await versionOn(2)], [previousRelease.version, version]);
 
   for (const [from, to] of [
     ["old", "new"],
@@ -48,14 +43,4 @@ async function testDiscovery(t: Test, release: Release): Promise<void> {
     t.has(await client.connect(`${to}:80`), { by: to }, `TCP from ${from} to ${to}`);
     t.has(await client.connect(`${to}:80`, "udp"), { by: to }, `UDP from ${from} to ${to}`);
   }
-}
-
-t.test("services on a 0.2 node and an upgraded node reach each other", { skip }, (t) =>
-  testDiscovery(t, releases["0.2"]),
-);
-
-t.test(
-  "services on a 0.4 node and an upgraded node reach each other",
-  { skip: notFull ?? skip },
-  (t) => testDiscovery(t, releases["0.4"]),
-);
+});

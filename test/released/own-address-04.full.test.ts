@@ -1,7 +1,6 @@
-import { rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterUnavailable, numbers, ProbeCluster } from "../e2e/discovery/cluster.ts";
 import {
@@ -12,38 +11,29 @@ import {
   readOwnAddresses,
   slotAddress,
 } from "../e2e/discovery/own-address.checks.ts";
-import { checkOutRelease, releases } from "./release.ts";
+import { releases, requireRelease } from "./release.ts";
+import { upgradeStopped } from "./upgrade-stopped.ts";
 
 const skip = clusterUnavailable() ?? false;
 
-t.test("own addresses beside 0.4 nodes and containers", { skip, timeout: 600_000 }, async (t) => {
+t.test("own addresses beside containers of 0.4", { skip, timeout: 600_000 }, async (t) => {
   const directory = shortDirectory(t);
-  const released = checkOutRelease(directory, releases["0.4"].commit);
-  if (released === undefined) throw new Error("Git has no release 0.4: the clone is shallow.");
-  // Each host runs the program that is linked under its name.
+  const released = requireRelease(directory, releases["0.4"]);
   const skein = join(directory, "skein");
-  writeFileSync(skein, `#!/bin/sh\nexec "${directory}/$(hostname)" "$@"\n`, { mode: 0o755 });
-  for (const number of numbers) symlinkSync(released, join(directory, `m${number}`));
+  symlinkSync(released, skein);
   const cluster = await ProbeCluster.start(t, { skein, withoutNft: [2] });
   const old = peerService();
   await cluster.up("one", { services: { old } });
   const containers = async () => (await cluster.tasks("one/old")).map((task) => task.containerId);
   const before = await containers();
 
-  const upgraded = [1, 2];
-  for (const number of upgraded) {
-    rmSync(join(directory, `m${number}`));
-    symlinkSync(join(root, "bin", "skein"), join(directory, `m${number}`));
-    await cluster.hosts.signalDaemon(number, "SIGINT"); // This stops the proxy too.
-    cluster.hosts.startDaemon(number);
-    await cluster.untilHealthy();
-  }
-  await cluster.up("one", { services: { old, new: peerService({}, upgraded) } });
+  await upgradeStopped(cluster, skein);
+  await cluster.up("one", { services: { old, new: peerService() } });
   await cluster.up("two", { services: { peer: peerService() } });
 
   await t.test("old containers keep running, and new ones get their slot's address", async (t) => {
     t.strictSame(await containers(), before);
-    for (const on of upgraded) {
+    for (const on of numbers) {
       const bridge = await cluster.bridgeAddress("one/old", on);
       t.strictSame(await readOwnAddresses(cluster, "one/old", on), [onlyAddress(bridge)]);
       const own = await slotAddress(cluster, "one/new", on);
@@ -51,7 +41,7 @@ t.test("own addresses beside 0.4 nodes and containers", { skip, timeout: 600_000
     }
   });
 
-  await t.test("old and new containers reach each other, also on the 0.4 node", (t) =>
+  await t.test("old and new containers reach each other", (t) =>
     checkPeersConnect(t, cluster, ["one/old", "one/new"]),
   );
 

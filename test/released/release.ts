@@ -14,12 +14,13 @@ export const releases = {
   "0.5": { version: "0.5.0", commit: "d549d4650" },
 } as const satisfies Record<string, Release>;
 
-export const release: string = releases["0.1"].commit;
+/** The only release whose daemons work together with this checkout's. */
+export const previousRelease: Release = releases["0.5"];
 
 /**
  * Extracts a release's sources, linked to the current `node_modules`. Returns the path of its CLI.
  */
-export function checkOutRelease(directory: string, commit = release): string | undefined {
+export function checkOutRelease(directory: string, commit: string): string | undefined {
   const archive = spawnSync("git", ["archive", commit], { cwd: root, maxBuffer: 64 << 20 });
   if (archive.status !== 0) return undefined;
   const path = join(directory, "release");
@@ -27,6 +28,13 @@ export function checkOutRelease(directory: string, commit = release): string | u
   spawnSync("tar", ["-x", "-C", path], { input: archive.stdout });
   symlinkSync(join(root, "node_modules"), join(path, "node_modules"));
   return join(path, "bin", "skein");
+}
+
+/** Like `checkOutRelease`, for a test that cannot run without the release. */
+export function requireRelease(directory: string, { version, commit }: Release): string {
+  const program = checkOutRelease(directory, commit);
+  if (program !== undefined) return program;
+  throw new Error(`Git has no release ${version} (commit ${commit}). Run: git fetch --unshallow`);
 }
 
 export function archiveOf(name: string): string {

@@ -1,25 +1,16 @@
+// Opens what the daemons of 0.1 and 0.2 stored.
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
-import { makeDirectories } from "../../scripts/demo/image.ts";
-import type {
-  RevisionView,
-  ServiceView,
-  StatusView,
-  TaskView,
-} from "../../src/api/contract/index.ts";
+import { DemoNode, skein } from "../../scripts/demo/cluster.ts";
+import type { RevisionView, ServiceView, TaskView } from "../../src/api/contract/index.ts";
 import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { until } from "../until.ts";
-import { checkOutRelease, extractArchive, release } from "./release.ts";
+import { extractArchive, releases } from "./release.ts";
 
-/**
- * Tests compatibility with released versions: their stored data, and their daemons in a mixed
- * cluster.
- */
 const names = ["n1", "n2", "n3"] as const;
-const port = 18_091;
 
 function nodesIn(directory: string, program?: readonly string[]): readonly DemoNode[] {
   return names.map(
@@ -97,8 +88,8 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   return first;
 }
 
-t.test(`the data of ${release} loads completely`, async (t) => {
-  await openArchive(t, unpack(t, release));
+t.test("the data of 0.1 loads completely", async (t) => {
+  await openArchive(t, unpack(t, releases["0.1"].commit));
 });
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, "utf8"));
@@ -120,8 +111,8 @@ async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): 
   t.strictSame(readJson(again).pieces, pieces, "the blob store has the synced files");
 }
 
-t.test("the data of 5981e792 loads completely", async (t) => {
-  const directory = unpack(t, "5981e792");
+t.test("the data of 0.2 loads completely", async (t) => {
+  const directory = unpack(t, releases["0.2"].commit);
   const syncState = await new SyncStateStore(join(directory, "n1/deliveries")).read(
     "files_site-c6a28d7b",
   );
@@ -132,8 +123,8 @@ t.test("the data of 5981e792 loads completely", async (t) => {
   await checkSecretAndBlobs(t, await openArchive(t, directory), directory);
 });
 
-t.test("the audit log of 5981e792 is read", async (t) => {
-  const directory = unpack(t, "5981e792");
+t.test("the audit log of 0.2 is read", async (t) => {
+  const directory = unpack(t, releases["0.2"].commit);
   const before = readJson(join(directory, "audit.json"));
   // Records expire after a year, so the daemon's clock is set to an hour after they were written.
   const offset = join(directory, "clock");
@@ -150,8 +141,8 @@ t.test("the audit log of 5981e792 is read", async (t) => {
   t.has(await node.json("audit"), before);
 });
 
-t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
-  const directory = unpack(t, "5981e792");
+t.test("a backup of 0.2 is restored into a new cluster", async (t) => {
+  const directory = unpack(t, releases["0.2"].commit);
   const [node] = nodesIn(clusterDirectory(t));
   if (node === undefined) throw new Error("no node");
   await startCluster([node]);
@@ -160,78 +151,4 @@ t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
   t.equal((await node.json<readonly ServiceView[]>("ls")).length, 7);
   await checkSecretAndBlobs(t, node, directory);
   t.match(await node.skein("down", "-n", "shop"), { status: 0 });
-});
-
-t.test(`daemons of ${release} and of the current version form one cluster`, async (t) => {
-  const directory = clusterDirectory(t);
-  const released = checkOutRelease(directory);
-  if (released === undefined) {
-    t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
-    return;
-  }
-  const images = makeDirectories(directory);
-  const [one, ...others] = nodesIn(directory, [released]);
-  if (one === undefined) throw new Error("no node");
-  const nodes = [one, ...others];
-  await startCluster(nodes);
-
-  /** Deploys an update through one node, and checks its traffic and logs on all nodes. */
-  async function update(via: DemoNode, version: number): Promise<void> {
-    const web = {
-      image: images[version % 2],
-      environment: { ROUND: String(version) },
-      ports: [`${port}:8080`],
-      deploy: { replicas: 3, update_config: { monitor: "0s", parallelism: 3 } },
-    };
-    const file = join(directory, "compose.yaml");
-    writeFileSync(file, JSON.stringify({ name: "mixed", services: { web } }));
-    const up = await via.skein("up", "-f", file);
-    t.equal(up.status, 0, `round ${version}: ${up.stderr}`);
-    const expected = `version ${(version % 2) + 1}`;
-    for (const node of nodes) {
-      t.match(await request({ host: node.address, port }), expected, `${node.name} serves it`);
-      const { stdout } = await node.skein("logs", "web", "-n", "mixed");
-      t.equal(stdout.split(`${expected} listens`).length - 1, 3, `${node.name} has all logs`);
-    }
-  }
-
-  async function checkGatedFeatures(via: DemoNode): Promise<void> {
-    const file = join(directory, "networks.yaml");
-    const services = { web: { image: images[0] }, db: { image: images[0], networks: ["back"] } };
-    writeFileSync(file, JSON.stringify({ name: "apart", services, networks: { back: {} } }));
-    const { status, stderr } = await via.skein("up", "--detach", "-f", file);
-    t.not(status, 0, "a file with isolated networks is refused");
-    t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
-    t.match(
-      (await createViewer(via)).stderr,
-      /Upgrade first: n[23] .*, n[23] /,
-      "a viewer token is refused",
-    );
-  }
-
-  await update(one, 0);
-  for (const [index, next] of nodesIn(directory).entries()) {
-    const old = nodes[index];
-    await old?.stop("SIGTERM");
-    nodes[index] = next;
-    await next.start(undefined);
-    await untilReady(nodes);
-    if (index === 0) await checkGatedFeatures(next);
-    // Deploy through the upgraded node, then through one that is still old.
-    await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
-  }
-
-  const [first = one] = nodes;
-  await until("all nodes support roles", async () => (await createViewer(first)).status === 0);
-  const remedies = async () => {
-    const status = await first.get<StatusView>("/v1/status");
-    return (status?.warnings ?? []).flatMap((text) => /skein (proxy .*)/.exec(text)?.[1] ?? []);
-  };
-  const [remedy = "", ...more] = await remedies();
-  t.equal(more.length, 2, "status warns that the old proxies still run");
-  t.equal((await first.skein(...remedy.split(" "))).status, 0);
-  await until("a new proxy serves", async () =>
-    /^version/.test(await request({ host: first.address, port }).catch(() => "")),
-  );
-  t.strictSame(await remedies(), more);
 });

@@ -1,29 +1,24 @@
-import { rmSync, symlinkSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../e2e/discovery/cluster.ts";
+import { clusterUnavailable, ProbeCluster } from "../e2e/discovery/cluster.ts";
 import { probeService } from "../e2e/discovery/probe.ts";
 import { notLong } from "../tier.ts";
-import { checkOutRelease, release } from "./release.ts";
+import { releases, requireRelease } from "./release.ts";
+import { upgradeStopped } from "./upgrade-stopped.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 
 t.test(
-  `containers of ${release} get service discovery after an upgrade`,
+  "containers of 0.1 get service discovery after a stopped upgrade",
   { skip, timeout: 600_000 },
   async (t) => {
     const directory = shortDirectory(t);
-    const released = checkOutRelease(directory);
-    if (released === undefined) {
-      t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
-      return;
-    }
+    const released = requireRelease(directory, releases["0.1"]);
     const skein = join(directory, "skein");
     symlinkSync(released, skein);
     const cluster = await ProbeCluster.start(t, { skein });
-    const { hosts, watch } = cluster;
     const old = { db: probeService("serve db 5432", [2]), web: probeService("serve web 80", [1]) };
     await cluster.up("shop", { services: old });
     const starts = () =>
@@ -42,23 +37,10 @@ t.test(
       );
     const before = await starts();
 
-    rmSync(skein);
-    symlinkSync(join(root, "bin", "skein"), skein);
-    for (const number of numbers) {
-      await hosts.signalDaemon(number, "SIGTERM");
-      hosts.startDaemon(number);
-      await cluster.untilHealthy();
-    }
-    await watch.until("services have addresses", 30_000, async () =>
+    await upgradeStopped(cluster, skein);
+    await cluster.watch.until("services have addresses", 30_000, async () =>
       (await cluster.skein("ls")).includes("198.18."),
     );
-    const site = { ...probeService("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
-    t.match(await cluster.up("site", { services: { site } }), /warning: .* does not serve HTTPS/);
-    for (const number of numbers)
-      await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
-    await watch.until("the proxies are new", 30_000, async () => {
-      return !(await cluster.skein("status")).includes("before the upgrade");
-    });
     const services = { ...old, client: probeService("serve client 7000", [1]) };
     const output = await cluster.up("shop", { services });
 

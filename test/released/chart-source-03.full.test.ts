@@ -1,4 +1,5 @@
-// Release 0.3 deploys a chart without a Helm release. This checkout takes it over.
+// Release 0.3 deploys a chart without a Helm release. This checkout starts on its data, and
+// takes the chart over.
 
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
