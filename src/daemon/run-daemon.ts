@@ -77,6 +77,12 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   const fatal = Promise.withResolvers<never>();
   fatal.promise.catch(() => undefined);
   let hasStarted = false;
+  const failedStart = new AbortController();
+  const onFatal = (error: unknown) => {
+    // The start may be waiting for the cluster.
+    if (!hasStarted) failedStart.abort(error);
+    fatal.reject(error);
+  };
   try {
     await using daemon = await startDaemon({
       settings,
@@ -84,10 +90,10 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
       relaunch,
       logger,
       daemonLog,
-      onFatal: fatal.reject,
+      onFatal,
       print: (text) => process.stdout.write(text),
       isTerminal: process.stdout.isTTY === true,
-      signal: stopping.signal,
+      signal: AbortSignal.any([stopping.signal, failedStart.signal]),
     });
     hasStarted = true;
     isHostShuttingDown = daemon.isHostShuttingDown;
@@ -100,8 +106,9 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     logger.info({ signal: signalled }, "stopping");
     await daemon.stop({ keepProxy: signalled !== "SIGINT" });
     return 0;
-  } catch (error) {
+  } catch (thrown) {
     if (stopping.signal.aborted) return 0;
+    const error = failedStart.signal.aborted ? failedStart.signal.reason : thrown;
     if (codeOf(error) === "stale_disk")
       await (await import("./stand-back.ts")).standBack(settings, logger);
     // A startup error is printed for the user. A later one also belongs in the log.

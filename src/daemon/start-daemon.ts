@@ -39,7 +39,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   // Both journals record applied entries, so they open before Raft starts and close after it stops.
   const audit = await openAudit(local);
   const events = await startEvents(local, audit);
-  const context = await startNode(local, storage);
+  const context = await startNode(local, storage, audit);
   const features = await startFeatures(context, events);
   await startApi(context, { ...features, audit, events });
   startAnnouncing(context);

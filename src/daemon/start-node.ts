@@ -1,3 +1,4 @@
+import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { abortOnDispose, Cell } from "../lib/index.ts";
 import { privateRangeKeyword } from "../model/state/network/address-range.ts";
 import { startAcks } from "../node/acks/start-acks.ts";
@@ -25,9 +26,14 @@ import { startNetwork } from "../node/start-network.ts";
 import { startNodeProxy } from "../node/start-proxy.ts";
 import { watchRoutingReadiness } from "../proxy/controller/routing-readiness.ts";
 import type { LogStorage } from "../raft/index.ts";
+import { awaitOperableState } from "./await-operable-state.ts";
 
 /** Starts the components that make up the {@link NodeContext}, each with those started before it. */
-export async function startNode(local: LocalContext, storage: LogStorage): Promise<NodeContext> {
+export async function startNode(
+  local: LocalContext,
+  storage: LogStorage,
+  audit: AuditJournalWriter,
+): Promise<NodeContext> {
   const { settings, paths, clock, resources } = local;
   const libp2p = resources.use(await startNetwork(local));
   const diskCheck = resources.use(openDiskCheck(local, libp2p));
@@ -67,12 +73,14 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   });
 
   const trust = startTrust(member);
-  resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
   // An upgrade continues without a free range. The proxy then reports the conflict.
   const fixedRange =
     settings.addressRange === privateRangeKeyword ? undefined : settings.addressRange;
   const chooseRange = () => chooseAddressRange(settings).catch(() => fixedRange);
-  resources.use(startClusterVersionLoop({ ...member, isLeader, chooseRange }));
+  // Comes after trust, since a node with expired certificates gets no log until it has renewed them.
+  await awaitOperableState({ ...member, isLeader, chooseRange, audit });
+  resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
+  resources.use(startClusterVersionLoop({ ...member, isLeader }));
 
   const settlingSinceMs = clock.monotonic();
   const isSettled = watchSettled({

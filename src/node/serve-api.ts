@@ -4,7 +4,7 @@ import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
 import { systemDataDirectory } from "../lib/io/service-unit.ts";
-import type { NodeContext } from "./context.ts";
+import type { LocalContext, NodeContext } from "./context.ts";
 import { grantSocketAccess } from "./operator-access.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
@@ -18,15 +18,15 @@ type CreateInterceptor = (
 
 /** Serves the API on the local socket and, for clients with a token, on the cluster port. */
 export async function serveApi(
-  context: NodeContext,
+  context: LocalContext & Pick<NodeContext, "tokenClock"> & Partial<Pick<NodeContext, "content">>,
   api: Api,
-  createInterceptor: CreateInterceptor,
+  createInterceptor?: CreateInterceptor,
 ): Promise<void> {
   const { self, state, paths, content, tokenClock, clock, resources } = context;
   const logger = context.logger.child({ part: "api" });
   const serving = { ...api, content, shutdownSignal: createRemovalSignal(context), logger };
   const access = new TokenAccess({ self, state, now: (tokenId) => tokenClock.now(tokenId), clock });
-  const interceptor = createInterceptor((bearer) => access.checkToken(bearer)?.summary);
+  const interceptor = createInterceptor?.((bearer) => access.checkToken(bearer)?.summary);
   resources.use(
     await startApiServer({
       ...serving,
@@ -52,7 +52,7 @@ export async function serveApi(
 /**
  * Returns a signal that aborts when this node is removed, so that it serves no further requests.
  */
-function createRemovalSignal({ removedBy, resources }: NodeContext): AbortSignal {
+function createRemovalSignal({ removedBy, resources }: LocalContext): AbortSignal {
   const controller = new AbortController();
   const check = () => {
     if (removedBy.get() === undefined) return;

@@ -61,6 +61,7 @@ import { planSudoLink } from "./sudo-path.ts";
 import {
   execProgram,
   fetchLocalStatus,
+  fetchPendingUpgrade,
   findUnit,
   readUnitProperty,
   rejectUnmanagedDaemon,
@@ -183,6 +184,8 @@ export async function install(
     await rm(installPaths.joinToken, { force: true });
   }
   await removeUnusedCopies();
+  const pending = await fetchPendingUpgrade(paths.apiSocket, signal);
+  if (pending !== undefined) return session.print(`Installed on ${settings.name}. ${pending}\n`);
   if (isStartDue && settings.join.length > 0) await waitForRoutes(paths, signal);
   await printOutcome(session, settings);
 }
@@ -328,6 +331,8 @@ async function waitForDaemon(
   const processId = await readUnitProperty("ExecMainPID");
   const deadlineMs = clock.monotonic() + timeoutMs;
   while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
+    // The operator installs the other nodes next.
+    if ((await fetchPendingUpgrade(apiSocket, signal)) !== undefined) return;
     if ((await readUnitProperty("MainPID")) !== processId) {
       const output = await readLastOutput(processId).catch(messageOf);
       throw new CliError(

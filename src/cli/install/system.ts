@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import type { StatusView } from "../../api/contract/index.ts";
+import { hasReason } from "../../api/contract/problem.ts";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -68,6 +69,21 @@ export async function fetchLocalStatus(
   return await createApiClient(socketTransport(socket))
     .call("status", { signal })
     .catch(() => void outerSignal.throwIfAborted());
+}
+
+/** The daemon's explanation, if it waits for the other nodes of a stopped upgrade. */
+export async function fetchPendingUpgrade(
+  socket: string,
+  outerSignal: AbortSignal,
+): Promise<string | undefined> {
+  const signal = timeoutSignal(statusTimeoutMs, outerSignal);
+  try {
+    await createApiClient(socketTransport(socket)).call("whoami", { signal });
+  } catch (error) {
+    outerSignal.throwIfAborted();
+    if (hasReason(error, "upgrade_pending")) return error.message;
+  }
+  return undefined;
 }
 
 /** The same check as sd_booted(3). */

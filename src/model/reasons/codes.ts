@@ -106,6 +106,7 @@ export const errorCodes = {
   no_backup: "The volume has no backup repository, or that has no matching backup.",
   policy_denied: "The change violates an admission policy.",
   policy_unavailable: "An admission policy could not check an image. A retry may succeed.",
+  upgrade_pending: "The daemon waits to upgrade the state of a release before the previous one.",
   revision_current: "The service already runs the revision to roll back to.",
   disruption_budget: "Evicting the pod would leave fewer ready pods than its budget requires.",
 } as const;

@@ -11,10 +11,7 @@ import type { NodeContext } from "../context.ts";
 type ClusterVersionLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "submit" | "clock" | "logger" | "isLeader"
-> & {
-  /** Called if the cluster has no service address range yet. */
-  readonly chooseRange?: () => Promise<string | undefined>;
-};
+>;
 
 /** Polling is fast enough, since upgrading all nodes takes minutes. */
 const pollMs = 2_000;
@@ -24,7 +21,7 @@ const pollMs = 2_000;
  * version is current, the loop has no timer.
  */
 export function startClusterVersionLoop(options: ClusterVersionLoopOptions): AsyncDisposable {
-  const { isLeader, state, observations, submit, chooseRange, clock, logger } = options;
+  const { isLeader, state, observations, submit, clock, logger } = options;
   const isOutdated = () => clusterVersionOf(state.get()) < maxClusterVersion;
 
   async function reconcile({ signal }: Abortable): Promise<void> {
@@ -32,12 +29,7 @@ export function startClusterVersionLoop(options: ClusterVersionLoopOptions): Asy
     controller.wakeAfter(pollMs);
     const facts = { state: state.get(), observations: observations.get() };
     if (!isLeader.get() || membersBelowVersion(maxClusterVersion, facts).length > 0) return;
-    const addressRange = facts.state.addresses ? undefined : await chooseRange?.();
-    const range = addressRange === undefined ? {} : { addressRange };
-    const outcome = await submit(
-      { kind: "raise_rules", rules: maxClusterVersion, ...range },
-      { signal },
-    );
+    const outcome = await submit({ kind: "raise_rules", rules: maxClusterVersion }, { signal });
     logger.info({ rules: maxClusterVersion, outcome: outcome.kind }, "all nodes are upgraded");
   }
 

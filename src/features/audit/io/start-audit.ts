@@ -41,23 +41,32 @@ export function startAudit(
   context: NodeContext,
   audit: AuditJournalWriter,
 ): { readonly handlers: Handlers<"audit">; readonly note: RecordAudit } {
-  const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
+  const note = startAuditOutbox(context, audit);
   const logger = context.logger.child({ part: "audit" });
+  const backfill = startBackfill({ ...context, logger }, audit);
+  return {
+    note,
+    handlers: bindHandlers(auditHandlers, { journal, backfill, clock: context.clock }),
+  };
+}
+
+/** Returns the function that records an action which does not go through the Raft log. */
+export function startAuditOutbox(
+  context: LocalContext & Pick<NodeContext, "raft" | "submit">,
+  { journal }: AuditJournalWriter,
+): RecordAudit {
+  const { self, paths, state, raft, logger, resources } = context;
   const outbox = resources.use(
     new AuditOutbox({
       ...context,
       journal,
       file: join(paths.audit, "waiting.json"),
       log: raft.status,
-      logger,
+      logger: logger.child({ part: "audit" }),
     }),
   );
-  const backfill = startBackfill({ ...context, logger }, audit);
-  return {
-    note: (record, caller) => outbox.add(record, resolveActor(state.get(), { ...caller, self })),
-    handlers: bindHandlers(auditHandlers, { journal, backfill, clock }),
-  };
+  return (record, caller) => outbox.add(record, resolveActor(state.get(), { ...caller, self }));
 }
 
 /** Voters backfill eagerly. The other nodes, which may be many, do so only when queried. */
