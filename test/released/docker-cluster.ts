@@ -43,12 +43,15 @@ export class DockerCluster {
     const hosts = await TestHosts.start(programs.length, { skein: program });
     const numbers = programs.map((_, index) => index + 1);
     const cluster = new DockerCluster(t, hosts, numbers);
-    for (const [index, skein] of programs.entries()) {
-      const setUp = `mkdir /run/bin /run/shared; mount --bind ${cluster.directory} /run/shared`;
-      outputOf([setUp], await hosts.execAsync(index + 1, ["sh", "-ec", setUp]));
-      await cluster.install(index + 1, skein);
-    }
+    for (const [index, skein] of programs.entries()) await cluster.prepare(index + 1, skein);
     return cluster;
+  }
+
+  /** Fills the /run of a host that has just booted. */
+  async prepare(number: number, skein: string): Promise<void> {
+    const setUp = `mkdir /run/bin /run/shared; mount --bind ${this.directory} /run/shared`;
+    outputOf([setUp], await this.hosts.execAsync(number, ["sh", "-ec", setUp]));
+    await this.install(number, skein);
   }
 
   /** Selects a host's CLI, and the daemon that it starts next. */

@@ -9,6 +9,7 @@ import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { until } from "../until.ts";
 import { extractArchive, releases } from "./release.ts";
+import { startWaiting } from "./start-waiting.ts";
 
 const names = ["n1", "n2", "n3"] as const;
 
@@ -152,3 +153,19 @@ t.test("a backup of 0.2 is restored into a new cluster", async (t) => {
   await checkSecretAndBlobs(t, node, directory);
   t.match(await node.skein("down", "-n", "shop"), { status: 0 });
 });
+
+for (const name of ["0.1", "0.2"] as const) {
+  t.test(`recover works on the data of ${name} without a quorum`, async (t) => {
+    const [node] = nodesIn(unpack(t, releases[name].commit));
+    if (node === undefined) throw new Error("no node");
+    const { started } = await startWaiting(node, /permanently lost: skein recover/);
+    t.match(await node.skein("recover", "--yes"), { status: 0, stdout: /goes +n2, n3/ });
+    await started;
+    await untilReady([node]);
+    const services = await node.json<readonly ServiceView[]>("ls", "-n", "shop");
+    t.strictSame(services.map(({ name }) => name).toSorted(), [
+      ...["agent", "db", "migrate", "report", "web"],
+    ]);
+    t.match((await node.skein("audit")).stdout, /recover/);
+  });
+}
