@@ -209,7 +209,7 @@ const node: readonly Bug[] = [
     name: "passes the route barrier without the other nodes' acks",
     seeds: 20,
     file: "node/acks/route-barrier.ts",
-    find: "hop === self ? waitLocally(request, call)",
+    find: "hop === self ? waitForAcks(request, call)",
     replace: "hop === self ? Promise.resolve(null)",
   },
   {

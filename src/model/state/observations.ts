@@ -18,8 +18,8 @@ import type { StorageProbe } from "./volumes/storage-record.ts";
  * A node's report about itself. Only that node writes it, and `(epoch, version)` orders its
  * versions.
  *
- * A change of only the indexes, `awaited`, `digest`, `feeder`, or CPU and memory usage is not
- * gossiped, so these may be old. The leader updates its copy from the node's acks (`node/acks/`).
+ * `node/report/report-fields.ts` says when a change of each field is gossiped. The log position and
+ * the CPU and memory usage may be old, except on the leader, which has them from acks.
  */
 export type NodeReport = {
   readonly nodeId: NodeId;

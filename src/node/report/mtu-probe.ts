@@ -56,8 +56,7 @@ export async function findMtuBlackHole(
 
 /**
  * Probes a cluster port, each time on a new connection and without TLS, since both an established
- * connection and a handshake may be stuck on a large packet. A proxy of 0.2 responds with a short
- * error instead of the echo, which still tests one direction.
+ * connection and a handshake may be stuck on a large packet.
  */
 export function createEcho(address: string, { signal }: Abortable): Echo {
   return (packetBytes) => sendProbe(address, packetBytes, signal).catch(() => "failed");

@@ -19,8 +19,8 @@ export const dialBackProtocol = unaryProtocol({
   request: z.undefined(),
   response: z.object({
     port: z.string().max(32),
-    /** The peer's wall clock. Older nodes omit it. */
-    nowMs: z.number().optional(),
+    /** The peer's wall clock. */
+    nowMs: z.number(),
   }),
   timeoutMs: 4_000,
 });
@@ -33,7 +33,7 @@ const intervalMs = 60_000;
 /** The interval while the clock is skewed, and for detecting clock steps. */
 const shortIntervalMs = 5_000;
 
-type DialBackResult = { readonly port: string; readonly aheadMs: number | undefined };
+type DialBackResult = { readonly port: string; readonly aheadMs: number };
 
 export type NodeReachability = {
   /**
@@ -73,7 +73,7 @@ export function watchReachability(
       // Assume that the peer read its clock halfway through the request, which takes seconds at
       // most.
       const halfwayMs = clock.now() - (clock.monotonic() - fromMs) / 2;
-      return { port, aheadMs: nowMs === undefined ? undefined : halfwayMs - nowMs };
+      return { port, aheadMs: halfwayMs - nowMs };
     } catch (error) {
       logger.debug({ peer: node, error: messageOf(error) }, "dial-back request failed");
       return undefined;
@@ -86,7 +86,7 @@ export function watchReachability(
     const peers = [...network.connected.get()].slice(0, maxPeers);
     const results = (await Promise.all(peers.map(queryPeer))).filter((each) => each !== undefined);
     // Use the smallest offset: if one peer agrees with this clock, the others are wrong.
-    const differences = results.flatMap(({ aheadMs }) => aheadMs ?? []);
+    const differences = results.map(({ aheadMs }) => aheadMs);
     clockOffsetsMs.set(differences);
     clockAheadMs.set(differences.sort((a, b) => Math.abs(a) - Math.abs(b))[0]);
     const ports = results.map(({ port }) => port).filter((port) => port !== "unknown");

@@ -25,11 +25,11 @@ const stopIndex = 5;
 const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
 
 /** Node 0 leads, and the log followers replicate from the voters 1 and 2 in turn. */
-async function startCluster(t: Test, { size = 6, rules = 7 } = {}) {
+async function startCluster(t: Test, { size = 6 } = {}) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork();
   const ids = Array.from({ length: size }, (_, number) => idOf(number));
-  const state = new Cell<ClusterState>({ ...clusterOf(...ids), rules });
+  const state = new Cell<ClusterState>(clusterOf(...ids));
   const observed: Observations = {
     members: new Map(ids.map((id) => [id, { status: "alive", sinceMs: 0 }])),
     reports: new Map(ids.map((id) => reportEntry(id, { routesIndex: 0, usage }))),
@@ -175,25 +175,6 @@ t.test("an ack that a relay cannot deliver is repeated through the next source",
   t.equal(isConfirmed(), false);
   node(1).log.set({ ...node(1).log.get(), feeder: idOf(2) });
   await clock.advance(1_000);
-  t.equal(isConfirmed(), true);
-});
-
-t.test("below cluster version 7, a stop is confirmed by gossiped reports", async (t) => {
-  const { clock, nodes, node, sent, stopTask, isConfirmed } = await startCluster(t, { rules: 6 });
-  await stopTask();
-  t.equal(isConfirmed(), false);
-  const reports = new Map(nodes.map(({ self }) => reportEntry(self, { routesIndex: stopIndex })));
-  node(3).gossiped.set({ ...node(3).gossiped.get(), reports });
-  await clock.advance(0);
-  t.equal(isConfirmed(), true);
-  t.strictSame(sent, []);
-});
-
-t.test("a wait that began below cluster version 7 ends by acks", async (t) => {
-  const { clock, state, stopTask, isConfirmed } = await startCluster(t, { rules: 6 });
-  await stopTask();
-  state.set({ ...state.get(), rules: 7 });
-  await clock.advance(200);
   t.equal(isConfirmed(), true);
 });
 

@@ -241,13 +241,13 @@ for (const [tasks, reports] of [
   [1_000, 2],
 ] as const) {
   t.test(
-    `with ${tasks} tasks, usage changes alone are published ${reports} times in 2 minutes`,
+    `with ${tasks} tasks, disk usage changes alone are published ${reports} times in 2 minutes`,
     async (t) => {
       const usage = new Cell<HostUsage | undefined>(undefined);
       const { clock, statuses, hasListed, problems, published, last, loop } = startDaemon(usage);
       using _ = loop;
-      const use = async (cpuMillis: number) => {
-        usage.set({ cpuMillis, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 });
+      const use = async (percent: number) => {
+        usage.set({ cpuMillis: 1, memoryBytes: 1, diskBytes: percent, diskCapacityBytes: 100 });
         await clock.advance(5_000);
       };
       statuses.set(
@@ -255,16 +255,16 @@ for (const [tasks, reports] of [
       );
       hasListed.set(true);
       await clock.advance(100);
-      await use(99);
-      t.equal(last()?.usage?.cpuMillis, 99, "the first measurement is not delayed");
+      await use(80);
+      t.equal(last()?.usage?.diskBytes, 80, "the first measurement is not delayed");
       published.length = 0;
-      for (let round = 0; round < 24; round += 1) await use(round);
+      for (let round = 0; round < 24; round += 1) await use(2 * round);
       t.equal(published.length, reports);
       problems.warnings.push("The disk is full.");
       await use(77);
       t.match(
         last(),
-        { warnings: problems.warnings.map(uncoded), usage: { cpuMillis: 77 } },
+        { warnings: problems.warnings.map(uncoded), usage: { diskBytes: 77 } },
         "nor is a report with other changes",
       );
     },
@@ -293,9 +293,9 @@ t.test("warnings and disk alerts are published within a second", async (t) => {
 });
 
 /** A daemon at log index 8 that has published its first report. */
-async function startAtVersion(rules: number, statuses: readonly TaskStatus[] = []) {
+async function startPublished(statuses: readonly TaskStatus[] = []) {
   const daemon = startDaemon();
-  daemon.commit({ rules });
+  daemon.commit({});
   daemon.statuses.set(statuses);
   daemon.hasListed.set(true);
   await daemon.clock.advance(100);
@@ -314,7 +314,7 @@ function stopOn(node: string): Partial<ClusterState> {
 }
 
 t.test("log entries about other nodes cause no report, unless a fault needs one", async (t) => {
-  using daemon = await startAtVersion(7);
+  using daemon = await startPublished();
   daemon.commit(stopOn("n2"));
   daemon.volumes.set([{ name: "data", isThere: false }]);
   await daemon.clock.advance(600_000);
@@ -325,21 +325,8 @@ t.test("log entries about other nodes cause no report, unless a fault needs one"
   t.has(daemon.last(), { logIndex: 9, digest: { index: 9 } });
 });
 
-t.test("below cluster version 7, confirmations and missing storage are gossiped", async (t) => {
-  using daemon = await startAtVersion(6);
-  daemon.commit(stopOn("n2"));
-  await daemon.clock.advance(100);
-  t.equal(daemon.last()?.routesIndex, 9);
-  daemon.volumes.set([{ name: "data", isThere: false }]);
-  await daemon.clock.advance(100);
-  t.strictSame(daemon.last()?.volumes, daemon.volumes.get());
-  daemon.commit({});
-  await daemon.clock.advance(6_000);
-  t.equal(daemon.last()?.logIndex, 10);
-});
-
 t.test("a quick stop of a local task causes one report", async (t) => {
-  using daemon = await startAtVersion(7, [status]);
+  using daemon = await startPublished([status]);
   daemon.commit(stopOn("n1"));
   daemon.statuses.set([{ ...status, phase: "stopping" }]);
   await daemon.clock.advance(100);
@@ -353,30 +340,26 @@ t.test("a quick stop of a local task causes one report", async (t) => {
 
 t.test("the stop of a local task that does not run is confirmed immediately", async (t) => {
   for (const statuses of [[], [{ ...status, phase: "failed" }]] as const) {
-    using daemon = await startAtVersion(7, statuses);
+    using daemon = await startPublished(statuses);
     daemon.commit(stopOn("n1"));
     await daemon.clock.advance(100);
     t.equal(daemon.last()?.appliedIndex, 9);
   }
 });
 
-t.test(
-  "from cluster version 7, disk usage causes a report, but CPU and memory do not",
-  async (t) => {
-    const idle = { cpuMillis: 1, memoryBytes: 1, diskBytes: 100, diskCapacityBytes: 1_000 };
-    const usage = new Cell<HostUsage | undefined>(idle);
-    const { clock, commit, hasListed, published, loop } = startDaemon(usage);
-    using _ = loop;
-    commit({ rules: 7 });
-    hasListed.set(true);
-    await clock.advance(100);
-    for (const [diskBytes, reports] of [
-      [101, 1],
-      [200, 2],
-    ] as const) {
-      usage.set({ ...idle, cpuMillis: 900, memoryBytes: 900, diskBytes });
-      await clock.advance(120_000);
-      t.equal(published.length, reports);
-    }
-  },
-);
+t.test("disk usage causes a report, but CPU and memory do not", async (t) => {
+  const idle = { cpuMillis: 1, memoryBytes: 1, diskBytes: 100, diskCapacityBytes: 1_000 };
+  const usage = new Cell<HostUsage | undefined>(idle);
+  const { clock, hasListed, published, loop } = startDaemon(usage);
+  using _ = loop;
+  hasListed.set(true);
+  await clock.advance(100);
+  for (const [diskBytes, reports] of [
+    [101, 1],
+    [200, 2],
+  ] as const) {
+    usage.set({ ...idle, cpuMillis: 900, memoryBytes: 900, diskBytes });
+    await clock.advance(120_000);
+    t.equal(published.length, reports);
+  }
+});
