@@ -233,6 +233,19 @@ const rules = [
     from: { path: "^src/", pathNot: `^src/${name}/` },
     to: { path: `^src/${name}/`, pathNot: `^src/${name}/(index\\.ts$|io/)` },
   })),
+  {
+    // Sentences are parsed only in stored data: old records of the state, and old event journals.
+    name: "sentence-parser",
+    from: {
+      path: "^src/",
+      pathNot: [
+        "^src/model/reasons/legacy/",
+        "^src/model/state/stored-reasons\\.ts$",
+        "^src/features/events/event-codec\\.ts$",
+      ],
+    },
+    to: { path: "^src/model/reasons/legacy/" },
+  },
   { name: "no-test-in-src", from: { path: "^src/" }, to: { path: "^(test|sim|scripts)/" } },
   { name: "no-cycle", from: { path: "^(src|sim|test|scripts)/" }, to: { circular: true } },
 ];

@@ -5,7 +5,6 @@ import {
   stopCodesMinVersion,
 } from "../../src/model/state/fsm/cluster-version.ts";
 import type { ClusterState, Task } from "../../src/model/state/index.ts";
-import { hasLeftVolumes, stopCodeOf, stopFailureOf } from "../../src/model/state/stored-reasons.ts";
 
 export class StopRecordChecker {
   /** The first index that is known to have a cluster version with codes. */
@@ -27,23 +26,11 @@ export class StopRecordChecker {
       if (task.desired === "stopped" && stopRecord === undefined) return "stopped without a code";
       if (result?.message && result.failure === undefined) return "failed without a code";
     }
-    return compareWithSentence(task);
+    return undefined;
   }
 }
 
 /** Independent of the code under test, which could be wrong about the version. */
 function mayHaveCodes(state: ClusterState): boolean {
   return clusterVersionOf(state) >= stopCodesMinVersion;
-}
-
-/** A stop must mean the same whether it was recorded before or after the raise. */
-function compareWithSentence(task: Task): string | undefined {
-  const { stopRecord: _, ...uncoded } = task;
-  const parsedCode = stopCodeOf(uncoded);
-  const hasSameCode = parsedCode === undefined || parsedCode === stopCodeOf(task);
-  const hasSameVolumes = hasLeftVolumes(uncoded) === hasLeftVolumes(task);
-  const quotesFailure = stopFailureOf(uncoded) !== undefined;
-  const hasFailure = stopFailureOf(task) !== undefined;
-  if (hasSameCode && hasSameVolumes && quotesFailure === hasFailure) return undefined;
-  return `has the record ${JSON.stringify(task.stopRecord)} for the reason: ${task.stopReason}`;
 }

@@ -227,7 +227,7 @@ export class PlanDraft {
   /** Records the result that a task's node reported. The task never starts again. */
   finish(task: Task, status: TaskStatus): void {
     const { phase, exitCode, sinceMs } = status;
-    const recorded = recordResultFailure(this.view.stateFor(task.service), reportedFailure(status));
+    const recorded = recordResultFailure(reportedFailure(status));
     const outcome = phase === "completed" ? "succeeded" : "failed";
     const code = exitCode === undefined ? {} : { exitCode };
     const result = { outcome, ...code, ...recorded, atMs: sinceMs } as const;

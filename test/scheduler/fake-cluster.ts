@@ -13,8 +13,6 @@ import {
   type TaskId,
   taskId,
 } from "../../src/lib/index.ts";
-import { upgradeStatus } from "../../src/model/reasons/legacy/failures.ts";
-import { decodeStoredFailure } from "../../src/model/reasons/legacy/state.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
   apply,
@@ -36,7 +34,6 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
-import type { TaskStop } from "../../src/model/state/task.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
 import {
@@ -44,6 +41,7 @@ import {
   type SchedulerViewInput,
 } from "../../src/scheduler/scheduler-view.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
+import { withFailureCode } from "../model/reasons/coded-status.ts";
 import { perTier } from "../tier.ts";
 import { runSteps } from "./steps.ts";
 
@@ -92,15 +90,6 @@ type FakeContainer = {
   endsAtMs: number | undefined;
   status: TaskStatus;
 };
-
-/** Without its record, an unknown sentence would be shown as a failure, and hidden from viewers. */
-function checkStopReason({ reason, record }: TaskStop): void {
-  if (record === undefined) return;
-  // These are failures, even if the task has reported no cause for the sentence to quote.
-  if (["failed", "not_started", "withdrawn"].includes(record.cause.code)) return;
-  if (decodeStoredFailure(reason) === undefined) return;
-  throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
-}
 
 function newTerm(): LeaderTerm {
   return new LeaderTerm(Number.NEGATIVE_INFINITY, defaultSchedulerSettings);
@@ -214,7 +203,7 @@ export class FakeCluster {
     if (container === undefined) return;
     const { containerId: _ended, ...status } = container.status;
     // A real report always has a code when the scheduler reads it.
-    container.status = upgradeStatus({ ...status, phase: "failed", message, sinceMs: this.now });
+    container.status = withFailureCode({ ...status, phase: "failed", message, sinceMs: this.now });
   }
 
   setStatus(id: TaskId, change: Partial<TaskStatus>): void {
@@ -272,7 +261,6 @@ export class FakeCluster {
     const { command } = this.propose();
     if (command === undefined) return false;
     this.commands.push(command);
-    for (const stop of command.stop) checkStopReason(stop);
     this.submit(command);
     return true;
   }

@@ -1,6 +1,6 @@
 // Updates the records of a sandboxed pod's containers from a listing, and decides when it has ended.
 
-import { formatFailure } from "../../model/reasons/legacy/format.ts";
+import { formatFailure } from "../../model/reasons/format-failure.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { containersOf, type TaskContainer, type TaskTemplate } from "../../model/spec/index.ts";
 import { startsBeforeMain } from "../../model/spec/pod.ts";

@@ -1,7 +1,7 @@
 // Redacts the documents, logs and settings in a support bundle.
 
-import { maskLoggedQuotations } from "../../model/reasons/legacy/log-lines.ts";
 import { mask } from "../../model/reasons/mask.ts";
+import { maskLoggedQuotations } from "../../model/reasons/mask-quotations.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
 import { failureSchema } from "../../model/reasons/schemas.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";

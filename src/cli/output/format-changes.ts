@@ -1,5 +1,5 @@
 import type { AppliedChanges } from "../../api/contract/index.ts";
-import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
+import { type ChangeLine, pairChangeLines } from "../../model/reasons/field-change.ts";
 import { shortImage } from "./table.ts";
 
 /** Formats the effect of a change, one line per service. */

@@ -1,6 +1,6 @@
 import { formatBytes } from "../../lib/units.ts";
 import { formatHook } from "../../model/reasons/failure.ts";
-import { formatCheckResult } from "../../model/reasons/legacy/format.ts";
+import { formatCheckResult } from "../../model/reasons/format-failure.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";

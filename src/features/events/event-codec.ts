@@ -40,6 +40,11 @@ const eventSchema = z.object({
 
 /** Returns undefined if the value is not a valid event. */
 export function parseEvent(value: unknown): ClusterEvent | undefined {
-  const parsed = eventSchema.safeParse(value);
-  return parsed.success ? upgradeEvent(parsed.data) : undefined;
+  return eventSchema.safeParse(value).data;
+}
+
+/** Like {@link parseEvent}, for a journaled event that may have a sentence in place of its codes. */
+export function parseLegacyEvent(value: unknown): ClusterEvent | undefined {
+  const event = parseEvent(value);
+  return event && upgradeEvent(event);
 }

@@ -12,3 +12,13 @@ export function formatFieldChange({ field, kind, before, after }: FieldChange): 
   if (before !== undefined) return `${field} ${kind} (was ${before})`;
   return after === undefined ? `${field} ${kind}` : `${field} ${kind}: ${after}`;
 }
+
+export type ChangeLine = { readonly text: string; readonly change?: FieldChange | undefined };
+
+/** Pairs the lines of a diff with their fields. Only the diff of a spec has fields. */
+export function pairChangeLines(
+  lines: readonly string[],
+  fields: readonly FieldChange[] | undefined,
+): readonly ChangeLine[] {
+  return lines.map((text, index) => ({ text, change: fields?.[index] }));
+}

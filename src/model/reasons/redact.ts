@@ -1,5 +1,5 @@
 import { conditionTexts, warningCodes } from "./codes.ts";
-import { formatFailure } from "./legacy/format.ts";
+import { formatFailure } from "./format-failure.ts";
 import { mask } from "./mask.ts";
 import type { FailureCode, NodeWarning, PendingReason, TaskFailure } from "./schemas.ts";
 import type { WarningFields } from "./warning.ts";

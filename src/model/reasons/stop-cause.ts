@@ -2,7 +2,6 @@
 
 import { z } from "zod";
 import { pluralize } from "../../lib/index.ts";
-import { encodeStoredFailure } from "./legacy/state.ts";
 import type { TaskFailure } from "./schemas.ts";
 
 /** The node of the task that takes over. Absent if there is no such task yet. */
@@ -66,8 +65,8 @@ export type StopCause = Readonly<z.infer<typeof stopCauseSchema>>;
 export const maxStopReasonLength = 500;
 
 /**
- * The sentence for a stop. Below cluster version 9 it is all that the state holds, and released
- * clients parse it. So the wording is frozen, and `legacy/state.ts` must recognize it.
+ * The sentence for a stop. `apply` itself stores those of `deleted`, `evicted`, `data_elsewhere` and
+ * `volume_locked`, so rewording one of these needs a new cluster version.
  */
 export function formatStopCause(cause: StopCause, failure?: TaskFailure): string {
   switch (cause.code) {
@@ -153,7 +152,7 @@ const moveProblems = {
 } as const;
 
 function quoteFailure(introduction: string, failure: TaskFailure | undefined): string {
-  return `${introduction}: ${encodeStoredFailure(failure)}`.slice(0, maxStopReasonLength);
+  return `${introduction}: ${failure?.message ?? ""}`.slice(0, maxStopReasonLength);
 }
 
 function withSuccessor(

@@ -2,7 +2,7 @@
 
 import type { NodeWarning } from "./schemas.ts";
 
-/** The fields of a warning in a record that an older proxy or node sends without them. */
+/** The fields of a warning in a record that may lack them. Its code is then `unknown`. */
 export type WarningFields = {
   readonly reason?: NodeWarning["reason"] | undefined;
   readonly details?: NodeWarning["details"] | undefined;

@@ -33,20 +33,20 @@ export type NodeReport = {
   readonly runtime: string;
   readonly runtimeVersion: string;
   readonly platform: { readonly os: string; readonly arch: string };
-  /** The kernel's version, such as `6.12`. Absent in the reports of daemons before 0.5. */
+  /** The kernel's version, such as `6.12`. */
   readonly kernel?: string | undefined;
   /** The node's total resources. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };
   /** Devices and generic resources. Absent if the engine has none. */
   readonly equipment?: NodeDevices;
-  /** Usage by all processes on the host. Absent until measured, and in reports of older daemons. */
+  /** Usage by all processes on the host. Absent until measured. */
   readonly usage?: HostUsage;
   readonly httpPort: number;
   /** Absent if the node does not serve HTTPS. */
   readonly httpsPort?: number | undefined;
   /** The certificate issuer, if the daemon was configured with one. */
   readonly issuer?: string | undefined;
-  /** The daemon's own flags among the cluster's settings. Absent in reports before 0.5. */
+  /** The daemon's own flags among the cluster's settings. */
   readonly settings?: SettingValues | undefined;
   /** State index whose routes this node's proxy has confirmed. */
   readonly routesIndex: number;
@@ -56,7 +56,7 @@ export type NodeReport = {
   readonly appliedIndex: number;
   /** The highest cluster version that this node supports. Absent means 1. */
   readonly rules?: number;
-  /** The last Raft log index that this node applied. Absent in reports of older daemons. */
+  /** The last Raft log index that this node applied. */
   readonly logIndex?: number;
   /** The node accepts no inbound connections, and is reached over those that it opened. */
   readonly isDialOutOnly?: boolean;

@@ -1,7 +1,6 @@
 // Tracks when each problem in a node's report began, for the start times of alerts.
 
 import { elapsedMs, type ServiceKey, type TaskId } from "../../lib/index.ts";
-import { warningOnsetKey } from "../reasons/legacy/warnings.ts";
 import type { NodeWarning } from "../reasons/schemas.ts";
 import type { NodeReport, Onset, PortProblem } from "./observations.ts";
 import { isServing, type TaskStatus } from "./task.ts";
@@ -28,12 +27,15 @@ export const onsetKeys = {
   warning: (warning: NodeWarning): string => keyOfWarning(warning).slice(0, maxOnsetKeyLength),
 } as const;
 
-/** Warnings about ports or disks may differ only in their numbers, which the usual key omits. */
-function keyOfWarning(warning: NodeWarning): string {
-  const { reason, details } = warning;
+/**
+ * The usual key is the start of the message without its numbers, in which alone two warnings about
+ * ports or disks may differ. Other nodes compute the same key to look the onset up.
+ */
+function keyOfWarning({ reason, message, details }: NodeWarning): string {
   if (reason === "port_blocked") return `blocked:${details.command?.replaceAll(/\W+/g, "-")}`;
   if (details.device !== undefined) return `${reason}:${details.device.replaceAll(/\W+/g, "-")}`;
-  return warningOnsetKey(warning);
+  const words = message.replace(/(?:\d+ (?:ms|s|min|h|days)\b|[^A-Za-z])+/g, "-");
+  return `warning:${words.slice(0, 40)}`.toLowerCase();
 }
 
 /** Returns the disk usage in percent if it has reached the alert threshold. */

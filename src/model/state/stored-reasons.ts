@@ -5,10 +5,8 @@
 
 import {
   decodeStoredFailure,
-  encodeStoredFailure,
   parseLegacyStopCode,
   parseLegacyVolumesLeft,
-  volumesLeftSuffix,
 } from "../reasons/legacy/state.ts";
 import type { TaskFailure } from "../reasons/schemas.ts";
 import { formatStopCause, maxStopReasonLength, type StopCause } from "../reasons/stop-cause.ts";
@@ -42,7 +40,7 @@ export function recordStop(
   { failure, leavesVolumes = false }: StopOptions = {},
 ): TaskStop {
   const sentence = formatStopCause(cause, failure);
-  const reason = leavesVolumes ? `${sentence}${volumesLeftSuffix}` : sentence;
+  const reason = leavesVolumes ? `${sentence} Its volumes wait on its node.` : sentence;
   if (!storesReasonCodes(state)) return { reason };
   const record = {
     cause,
@@ -53,21 +51,13 @@ export function recordStop(
 }
 
 /** What a task's result stores of its failure, if it has one. */
-export function recordResultFailure(
-  state: Versioned,
-  failure: TaskFailure | undefined,
-): FailureRecord {
-  const message = encodeStoredFailure(failure);
-  if (failure === undefined || !storesReasonCodes(state)) return { message };
-  return { message, failure: toStoredFailure(failure, maxResultTextLength) };
+export function recordResultFailure(failure: TaskFailure | undefined): FailureRecord {
+  if (failure === undefined) return { message: "" };
+  return { message: failure.message, failure: toStoredFailure(failure, maxResultTextLength) };
 }
 
 /** What a failed run stores of the task failure that its message quotes, if it quotes one. */
-export function recordRunFailure(
-  state: Versioned,
-  failure: TaskFailure | undefined,
-): Pick<JobRun, "failure"> {
-  if (!storesReasonCodes(state)) return {};
+export function recordRunFailure(failure: TaskFailure | undefined): Pick<JobRun, "failure"> {
   return { failure: failure === undefined ? null : toStoredFailure(failure, maxResultTextLength) };
 }
 

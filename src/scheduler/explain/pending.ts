@@ -1,5 +1,4 @@
-// Builds the reasons why a replica is pending, and suggests remedies. 0.2 nodes and clients parse
-// how these messages begin: see `model/reasons/legacy/pending.ts`.
+// Builds the reasons why a replica is pending, and suggests remedies.
 
 import { type NodeId, type ServiceKey, shellQuoteIfNeeded } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";

@@ -39,7 +39,7 @@ export function findExceededLimit(
   if ((run.attempts?.failed ?? 0) > backoffLimit || restarts >= Math.max(1, backoffLimit)) {
     const failures = [
       ...tasks.flatMap(({ result }) => (result?.outcome === "failed" ? [result] : [])),
-      ...statuses.map((status) => recordResultFailure(view.stateFor(key), reportedFailure(status))),
+      ...statuses.map((status) => recordResultFailure(reportedFailure(status))),
     ];
     const last = failures.findLast(({ message }) => message !== "");
     const detail = last?.message ?? "its pods failed or were deleted";

@@ -380,14 +380,13 @@ function endRun(
     message,
     counts,
     ...(cause && { cause }),
-    ...(state === "failed" && recordRunFailure(draft.view.stateFor(key), failure)),
+    ...(state === "failed" && recordRunFailure(failure)),
   });
   for (const task of draft.activeTasks(key)) {
     if (task.run === run.number) draft.stop(task, { code: `run_${state}`, run: number });
   }
 }
 
-/** Released nodes and clients parse the message, so its wording is frozen. */
 function describeRunFailure({ slot, only }: JobSlot, failures: readonly Task[]): RunEnd {
   const last = failures.at(-1)?.result;
   const detail = last?.message || `exit code ${last?.exitCode ?? "unknown"}`;

@@ -1,7 +1,7 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import type { LiveService, WhatIfView } from "../../api/contract/index.ts";
 import { CodedError, codeOf, messageOf, pluralize } from "../../lib/index.ts";
-import { type ChangeLine, pairChangeLines } from "../../model/reasons/legacy/change-lines.ts";
+import { type ChangeLine, pairChangeLines } from "../../model/reasons/field-change.ts";
 import { changeKinds, maxUiReplicas, type UiChange } from "./changes.ts";
 import {
   describePlanEffect,

@@ -7,7 +7,7 @@ import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
 import { TokenScope } from "../../../src/api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
-import { parseEvent } from "../../../src/features/events/index.ts";
+import { parseLegacyEvent } from "../../../src/features/events/event-codec.ts";
 import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
 import { startWatch } from "../../../src/features/watch/io/start-watch.ts";
 import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
@@ -27,7 +27,7 @@ const declared = await declaredHandlers();
 
 /**
  * A cluster in which `text` is every task's failure, a stop reason, a run's message, a warning, a port
- * problem and a pending reason. Without `fields` its nodes report as those of 0.2 do.
+ * problem and a pending reason. Without `fields` its nodes report no codes.
  */
 function failingCluster(
   text: string,
@@ -99,7 +99,7 @@ function storedEvents(message: string) {
   const object = { kind: "service", namespace: "shop", name: "web" };
   return reasons.flatMap(
     (reason, sequence) =>
-      parseEvent({
+      parseLegacyEvent({
         by: "n2",
         sequence,
         index: 1,
@@ -198,8 +198,8 @@ const probeFields = {
 
 for (const [description, text, fields] of [
   ["a reworded failure", probeText, probeFields],
-  ["an unknown message from an older node", probeText, {}],
-  ["a single word from an older node", secret, {}],
+  ["a message without a code", probeText, {}],
+  ["a single word without a code", secret, {}],
   [
     "a probe's output that imitates a container's",
     `The command ended with exit code 1. The container exited (exit code 1). It printed last: "${secret}".`,

@@ -6,9 +6,9 @@ import {
 } from "../../../src/features/alerts/index.ts";
 import { planRecords } from "../../../src/features/alerts/records.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
-import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
 import { computeOnsets } from "../../../src/model/state/index.ts";
+import { withFailureCode } from "../../model/reasons/coded-status.ts";
 import type { FakeCluster } from "../../scheduler/fake-cluster.ts";
 
 export const leaderStatus: LogStatus = {
@@ -113,8 +113,8 @@ export class AlertHarness {
     for (const [id, plain] of observations.reports) {
       // The model reports messages without codes, like a 0.2 node.
       const coded = {
-        tasks: plain.tasks.map(upgradeStatus),
-        images: plain.images?.map(upgradeStatus) ?? [],
+        tasks: plain.tasks.map(withFailureCode),
+        images: plain.images?.map(withFailureCode) ?? [],
       };
       const report = {
         ...plain,

@@ -192,7 +192,8 @@ t.test("a gap from a snapshot survives a restart", async (t) => {
 t.test("opening and reading touch only the files that they need", async (t) => {
   const directory = t.testdir();
   {
-    await using journal = await open(directory, { limits: { fileBytes: 1_000 } });
+    // The last event must not fill its file, or the newest file would be empty.
+    await using journal = await open(directory, { limits: { fileBytes: 1_100 } });
     journal.observe([observed], { index: 1 });
     for (let index = 1; index <= 30; index += 1) {
       journal.record([committed(index)]);

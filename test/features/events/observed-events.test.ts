@@ -7,10 +7,10 @@ import {
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
-import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { TaskStatus } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { withFailureCode } from "../../model/reasons/coded-status.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const startedAtMs = 1_000;
@@ -35,7 +35,7 @@ const fieldsFor = (id: string) => ({ object: { kind: "task", name: "web.1", id }
 function eventLines(...steps: readonly (TaskStatus | undefined)[]): string[] {
   let before: readonly TaskStatus[] = [];
   return steps.flatMap((step) => {
-    const after = step === undefined ? [] : [upgradeStatus(step)];
+    const after = step === undefined ? [] : [withFailureCode(step)];
     const drafts = taskStatusEvents(before, after, fieldsFor, { startedAtMs });
     before = after;
     return drafts.map(({ reason, message }) => `${reason}: ${message}`);

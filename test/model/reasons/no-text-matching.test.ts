@@ -4,7 +4,8 @@ import t from "tap";
 import ts from "typescript";
 
 const root = join(import.meta.dirname, "../../..");
-const legacyParser = "src/model/reasons/legacy/**";
+/** The readers of stored sentences, and the mask for error messages in a debug bundle. */
+const exempt = ["src/model/reasons/legacy/**", "src/model/reasons/mask-quotations.ts"];
 
 /** Files that match the text of other programs and formats: the number of patterns, and whose text. */
 const foreignText: Readonly<Record<string, readonly [patterns: number, source: string]>> = {
@@ -16,6 +17,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/agent/runtime/io/docker/images/docker-login.ts": [1, "registries"],
   "src/agent/runtime/io/docker/images/docker-pins.ts": [1, "registries"],
   "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
+  "src/agent/start-failure.ts": [1, "the kernel"],
   "src/cli/compat/match-alias.ts": [1, "the command lines of kubectl"],
   "src/cli/parse.ts": [2, "commander, and a command line"],
   "src/compose/load/syntax-problems.ts": [3, "the YAML parser"],
@@ -93,8 +95,8 @@ function countMatches(sources: Readonly<Record<string, string>>): Record<string,
   );
 }
 
-t.test("only the legacy parser matches the text of Skein's messages", async (t) => {
-  const paths = globSync("src/**/*.{ts,tsx}", { cwd: root, exclude: [legacyParser] });
+t.test("no decision depends on the text of Skein's messages", async (t) => {
+  const paths = globSync("src/**/*.{ts,tsx}", { cwd: root, exclude: exempt });
   const sources = paths.map((path) => [path, readFileSync(join(root, path), "utf8")]);
   const listed = Object.entries(foreignText).map(([path, [count]]) => [path, count]);
   t.strictSame(

@@ -21,14 +21,7 @@ import { diffService } from "../../../src/api/views/changes.ts";
 import { describeChanges } from "../../../src/cli/output/format-changes.ts";
 import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import { nodeId } from "../../../src/lib/index.ts";
-import { failureCodes } from "../../../src/model/reasons/codes.ts";
 import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";
-import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
-import {
-  decodeStoredFailure,
-  encodeStoredFailure,
-} from "../../../src/model/reasons/legacy/state.ts";
-import { parseLegacyWarning } from "../../../src/model/reasons/legacy/warnings.ts";
 import type { FailureCode, TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import {
@@ -129,31 +122,6 @@ t.test("rewording a task's failure does not change its alert", async (t) => {
   }
 });
 
-t.test("the legacy parser derives the codes that the agent sets", async (t) => {
-  for (const [failure] of cases) {
-    t.equal(parseLegacyFailure(failure.message).reason, failure.reason);
-    t.equal(encodeStoredFailure(failure), failure.message, "the released sentence is stored");
-  }
-});
-
-t.test("a reworded failure keeps its code in a stored sentence", async (t) => {
-  const details = {
-    exitCode: 1,
-    ports: [80],
-    hook: "post_start",
-    hookNumber: 1,
-    engineName: "web",
-  };
-  for (const reason of Object.keys(failureCodes) as FailureCode[]) {
-    const stored = encodeStoredFailure({ reason, message: "Reworded.", details });
-    const isFreeText = reason === "start_failed" || reason === "probe_failed";
-    t.equal(
-      decodeStoredFailure(`task 1 failed 2 times: ${stored}`)?.reason,
-      isFreeText ? "unknown" : reason,
-    );
-  }
-});
-
 t.test("rewording a warning does not change its alert", async (t) => {
   const { cluster, harness } = running();
   const warnings = [...clockWarnings(60_000), ...linkWarnings(cluster.state, [nodeId("n1")])];
@@ -208,22 +176,12 @@ t.test("a code of a later version decodes as unknown", async (t) => {
   t.equal(decodeReport(encodeReport(report), "n1")?.tasks[0]?.reason, "unknown");
 });
 
-t.test("a report over the size limit drops the reason fields, and decodes the same", async (t) => {
-  const report = reportWith(exited({}));
-  const limit = encodeReport(report).length - 1;
-  const bytes = encodeReport(report, limit);
-  t.ok(bytes.length <= limit);
-  t.strictSame(decodeReport(bytes, "n1"), report);
-});
-
-t.test("an alert names the node of a reworded warning, and of one from 0.2", async (t) => {
+t.test("an alert names the node of a reworded warning", async (t) => {
   const { harness } = running();
   const reworded = nodeWarning("clock_wrong", (node = "the local host") => `${node} is late`);
   t.equal(reworded.message, "the local host is late");
   harness.inputOverrides = { warnings: [reworded] };
   t.equal(harness.alerts()[0]?.cause, "n1 is late.");
-  harness.inputOverrides = { warnings: [parseLegacyWarning("the clock of this machine is late")] };
-  t.equal(harness.alerts()[0]?.cause, "The clock of n1 is late.");
 });
 
 t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
@@ -269,15 +227,12 @@ t.test("a validation issue omits its path only if it is marked", async (t) => {
   t.equal(error && formatValidationError(error), 'Bad value 1\nb: "2" is bad');
 });
 
-t.test("a stop is recognized in a spec diff, reworded or from 0.2", async (t) => {
+t.test("a stop is recognized in a reworded spec diff", async (t) => {
   const service = running().cluster.state.services.get(web);
   if (service === undefined) throw new Error("The service is missing.");
   const change = diffService(service, { ...service.spec, isStopped: true });
-  for (const each of [
-    { ...change, details: ["reworded"] },
-    { ...change, details: ["stopped added: true"], fields: undefined },
-  ])
-    t.match(describeChanges({ index: 1, changes: [each] }, false), / {2}stopping\n$/);
+  const changes = [{ ...change, details: ["reworded"] }];
+  t.match(describeChanges({ index: 1, changes }, false), / {2}stopping\n$/);
 });
 
 t.test("a reworded start failure is redacted in a log record", async (t) => {

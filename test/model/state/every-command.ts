@@ -356,7 +356,7 @@ const script: Script = {
     } as const;
     const result = {
       outcome: "failed",
-      ...recordResultFailure(state, exited),
+      ...recordResultFailure(exited),
       atMs: nowMs,
     } as const;
     const end = {
@@ -365,7 +365,7 @@ const script: Script = {
       state: "failed",
       atMs: nowMs,
       message: `task 1 failed once: ${exited.message}`,
-      ...recordRunFailure(state, exited),
+      ...recordRunFailure(exited),
     } as const;
     const stop = recordStop(state, { code: "failed" }, { failure: exited, leavesVolumes: true });
     return [

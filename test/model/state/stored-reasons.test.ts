@@ -67,8 +67,8 @@ const decisiveSentences = {
   evicted: [[{}, "Evicted on request."]],
 } as const;
 
-/** The type demands a row for each code. */
-const sentences: Readonly<Record<StopCause["code"], readonly Row[]>> = {
+/** The codes that existed below cluster version 9, when a record had only the sentence. */
+const sentences: Readonly<Partial<Record<StopCause["code"], readonly Row[]>>> = {
   ...decisiveSentences,
   updated: [[{ revision: 2, successorNode }, `Updated to revision 2${replaces}`]],
   dependency_updated: [[{ successorNode }, `A service that it depends on was updated${replaces}`]],
@@ -187,14 +187,13 @@ t.test("a failure of a later release is stored whole, and read as unknown", asyn
 /** Its message alone would be parsed as `unknown`. */
 const startFailure: TaskFailure = { reason: "start_failed", message: "No.", details: {} };
 
-t.test("a result has the code of its failure from cluster version 9 on", async (t) => {
-  t.strictSame(recordResultFailure(version8, exited), { message: exited.message });
-  t.strictSame(resultFailureOf(recordResultFailure(version8, exited)), exited);
-  t.strictSame(resultFailureOf(recordResultFailure(version9, startFailure)), startFailure);
-  t.equal(resultFailureOf(recordResultFailure(version9, undefined)), undefined);
+t.test("the failure of a result is its record, or else its sentence", async (t) => {
+  t.strictSame(resultFailureOf({ message: exited.message }), exited);
+  t.strictSame(resultFailureOf(recordResultFailure(startFailure)), startFailure);
+  t.equal(resultFailureOf(recordResultFailure(undefined)), undefined);
 });
 
-t.test("a failed run has the code of its failure from cluster version 9 on", async (t) => {
+t.test("the failure of a run is its record, or else its sentence", async (t) => {
   const run: JobRun = {
     number: 1,
     trigger: "deploy",
@@ -203,10 +202,9 @@ t.test("a failed run has the code of its failure from cluster version 9 on", asy
     state: "failed",
     message: `task 1 failed once: ${exited.message}`,
   };
-  t.strictSame(recordRunFailure(version8, exited), {});
   t.strictSame(runFailureOf(run), exited);
-  t.strictSame(runFailureOf({ ...run, ...recordRunFailure(version9, startFailure) }), startFailure);
-  t.equal(runFailureOf({ ...run, ...recordRunFailure(version9, undefined) }), undefined);
+  t.strictSame(runFailureOf({ ...run, ...recordRunFailure(startFailure) }), startFailure);
+  t.equal(runFailureOf({ ...run, ...recordRunFailure(undefined) }), undefined);
 });
 
 t.test("a plan's codes reach the state only from cluster version 9 on", async (t) => {
@@ -214,12 +212,14 @@ t.test("a plan's codes reach the state only from cluster version 9 on", async (t
   const { id, service } = attempt;
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   const planAt = (version: { rules: number }): Command => {
-    const result = { outcome: "failed", ...recordResultFailure(version, exited), atMs: 0 } as const;
+    const hasCodes = version === version9;
+    const recorded = hasCodes ? recordResultFailure(exited) : { message: exited.message };
+    const result = { outcome: "failed", ...recorded, atMs: 0 } as const;
     const end = { kind: "end", number: 1, state: "failed", atMs: 0, message: "Failed." } as const;
     return updateTasks({
       stop: [{ id, ...recordStop(version, { code: "run_failed", run: 1 }) }],
       results: [{ id, result }],
-      runs: [{ service, change: { ...end, ...recordRunFailure(version, exited) } }],
+      runs: [{ service, change: { ...end, ...(hasCodes && recordRunFailure(exited)) } }],
     });
   };
   const stateAfter = (version: { rules: number }, plan: Command) =>

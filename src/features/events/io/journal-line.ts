@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { ClusterEvent } from "../event.ts";
-import { parseEvent } from "../event-codec.ts";
+import { parseEvent, parseLegacyEvent } from "../event-codec.ts";
 import type { JournalFile, JournalGap } from "../journal-limits.ts";
 
 /** One line of an event journal file. */
@@ -23,7 +23,7 @@ export type JournalSummary = {
 
 /** Encodes `CHECKSUM JSON`, so that each torn or corrupt line can be detected on its own. */
 export function encodeLine(record: JournalRecord): string {
-  const text = JSON.stringify(record);
+  const text = JSON.stringify(record.kind === "event" ? { ...record, hasCodes: true } : record);
   return `${crc32(text).toString(16).padStart(8, "0")} ${text}\n`;
 }
 
@@ -34,7 +34,8 @@ export function decodeLine(line: string): JournalRecord | undefined {
   const value: unknown = JSON.parse(text);
   if (typeof value !== "object" || value === null || !("kind" in value)) return undefined;
   if (value.kind === "event" && "event" in value) {
-    const event = parseEvent(value.event);
+    // Without the mark, an event that has no `failure` may still quote one.
+    const event = "hasCodes" in value ? parseEvent(value.event) : parseLegacyEvent(value.event);
     return event === undefined ? undefined : { kind: "event", event };
   }
   // The checksum shows that a daemon wrote the record, so its fields are not validated.

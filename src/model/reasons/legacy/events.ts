@@ -9,7 +9,7 @@ type Causes = {
 };
 type Event = Causes & { readonly reason: string; readonly message: string };
 
-/** Adds `failure` or `pending` to an event that was written without them. */
+/** Adds `failure` or `pending` to a journaled event that may predate them. */
 export function upgradeEvent<Item extends Event>(event: Item): Item {
   const { reason, message } = event;
   if (event.failure !== undefined || event.pending !== undefined) return event;

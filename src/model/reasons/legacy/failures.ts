@@ -1,12 +1,9 @@
-import type { FailureFields } from "../failure.ts";
+// Derives the code of a failure from its sentence, for event journals of 0.1 and 0.2 and for records
+// from below cluster version 9. The patterns in this folder describe stored text, so they stay as
+// they are when a message is reworded.
+
 import type { FailureCode, TaskFailure } from "../schemas.ts";
 import { splitSentences } from "../sentences.ts";
-
-/**
- * This folder is the only code that reads Skein's own sentences. It derives reason codes for data
- * that has none: from nodes and daemons of 0.1 and 0.2, from their journals, and from the Raft log.
- * The patterns describe released text, so they stay as they are when a message is reworded.
- */
 
 type Groups = Readonly<Record<string, string | undefined>>;
 type Parsed = Omit<TaskFailure, "message">;
@@ -104,15 +101,6 @@ export function parseLegacyHealth(message: string): TaskFailure {
   const failure = parseLegacyFailure(message);
   const isKnown = failure.reason === "hook_failed" || failure.reason === "probe_failed";
   return isKnown ? failure : { reason: "probe_failed", message, details: {} };
-}
-
-type Status = FailureFields & { readonly message?: string | undefined; readonly health?: string };
-
-/** Adds the reason fields to a status that was reported without them. */
-export function upgradeStatus<Item extends Status>(status: Item): Item {
-  if (status.reason !== undefined || !status.message) return status;
-  const parse = status.health === "unhealthy" ? parseLegacyHealth : parseLegacyFailure;
-  return { ...status, ...parse(status.message) };
 }
 
 function containerExitRule(reason: FailureCode, pattern: string): Rule {

@@ -19,7 +19,7 @@ const conditions: Readonly<Record<string, PendingReason["details"]["condition"]>
   complete: "completed",
 };
 
-/** Parses the scheduler's sentence about a missing task. */
+/** Parses the sentence about a missing task in an event of 0.1 or 0.2. */
 export function parseLegacyPending(message: string): PendingReason {
   const [, task, rest = ""] = /^([\w-]+\/[\w.-]+) (.*)/s.exec(message) ?? [];
   for (const [reason, pattern] of rules) {

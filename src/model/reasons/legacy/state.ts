@@ -1,10 +1,9 @@
 import type { TaskFailure } from "../schemas.ts";
 import { parseLegacyFailure } from "./failures.ts";
-import { formatFailure } from "./format.ts";
 
 /**
  * Below cluster version 9, the replicated state has only a sentence for why a task stopped, or a
- * task or run failed. This parses those records, and the same sentences from older daemons.
+ * task or run failed. This parses those records.
  */
 
 /** How the stop reasons that a decision depends on begin. The first match counts. */
@@ -26,7 +25,7 @@ const stopPrefixes = {
   withdrawn: "Withdrawn, because its revision could not start: ",
 } as const;
 
-export const volumesLeftSuffix = " Its volumes wait on its node.";
+const volumesLeftSuffix = " Its volumes wait on its node.";
 
 type LegacyStopCode = keyof typeof stopPrefixes;
 
@@ -39,16 +38,6 @@ export function parseLegacyStopCode(stopReason = ""): LegacyStopCode | undefined
 
 export function parseLegacyVolumesLeft(stopReason = ""): boolean {
   return stopReason.endsWith(volumesLeftSuffix);
-}
-
-/** The text to store for a failure: its message, unless that would decode to another reason. */
-export function encodeStoredFailure(failure: TaskFailure | undefined): string {
-  if (failure === undefined) return "";
-  const { reason, message, details } = failure;
-  // These have no wording of their own: their messages are those of any error.
-  const isFreeText = reason === "start_failed" || reason === "probe_failed" || reason === "unknown";
-  if (isFreeText || parseLegacyFailure(message).reason === reason) return message;
-  return formatFailure({ ...failure, details: { summary: message, ...details } });
 }
 
 /** The stop reasons and run messages that quote nothing from a task. */

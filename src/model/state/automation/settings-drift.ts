@@ -19,7 +19,7 @@ export function clusterSettingsOf(state: ClusterState): SettingValues {
   return findAutomation(state, "settings", clusterSettingsName.name)?.spec ?? {};
 }
 
-/** Lists the flags of each node that has reported them. Daemons before 0.5 do not. */
+/** Lists the flags of each node that has reported them. */
 export function listOwnSettings({ state, observations }: Cluster) {
   return [...state.nodes.values()].flatMap(({ id, name }) => {
     const values = observations.reports.get(id)?.settings;

@@ -1,5 +1,4 @@
 import { assertNever } from "../../../lib/index.ts";
-import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { admitToken } from "../admission/admit.ts";
 import { checkReservedPorts, listPortRequests } from "../admission/reserved-ports.ts";
 import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts";
@@ -230,6 +229,9 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
   }
 }
 
+const tokenRemedy =
+  "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: skein token create --role ROLE";
+
 /**
  * Like {@link apply}, but first checks the command's token and admission as of its position in the
  * log, however long it was in flight.
@@ -253,7 +255,7 @@ export function applyAuthorized(
     return isRestricted ? applyRestricted(before, index, command) : apply(before, index, command);
   }
   const { summary, mayBeAdmin } = refusal;
-  const message = mayBeAdmin ? `${summary} ${legacyAdminRemedy}` : summary;
+  const message = mayBeAdmin ? `${summary} ${tokenRemedy}` : summary;
   return rejected({ ...before, index }, "token_invalid", message);
 }
 

@@ -16,8 +16,7 @@ import { activeRules } from "../routes/active-rules.ts";
 
 /**
  * Finds the first published port, or ingress host and path, that a submitted service would take
- * from another service. Weighted rules may share a route. 0.2 clients parse the message, so its
- * wording is frozen.
+ * from another service. Weighted rules may share a route.
  */
 export function findRouteConflict(
   services: ReadonlyMap<ServiceKey, Service>,

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { formatLocalTime } from "../../../lib/format-time.ts";
-import type { ChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
+import type { ChangeLine } from "../../../model/reasons/field-change.ts";
 import {
   formatAgeCell,
   formatSortedNames,

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
-import { pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
+import { pairChangeLines } from "../../../model/reasons/field-change.ts";
 import { formatImageCell, toServiceParams } from "../../model/index.ts";
 import { ChangeButton } from "../components/heading.tsx";
 import { DiffLine, PolledResult, Section, Time } from "../components/primitives.tsx";

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
-import { type ChangeLine, pairChangeLines } from "../../../model/reasons/legacy/change-lines.ts";
+import { type ChangeLine, pairChangeLines } from "../../../model/reasons/field-change.ts";
 import {
   findServiceAlerts,
   formatImageCell,

@@ -1,4 +1,4 @@
-import { mask } from "../mask.ts";
+import { mask } from "./mask.ts";
 
 /** Patterns for log text that quotes a command or its output. The first group is kept. */
 const quotations: readonly RegExp[] = [
@@ -22,8 +22,8 @@ const quotations: readonly RegExp[] = [
 ];
 
 /**
- * Masks quotations in text that has no reason fields: the log of an older daemon, and the message
- * of an error, which reaches logs, events and status records as one string.
+ * Masks quotations in text that has no reason fields: the message of an error, which reaches logs,
+ * events and status records as one string.
  */
 export function maskLoggedQuotations(text: string): string {
   return quotations.reduce((rest, quotation) => rest.replace(quotation, `$1${mask}`), text);

@@ -1,11 +1,8 @@
-import { formatHook } from "../failure.ts";
-import { mask } from "../mask.ts";
-import type { TaskFailure } from "../schemas.ts";
+import { formatHook } from "./failure.ts";
+import { mask } from "./mask.ts";
+import type { TaskFailure } from "./schemas.ts";
 
-/**
- * Formats a failure from its fields alone, in the wording of 0.2, which older nodes and clients
- * parse. Text whose field is missing is shown as hidden.
- */
+/** Formats a failure from its fields alone. Text whose field is missing is shown as hidden. */
 export function formatFailure({ reason, details, output }: Omit<TaskFailure, "message">): string {
   const { container, engineName: name, exitCode, summary = mask, ports = [], otherPorts } = details;
   const subject = container === undefined ? "The container" : `The container ${container}`;
