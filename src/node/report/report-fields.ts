@@ -140,6 +140,7 @@ function selectStarted(tasks: readonly TaskStatus[]): readonly TaskStatus[] {
 }
 
 function havePoolFactsChanged(report: NodeReport, last: NodeReport): boolean {
+  if (report.replication === last.replication) return false;
   return !sameValue(selectPoolFacts(report), selectPoolFacts(last));
 }
 
