@@ -10,7 +10,6 @@ import { root } from "./run.ts";
 const start = ["cli/program.ts", "cli/daemon-commands.ts"];
 const client = [...start, "cli/session/connection.ts"];
 const schemas = [
-  "api/client/upgrade-response.ts",
   "api/contract/workloads/services.ts",
   "api/contract/network/firewall.ts",
   "api/contract/network/connectivity.ts",

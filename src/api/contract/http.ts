@@ -26,4 +26,4 @@ export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
 }
 
-export const userAgent = "skein/0.5";
+export const userAgent = "skein/0.6";

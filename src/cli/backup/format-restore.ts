@@ -16,7 +16,7 @@ function describeSource(data: PlannedData) {
   const { location, target, targetNode, backup, problem, warning, within } = data;
   if (target === "present") return "still in the cluster, and kept as it is";
   if (target === "unconfirmed")
-    return `recorded on ${targetNode}, which is down or too old to confirm that; left as it is`;
+    return `recorded on ${targetNode}, which is down and cannot confirm that; left as it is`;
   if (target === "other") return "the cluster has other data in its place, which is kept";
   if (backup === undefined) {
     const startsEmpty = location.slot === perNodeSlot && !location.backup?.success;

@@ -14,7 +14,6 @@ import {
 import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
 import type { PlannedData, SavedRecord } from "../../features/cluster-backup/plan-volumes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
-import { codeOf } from "../../lib/index.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { type Session, show } from "../session/session.ts";
@@ -112,14 +111,9 @@ async function inspectDisks(
   const known = new Set(recorded.map(({ name }) => name));
   const names = saved.map(({ name }) => name).filter((name) => known.has(name));
   const disks = [];
-  try {
-    for (let start = 0; start < names.length; start += batchSize) {
-      const body = { names: names.slice(start, start + batchSize) };
-      disks.push(...(await client.call("inspectData", { body, signal })).data);
-    }
-  } catch (error) {
-    // A daemon before version 0.5 cannot ask. The plan then calls the data unconfirmed.
-    if (codeOf(error) !== "not_found") throw error;
+  for (let start = 0; start < names.length; start += batchSize) {
+    const body = { names: names.slice(start, start + batchSize) };
+    disks.push(...(await client.call("inspectData", { body, signal })).data);
   }
   return disks;
 }

@@ -39,12 +39,12 @@ export function watchTransfers(
       await poll();
     }
   };
-  // An older daemon lacks the route, and the command itself reports an unreachable one.
+  // The command itself reports an unreachable daemon.
   watch().catch(() => undefined);
   return { [Symbol.dispose]: () => done.abort() };
 }
 
-/** Fetches the active transfers. Best effort: empty if the daemon is too old or too slow. */
+/** Fetches the active transfers. Best effort: empty if the daemon is unreachable or too slow. */
 export async function fetchTransfers(
   session: Session,
   namespace?: string,

@@ -28,7 +28,7 @@ export async function awaitCertificates(
     urls.some((url) => served.has(toHostAndPath(url))) ||
     routeObjects.some((object) => object === keys["object"]);
   const fetchRoutes = async () => {
-    // Best effort: an older daemon lacks the route.
+    // Best effort: the deploy has succeeded, even if the daemon has since become unreachable.
     const all = await client.call("listRoutes", { signal }).catch(() => []);
     return all.filter(isDeployed);
   };

@@ -1,10 +1,6 @@
-// The terminal UI's main loop: reads keys, follows the cluster and paces the frames.
-
-import type { Whoami } from "../../api/contract/index.ts";
-import { codeOf, messageOf, Wakeup } from "../../lib/index.ts";
+import { messageOf, Wakeup } from "../../lib/index.ts";
 import { WatchClient } from "../model/index.ts";
 import { TuiApp, type TuiAppOptions } from "./app.ts";
-import type { FeedClient } from "./feeds.ts";
 import { FrameRenderer, type Size, type TerminalCapabilities } from "./frame-renderer.ts";
 import type { Input } from "./key-reader.ts";
 import type { ShellTarget } from "./screen-content.ts";
@@ -40,7 +36,7 @@ export async function runTui(options: TuiOptions): Promise<void> {
   const [changed, pressed] = [new Wakeup(), new Wakeup()];
   const renderer = new FrameRenderer(display.capabilities);
   const live = new WatchClient(async function* ({ after, signal }) {
-    app.role = await fetchRole(client, signal);
+    app.role = (await client.call("whoami", { signal })).role;
     yield* client.stream("watch", { query: { after, namespace: options.namespace }, signal });
   }, clock);
   let requestedShell: ShellTarget | undefined;
@@ -96,14 +92,5 @@ export async function runTui(options: TuiOptions): Promise<void> {
   } finally {
     controller.abort();
     app.stop();
-  }
-}
-
-async function fetchRole(client: FeedClient, signal: AbortSignal): Promise<Whoami["role"]> {
-  try {
-    return (await client.call("whoami", { signal })).role;
-  } catch (error) {
-    if (codeOf(error) !== "not_found") throw error;
-    throw new Error("This daemon is too old for the terminal UI. Connect to an upgraded node.");
   }
 }

@@ -506,17 +506,11 @@ t.test("a renamed service gets the port, host name and quota of its orphan", asy
   }
 });
 
-t.test("a rename is one log entry from cluster version 7, and two before", async (t) => {
-  for (const [clusterVersion, entries] of [
-    [7, 1],
-    [6, 2],
-  ] as const) {
-    const { state, rename, keys } = await shopToRename(t);
-    state.set({ ...state.get(), rules: clusterVersion });
-    const { index } = state.get();
-    await rename();
-    t.strictSame([state.get().index - index, keys()], [entries, ["blog/web", "shop/site"]]);
-  }
+t.test("a rename is one log entry", async (t) => {
+  const { state, rename, keys } = await shopToRename(t);
+  const { index } = state.get();
+  await rename();
+  t.strictSame([state.get().index - index, keys()], [1, ["blog/web", "shop/site"]]);
 });
 
 t.test("a renamed service with a port range can take its orphan's port", async (t) => {

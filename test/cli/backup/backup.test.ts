@@ -103,14 +103,8 @@ t.test("backup saves services, quotas and the voter count, and restore applies t
   t.match(printed.join(""), "quota of namespace team set\nmaximum number of voters set to 3\n");
 });
 
-t.test("a backup with volume groups or protected volumes has format 4", async (t) => {
+t.test("a volume group is restored in one request with all of its volumes", async (t) => {
   const directory = t.testdir();
-  const format = () => JSON.parse(readFileSync(join(directory, "all.json"), "utf8")).skeinBackup;
-  await takeBackup(directory, {
-    services: [serviceSpec({ volumes: { data: { replication: defaultReplication } } })],
-  });
-  t.equal(format(), 4);
-
   const storage = Array.from({ length: 300 }, (_, i) => ({
     name: `v${i}`,
     kind: "volume",
@@ -128,7 +122,6 @@ t.test("a backup with volume groups or protected volumes has format 4", async (t
     ...roles,
   };
   await takeBackup(directory, { services: [], storage, groups: [group] });
-  t.equal(format(), 4);
   const { session, changed } = clusterWith(directory, {
     "/v1/backup/storage": { unconfirmed: [] },
   });

@@ -13,10 +13,6 @@ const backup = {
 };
 const withRange = serializeBackup({ ...backup, privateRange: "10.56.0.0/15" });
 
-t.test("a private range does not keep an older release from reading the backup", async (t) => {
-  t.equal(JSON.parse(withRange).skeinBackup, JSON.parse(serializeBackup(backup)).skeinBackup);
-});
-
 t.test("a restore warns if the services lose their private addresses", async (t) => {
   const restoreInto = async (addressRange: string) => {
     const notes: string[] = [];

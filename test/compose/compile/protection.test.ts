@@ -1,10 +1,7 @@
 import t from "tap";
 import { maskSpecValues } from "../../../src/api/server/rbac/mask-spec.ts";
 import { renderManifest, renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { specForRelease } from "../../../src/features/services/legacy-views.ts";
 import { formatSpecDiff } from "../../../src/model/spec/index.ts";
-import { findNewerSetting, withoutStorageHints } from "../../../src/model/spec/legacy-spec.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { findRepositoryProblem } from "../../../src/model/spec/storage/protection.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -79,12 +76,6 @@ t.test("a command before a backup is hidden from diffs and viewers", async (t) =
 
 t.test("another tool's `x-backup` with `service` or `dump` is still ignored", async (t) => {
   t.equal(settings("x-backup: {service: restic, dump: true}"), undefined);
-});
-
-t.test("protection is hidden from old clients, and never dropped for old daemons", async (t) => {
-  const spec = compile("x-copies: 2, x-backup: {to: /b, secret: key}");
-  t.strictSame(specForRelease(spec, frozenRelease("0.2"))?.volumes, { shop_data: {} });
-  t.ok(findNewerSetting([withoutStorageHints(spec)], frozenRelease("0.1")));
 });
 
 t.test("invalid protection keys are rejected, without quoting a password", async (t) => {

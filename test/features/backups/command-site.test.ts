@@ -1,8 +1,6 @@
 import t from "tap";
 import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
-import { keepUnknownProtection } from "../../../src/features/services/legacy-protection.ts";
 import { assert, serviceKey } from "../../../src/lib/index.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import {
   backupCommandOf,
   findCommandSite,
@@ -105,7 +103,7 @@ t.test("so does the automatic rollback of a failed update", async (t) => {
   t.equal(backupCommandOf(cluster.state, "shop_data"), undefined);
 });
 
-t.test("so do a promotion, and a deploy by a CLI that cannot read the command", async (t) => {
+t.test("so does a promotion", async (t) => {
   const cluster = deploy({ db: writer }, withCommand);
   deploy({ db: privilegedWriter }, {}, cluster, "staging");
   const source = serviceOf(cluster, serviceKey("staging", "db"));
@@ -113,7 +111,6 @@ t.test("so do a promotion, and a deploy by a CLI that cannot read the command", 
   const promoted = buildPromotedSpec(source, serviceOf(cluster), options);
   t.equal(promoted.volumes, undefined);
   t.equal(withUndeclaredProtection(cluster.state, promoted).volumes, undefined);
-  t.equal(keepUnknownProtection(cluster.state, promoted, frozenRelease("0.4")).volumes, undefined);
 });
 
 t.test("a shared volume is read on the node that can run its command", async (t) => {

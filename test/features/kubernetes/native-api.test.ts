@@ -4,9 +4,7 @@ import t from "tap";
 import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
 import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { isManifestService } from "../../../src/features/services/io/deploy/orphans.ts";
-import { toLegacyViews } from "../../../src/features/services/legacy-views.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { checkVersionGates } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";
@@ -23,10 +21,6 @@ t.test("Compose neither replaces a workload nor takes it for an orphan", async (
     views.map(({ spec }) => isManifestService(spec)),
     [false, true],
   );
-  const old = toLegacyViews(views, frozenRelease("0.2")).map(({ spec }) =>
-    JSON.stringify([spec.name, spec.balance]),
-  );
-  t.strictSame(old, ['["own",{}]'], "a client of 0.2 gets only what it can read");
   kube.cluster.submit({ kind: "remove_services", services: [serviceKey("default", "web")] });
   await t.rejects(kube.get("Deployment", "web"), /404/, "removing the service deletes the object");
 });

@@ -5,10 +5,8 @@ import {
   type AccessLogOptions,
   readAccessLogs,
 } from "../../../src/features/logs/access-log-reader.ts";
-import { specForRelease } from "../../../src/features/services/legacy-views.ts";
 import { Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { AccessBuffer } from "../../../src/proxy/io/access-log/access-buffer.ts";
@@ -132,11 +130,4 @@ t.test("access_log is refused while a node runs release 0.2", async (t) => {
   };
   t.match(check(true), /^`access_log` requires a newer version/);
   t.equal(check(false), undefined);
-});
-
-t.test("a client of release 0.2 gets the service without access_log", async (t) => {
-  const spec = web("x-ingress: [{host: a.test, port: 80, access_log: true, compress: true}]");
-  t.strictSame(specForRelease(spec, frozenRelease("0.2"))?.ingress[0]?.options, {
-    compresses: true,
-  });
 });

@@ -6,7 +6,6 @@ import type {
 import { applyServices } from "../../../src/features/services/apply-services.ts";
 import { ConversionWatch } from "../../../src/features/services/io/rollout/conversion-watch.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -68,7 +67,7 @@ class Cluster {
     this.state = withPool(this.state, "shop", id);
   }
 
-  up(text: string, { dryRun = false, release = "" } = {}) {
+  up(text: string, { dryRun = false } = {}) {
     const voters = [...this.state.nodes.keys()];
     const members = new Map(voters.map((id) => [id, { status: "alive" }]));
     const checkStorageSupport: CheckStorageSupport = async (node) => {
@@ -97,7 +96,6 @@ class Cluster {
     const request = {
       body,
       query: {},
-      release: release ? frozenRelease(release) : undefined,
       ...caller,
     };
     return applyServices(request as never, deps as never);
@@ -209,11 +207,10 @@ t.test("a deploy says what a failover loses, what joins the pool and what stops"
   matchWhole(t, pinned.notices, ["with /srv/a, which has no copies"]);
 });
 
-t.test("removing the keys warns, and an earlier CLI cannot remove them", async (t) => {
+t.test("removing the keys warns", async (t) => {
   const cluster = new Cluster();
   await cluster.up(file(`x-copies: 2, ${backup}`));
   cluster.pool("shop_data");
-  matchWhole(t, (await cluster.up(file(""), { release: "0.2" })).changes, [{ action: "none" }]);
   matchWhole(t, (await cluster.up(file(""))).notices, [
     "standbys are deleted",
     "backups to /b end",
@@ -228,14 +225,6 @@ t.test("a backup's secret must exist, and stays while it is in use", async (t) =
   t.equal(cluster.submit({ kind: "remove_value", value: secret }).kind, "rejected");
   await cluster.up(file(""));
   t.equal(cluster.state.values, undefined);
-});
-
-t.test("the keys need every node to be upgraded", async (t) => {
-  const cluster = new Cluster();
-  cluster.state = { ...cluster.state, rules: 6 };
-  await t.rejects(cluster.up(file("x-copies: 2"), { dryRun: true }), {
-    message: /^A volume with `x-copies`.* newer version/,
-  });
 });
 
 t.test("a rollout waits for a conversion of any length, and fails with it", async (t) => {
@@ -282,14 +271,12 @@ t.test("a deploy says that a volume which it unmounts stays protected", async (t
   );
 });
 
-t.test("after down, a file without x-backup warns, and an earlier CLI keeps it", async (t) => {
+t.test("after down, a file without x-backup warns", async (t) => {
   const cluster = new Cluster();
   cluster.locate("shop_data", "n1");
   await cluster.up(file(backup));
   cluster.submit({ kind: "remove_namespace", namespace: "shop" });
   t.match((await cluster.up(file(""), { dryRun: true })).notices.join(), /backups to \/b end/);
-  await cluster.up(file(""), { release: "0.2" });
-  t.equal(cluster.state.storage?.get("shop_data")?.protection?.backup?.repository, "/b");
 });
 
 t.test("a size that the disks lack is refused, also when it is raised", async (t) => {
@@ -299,26 +286,3 @@ t.test("a size that the disks lack is refused, also when it is raised", async (t
   await t.resolves(cluster.up(file("x-copies: {size: 3G}")));
   await t.rejects(cluster.up(file("x-copies: {size: 10G}")), refusal);
 });
-
-t.test(
-  "the CLI of 0.3 keeps the settings that it does not know, and changes the others",
-  async (t) => {
-    const old = { release: "0.3" } as const;
-    for (const [keys, known] of [
-      ["x-backup: false", ""],
-      ["x-copies: {count: 2, size: 3G}", "x-copies: 2"],
-      ["x-backup: {to: /b, secret: key, keep: '30d,monthly=6'}", backup],
-    ] as const) {
-      const cluster = new Cluster();
-      await cluster.up(file(keys));
-      matchWhole(t, (await cluster.up(file(known), old)).changes, [{ action: "none" }], keys);
-    }
-    const cluster = new Cluster();
-    await cluster.up(file("x-copies: {size: 3G}, x-backup: false"));
-    await cluster.up(file(backup), old);
-    t.strictSame(
-      cluster.state.services.get(db)?.spec.volumes,
-      parseValid(file(backup)).services[0]?.volumes,
-    );
-  },
-);

@@ -1,9 +1,4 @@
 import t from "tap";
-import { keepUnknownProtection } from "../../../src/features/services/legacy-protection.ts";
-import { specForRelease } from "../../../src/features/services/legacy-views.ts";
-import { assert } from "../../../src/lib/index.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 
@@ -137,24 +132,4 @@ t.test("a route is not opened to the version that an update is to replace", asyn
   t.match(await refusalOf(withLogin), /would serve the old version/, "during the rollout");
   api.run();
   t.equal(await refusalOf(withLogin), undefined);
-});
-
-t.test("earlier releases neither see nor remove a restriction", async (t) => {
-  await using api = await KubeHarness.start();
-  const command = put([{ ...restricted, forward_auth: "http://auth" }]);
-  const { state, observations } = api.deps.facts();
-  t.match(
-    checkVersionGates(command, { state: { ...state, rules: 7 }, observations }),
-    /allow-list/,
-  );
-  api.cluster.submit(command);
-  for (const spec of command.specs) {
-    const seen = specForRelease(spec, frozenRelease("0.3"));
-    assert(seen !== undefined, "0.3 can read the service");
-    t.strictSame(seen.ingress[0]?.options, {});
-    t.strictSame(
-      keepUnknownProtection(api.cluster.state, seen, frozenRelease("0.3")).ingress,
-      spec.ingress,
-    );
-  }
 });

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
-import { ApiError } from "../../../src/api/contract/problem.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { controlServices, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
@@ -245,7 +244,7 @@ t.test(
   },
 );
 
-t.test("scale and start warn of split storage, if the daemon supports the check", async (t) => {
+t.test("scale and start warn of split storage, or that the check failed", async (t) => {
   const { up, world, session, notes, routes } = setUp(t);
   up({ db: using("data"), web: using("other", three) });
   await scale(session, ["shop/db=3"], { detach: true });
@@ -262,10 +261,6 @@ t.test("scale and start warn of split storage, if the daemon supports the check"
   routes["storageWarnings"] = () => Promise.reject(new Error("timed out"));
   await scale(session, ["shop/db=5"], { detach: true });
   matchWhole(t, notes.splice(0), [/^warning: could not check the storage of shop: timed out/]);
-  routes["storageWarnings"] = () =>
-    Promise.reject(new ApiError("not_found", "no such route", { reason: "unknown_route" }));
-  await scale(session, ["shop/db=4"], { detach: true });
-  t.strictSame(notes, []);
 });
 
 t.test("replicas and blue-green updates unbind anonymous volumes with a warning", async (t) => {

@@ -31,7 +31,7 @@ export function startSingleStore(rules: number) {
   });
   const signal: AbortSignal = new AbortController().signal;
   const deps = { state: store.state, submit, clock: systemClock };
-  const restoreStorage = (body: object, more: object = {}) =>
-    restoreStorageRecords({ body, author: "local", signal, ...more } as never, deps);
+  const restoreStorage = (body: object) =>
+    restoreStorageRecords({ body, author: "local", signal } as never, deps);
   return { store, entries, deps, signal, submit, restoreStorage };
 }

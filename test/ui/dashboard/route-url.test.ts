@@ -41,12 +41,3 @@ t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
     name: "50%",
   });
 });
-
-t.test("the URLs of release 0.2 open the renamed routes", async (t) => {
-  t.strictSame(["#/machines", "#/machine/n1", "#/waiting", "#/machine/"].map(parseRouteUrl), [
-    { kind: "nodes" },
-    { kind: "node", name: "n1" },
-    { kind: "queue" },
-    { kind: "overview" },
-  ]);
-});

@@ -1,5 +1,4 @@
 import t, { type Test } from "tap";
-import { ApiError } from "../../../src/api/contract/index.ts";
 import { volumesIntervalMs } from "../../../src/ui/model/index.ts";
 import { OperatedCluster } from "../../features/replication/operator.ts";
 import { n1 } from "../../features/replication/planner/planned-cluster.ts";
@@ -44,12 +43,6 @@ t.test("a volume's alert opens the volumes screen, within the UI's namespace", a
   const frame = await ui.type("g\r");
   t.match(frame, /data +protected.*It is broken/s);
   t.notMatch(frame, "blog_files");
-});
-
-t.test("the volumes screen explains a daemon without its routes", async (t) => {
-  const { ui } = await start(t);
-  ui.daemon.responses["listStorage"] = new ApiError("not_found", "", { reason: "unknown_route" });
-  t.match(await ui.type("7"), "needs a newer daemon");
 });
 
 t.test("the volumes screen shows the backups of folders", async (t) => {

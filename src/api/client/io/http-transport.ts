@@ -223,7 +223,6 @@ export async function sendHttpRequest(
 ): Promise<TransportResponse> {
   const headers = {
     ...connection.headers,
-    // Without it, a daemon treats the client as version 0.1.
     "user-agent": userAgent,
     ...(proof && { authorization: `Bearer ${proof}` }),
     ...(isAsViewer && { [roleHeader]: "viewer" }),

@@ -129,6 +129,6 @@ function describeExit(status: number | null, stderr: string): string {
     stderr.replace(/\r|^skein: /gm, "").trim() || `the connection closed (exit status ${status})`;
   // A shell exits with 127 for an unknown program, and Skein with 2 for an unknown command.
   return status === 127 || status === 2
-    ? `${text}\nThis needs OpenSSH here, and Skein 0.3 or newer on that user's PATH on the node.`
+    ? `${text}\nThis needs OpenSSH here, and Skein on that user's PATH on the node.`
     : text;
 }

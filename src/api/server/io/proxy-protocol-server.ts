@@ -7,8 +7,8 @@ import { readProxyHeader } from "../../../proxy/index.ts";
 const headerTimeoutMs = 10_000;
 
 /**
- * Strips the PROXY header and passes on the client's address. This needs a separate socket: on the
- * one that an older proxy uses, a client could forge the header.
+ * Strips the PROXY header and passes on the client's address. This needs a separate socket: on one
+ * that clients reach directly, they could forge the header.
  */
 export function createProxyProtocolServer(
   onConnection: (socket: Socket, from: string | undefined) => void,

@@ -1,10 +1,7 @@
 // Implements `skein image ls`, `push` and `prune`.
 
 import type { RouteResponse } from "../../../api/contract/routes.ts";
-import {
-  listNodePlatforms,
-  supportsVariants,
-} from "../../../features/images/io/deploy/build-platforms.ts";
+import { listNodePlatforms } from "../../../features/images/io/deploy/build-platforms.ts";
 import { findLocalVariants } from "../../../features/images/io/deploy/docker-command.ts";
 import { pinVariants, uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
@@ -88,14 +85,13 @@ async function uploadVariants(
   const nodes = await session.client.call("listNodes", { signal: session.signal });
   const findNode = (text: string) => nodes.find((node) => node.name === text || node.id === text);
   const targets = to.length === 0 ? nodes : to.flatMap((text) => findNode(text) ?? []);
-  const found = isPinned(name)
+  const local = isPinned(name)
     ? []
     : await findLocalVariants(session, name, listNodePlatforms(targets)).catch(() => []);
-  if (found.length === 0) {
+  if (local.length === 0) {
     session.note(`${shortImage(name)}: looking for it on the cluster's nodes\n`);
     return [{ image: name, nodes: [...to] }];
   }
-  const local = supportsVariants(nodes) ? found : found.slice(0, 1);
   for (const variant of local) {
     for (const notice of await uploadImage(session, name, { ...variant, isBuilt: false }))
       session.note(`warning: ${notice}\n`);

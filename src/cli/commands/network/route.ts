@@ -42,8 +42,7 @@ export async function inferRouteUrl(
   const [first = ""] = text.split("/");
   const services = await client.call("listServices", { query: {}, signal });
   if (services.some(({ name }) => name === first)) return undefined;
-  // An older daemon lacks this endpoint.
-  const routes = await client.call("listRoutes", { query: {}, signal }).catch(() => []);
+  const routes = await client.call("listRoutes", { query: {}, signal });
   const names = [url.hostname, url.hostname.replace(/^[^.]+/, "*")];
   const hostRoutes = routes.filter(({ host }) => names.includes(host));
   const mayBeTask = services.some(({ name }) => first.startsWith(`${name}.`));

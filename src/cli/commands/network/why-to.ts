@@ -1,5 +1,4 @@
 import type { ReachTarget, ReachView } from "../../../api/contract/index.ts";
-import { codeOf } from "../../../lib/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
@@ -15,15 +14,7 @@ export async function whyTo(session: Session, from: string, to: string): Promise
   const body =
     task === undefined ? target : { ...target, task: (await findTask(session, from)).id };
   const params = { namespace: service.namespace, name: service.name };
-  const view = await session.client
-    .call("reach", { params, body, signal: session.signal })
-    .catch((error: unknown) => {
-      if (codeOf(error) !== "not_found" || service.address !== undefined) throw error;
-      throw new CliError(
-        "conflict",
-        "This daemon does not support service discovery. Upgrade all nodes first.",
-      );
-    });
+  const view = await session.client.call("reach", { params, body, signal: session.signal });
   show(session, view, formatReachability);
   if (!view.reaches) session.setExitCode(exitCode.failed);
   await warnWithoutQuorum(session);

@@ -8,12 +8,7 @@ import { createDirectorySync, writeFileInPlaceSync } from "../../../lib/io/atomi
 import { decodeToken } from "../../../transport/token.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import {
-  findUsedAddress,
-  nodeRespondsAt,
-  readEndpoints,
-  type UsedAddress,
-} from "../../session/used-address.ts";
+import { findUsedAddress, nodeRespondsAt, type UsedAddress } from "../../session/used-address.ts";
 import { parseTtl } from "../cluster/token.ts";
 
 /** Nodes to list for HTTP service discovery. Each of them returns all targets. */
@@ -72,9 +67,9 @@ async function buildScrapeJob(
   advertised: readonly string[],
 ): Promise<string> {
   const sources = advertised.slice(0, maxDiscoveryNodes);
-  const endpoints = await readEndpoints(session);
+  const endpoints = await session.client.call("apiEndpoints", { signal: session.signal });
   const address = await findUsedAddress(session, endpoints);
-  if (endpoints === undefined || address === undefined) return formatScrapeJob(serverName, sources);
+  if (address === undefined) return formatScrapeJob(serverName, sources);
   const job = formatScrapeJob(serverName, [...new Set([address.used, ...sources])]);
   if (await nodeRespondsAt(session, endpoints, address.advertised)) return job;
   session.note(

@@ -7,7 +7,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { parseEnvFlags } from "../../session/env-flags.ts";
 import type { Session } from "../../session/session.ts";
-import { findUsedAddress, readEndpoints } from "../../session/used-address.ts";
+import { findUsedAddress } from "../../session/used-address.ts";
 import { followSync, type WaitFlags } from "./follow-sync.ts";
 import { nameOfSource } from "./inspect.ts";
 
@@ -113,7 +113,7 @@ async function noteWebhookUrl(session: Session, source: SourceView): Promise<voi
   const { note } = session;
   const path = `/v1/sources/${nameOfSource(source)}/webhook`;
   if (source.webhookHost) return note(`webhook URL: https://${source.webhookHost}${path}\n`);
-  const endpoints = await readEndpoints(session);
-  const address = (await findUsedAddress(session, endpoints))?.used ?? endpoints?.nodes[0]?.address;
+  const endpoints = await session.client.call("apiEndpoints", { signal: session.signal });
+  const address = (await findUsedAddress(session, endpoints))?.used ?? endpoints.nodes[0]?.address;
   note(`webhook URL, on any node: https://${address}${path}\n`);
 }

@@ -39,7 +39,7 @@ export function startClusterBackup(
   };
   const askForUpload = serveUnary(context, uploadProtocol, async () => (upload ? { upload } : {}));
 
-  /** The progress is only informative, so a leader that is unreachable or too old has none. */
+  /** The progress is only informative, so a leader that is unreachable has none. */
   async function readUpload(options: Abortable): Promise<StateUpload | undefined> {
     const { leader } = context.raft.status.get();
     if (leader === undefined || state.get().clusterBackup?.spec === undefined) return undefined;

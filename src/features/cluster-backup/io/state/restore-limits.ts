@@ -47,8 +47,8 @@ export async function restoreLimits(
     const body = Object.fromEntries(unchanged.map((name) => [name, saved[name]]));
     await client.call("setLimits", { body, signal });
   } catch (error) {
-    // A deploy token, an older daemon and a cluster with older nodes can restore all the rest.
-    if (!["forbidden", "not_found", "conflict"].includes(codeOf(error) ?? "")) throw error;
+    // A deploy token can restore all the rest.
+    if (codeOf(error) !== "forbidden") throw error;
     note(`warning: the limits were not restored. ${messageOf(error)}\n`);
   }
 }

@@ -13,7 +13,6 @@ import { openEnvelope } from "../../../secrets/io/envelope.ts";
 import { derivePassphraseKeys } from "../../../secrets/io/passphrase.ts";
 import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
 import {
-  fetchStoredValues,
   passphraseRemedy,
   type SavedValue,
   type SavedValues,
@@ -82,7 +81,9 @@ async function requireInCluster(
 ): Promise<void> {
   if (needed.size === 0) return;
   const missing = needed.difference(
-    new Set((await fetchStoredValues(context)).map(storedValueKey)),
+    new Set(
+      (await context.client.call("listValues", { signal: context.signal })).map(storedValueKey),
+    ),
   );
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)

@@ -33,9 +33,8 @@ export async function restoreStorageRecords(
       if (!loadsData) for (const each of unconfirmed) note(describeWait(each));
     }
   } catch (error) {
-    // An older daemon, a cluster that is not fully upgraded, or a token that is not an admin's.
-    if (loadsData || !["not_found", "conflict", "forbidden"].includes(codeOf(error) ?? ""))
-      throw error;
+    // A deploy token can restore all the rest.
+    if (loadsData || codeOf(error) !== "forbidden") throw error;
     warnUnrecorded(messageOf(error));
   }
 }

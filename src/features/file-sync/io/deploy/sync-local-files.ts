@@ -1,8 +1,6 @@
 import { realpathSync } from "node:fs";
 import { homedir } from "node:os";
-import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import type { FileSyncView } from "../../../../api/contract/index.ts";
-import { codeOf } from "../../../../lib/index.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import { relativeWithin } from "../../index.ts";
@@ -24,7 +22,10 @@ export async function syncLocalFiles(
   },
 ): Promise<ServiceSpec[]> {
   const { client, signal, environment } = context;
-  const known = await fetchSyncedMounts(context, manifest.namespace);
+  const known = await context.client.call("listDeliveries", {
+    params: { namespace: manifest.namespace },
+    signal: context.signal,
+  });
   const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
   const all = planSyncMounts(manifest, origin, known);
   const syncMounts = selectMounts(all, options.only);
@@ -62,20 +63,6 @@ function selectMounts(
   const own = all.filter(({ spec }) => only?.some(({ name }) => name === spec.name) ?? true);
   const paths = new Set(own.map(({ local }) => local.path));
   return all.filter(({ local }) => paths.has(local.path));
-}
-
-async function fetchSyncedMounts(
-  { client, signal }: DeployContext,
-  namespace: string,
-): Promise<FileSyncView> {
-  try {
-    return await client.call("listDeliveries", { params: { namespace }, signal });
-  } catch (cause) {
-    if (codeOf(cause) !== "not_found") throw cause;
-    const message =
-      "The daemon is too old to sync local files. Upgrade it, or mount absolute paths on the nodes.";
-    throw new DeployError("conflict", message, { cause });
-  }
 }
 
 function warnAboutSyncedSecrets(

@@ -62,12 +62,6 @@ export function listNodePlatforms(
     .map(([platform]) => platform);
 }
 
-/** Whether every node can choose among the variants of an image, which none did before 0.5. */
-export function supportsVariants(nodes: readonly NodeView[]): boolean {
-  const isOlder = (version: string) => /^0\.[1-4]\./.test(version);
-  return !nodes.some(({ version }) => isOlder(version));
-}
-
 /** Returns the services that run the image of a build, or an image that is based on it. */
 export function findUsers(build: BuildSpec, { builds = [], services }: Manifest): ServiceSpec[] {
   const related = new Set([build]);

@@ -11,7 +11,7 @@ import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts
 import { normalizePlatform } from "../../../../model/spec/images/platform.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
 import { toDockerBuildCommand } from "./build-command.ts";
-import { findUsers, listBuildPlatforms, supportsVariants } from "./build-platforms.ts";
+import { findUsers, listBuildPlatforms } from "./build-platforms.ts";
 import {
   dockerErrorHint,
   findLocalVariants,
@@ -62,16 +62,10 @@ export class ImageBuilder {
     return info.includes("io.containerd.snapshotter") && (await this.#findBuildx());
   }
 
-  /** Whether the nodes of a build have several platforms, and can each run their own variant. */
+  /** Whether the nodes of a build have several platforms. */
   async usesVariants(build: BuildSpec): Promise<boolean> {
     const platforms = await this.listPlatforms(build);
-    return platforms.length > 1 && this.canStoreVariants;
-  }
-
-  /** Whether the cluster accepts a table of platforms. Known once its nodes have been listed. */
-  get canStoreVariants(): boolean {
-    const nodes = this.#nodes ?? [];
-    return nodes.length > 0 && supportsVariants(nodes);
+    return platforms.length > 1;
   }
 
   /** Returns the path of the build context, unless that is a URL. */

@@ -63,7 +63,7 @@ export async function withBuiltImages(
       isRequested: options.build === true,
       isDryRun: options.isDryRun,
     });
-    pins.set(image, newer ?? (builder.canStoreVariants ? pinned : { image: pinned.image }));
+    pins.set(image, newer ?? pinned);
     if (newer !== undefined || options.isDryRun) continue;
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {

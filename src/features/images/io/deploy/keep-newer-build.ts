@@ -3,7 +3,6 @@
 import { text } from "node:stream/consumers";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { BuildCommit } from "../../../../api/contract/storage/images.ts";
-import { codeOf } from "../../../../lib/index.ts";
 import { formatDuration } from "../../../../lib/units.ts";
 import type { ContainerImage } from "../../../../model/spec/images/platform-images.ts";
 import { withoutPin } from "../../../../model/spec/index.ts";
@@ -35,13 +34,7 @@ export async function findNewerDeployedBuild(
   const commit =
     directory === undefined ? undefined : await findBuildCommit(context, directory, ageMs);
   const body = { namespace, image, ageMs, ...(commit && { commit }), dryRun: isDryRun };
-  const { newer, commits } = await client
-    .call("compareBuild", { body, signal })
-    .catch((error: unknown) => {
-      // A daemon before 0.5 lacks the route.
-      if (codeOf(error) === "not_found") return { newer: null, commits: [] };
-      throw error;
-    });
+  const { newer, commits } = await client.call("compareBuild", { body, signal });
   if (isRequested) return undefined;
   const noteKept = (reason: string) =>
     context.note(

@@ -2,7 +2,6 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import type { ImageManifest } from "../../../../model/spec/image-manifest.ts";
 import type { PlatformImages } from "../../../../model/spec/images/platform-images.ts";
@@ -28,15 +27,10 @@ export async function uploadImage(
 ): Promise<readonly string[]> {
   const { client, signal } = context;
   const image = pinByContent(name, fingerprint);
-  const { isThere, notices } = await client
-    .call("offerImage", { body: { image, platform, isBuilt }, signal })
-    .catch((error: unknown) => {
-      if (codeOf(error) !== "not_found") throw error;
-      throw new DeployError(
-        "conflict",
-        "The daemon is too old to accept images. Upgrade all nodes first.",
-      );
-    });
+  const { isThere, notices } = await client.call("offerImage", {
+    body: { image, platform, isBuilt },
+    signal,
+  });
   const flags = selector === undefined ? [] : [`--platform=${selector}`];
   if (!isThere)
     await uploadImageArchive(context, image, (parse) =>

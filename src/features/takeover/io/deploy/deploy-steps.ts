@@ -6,7 +6,6 @@ import { probePath } from "../../../../agent/runtime/io/path-probe.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { TakeoverPlan, TakeoverSteps } from "../../../../api/contract/storage/takeover.ts";
 import { applyFallbackBehavior } from "../../../../compose/parse-manifest.ts";
-import { codeOf } from "../../../../lib/index.ts";
 import { markTakenOver } from "../../../../model/spec/compose-origin.ts";
 import { isLocalMount, type Manifest } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
@@ -39,7 +38,6 @@ export async function prepareTakeover(
   options: TakeoverOptions,
 ): Promise<{ readonly manifest: Manifest; readonly steps?: TakeoverSteps }> {
   const plan = await requestPlan(context, manifest, options);
-  if (plan === undefined) return { manifest };
   const containers = plan.steps.containers.filter(
     ({ writes }) => !(writes && options.shareStorage),
   );
@@ -83,7 +81,7 @@ export async function withRecordedDirectories(
   const { services } = manifest;
   if (!services.some(({ template }) => template.mounts.some(isLocalMount))) return manifest;
   const plan = await requestPlan(context, manifest, { files, isDryRun: true, only: [] });
-  const directories = plan?.directories.filter(({ node }) => node !== undefined) ?? [];
+  const directories = plan.directories.filter(({ node }) => node !== undefined);
   for (const each of directories) context.note(`${describeDirectory(each)}\n`);
   return { ...manifest, services: services.map((spec) => withDirectories(spec, directories)) };
 }
@@ -107,12 +105,11 @@ export async function takeOver<Result>(
   }
 }
 
-/** Undefined if the daemon is too old. */
 async function requestPlan(
   context: DeployContext,
   manifest: Manifest,
   options: TakeoverOptions,
-): Promise<TakeoverPlan | undefined> {
+): Promise<TakeoverPlan> {
   const { namespace, services } = manifest;
   const { client, signal, workingDirectory } = context;
   const folder = resolve(workingDirectory, options.files.projectPath ?? ".");
@@ -129,18 +126,8 @@ async function requestPlan(
     paths: paths.map((local) => ({ ...local, isMemberData: memberPaths.has(local.path) })),
     isFromCompose: options.takeOver ?? false,
   };
-  try {
-    const params = { namespace };
-    return await client.call("planTakeover", { params, body, signal, skipValidation: true });
-  } catch (cause) {
-    if (codeOf(cause) !== "not_found") throw cause;
-    if (!options.takeOver && !options.inPlace?.length) return undefined;
-    throw new DeployError(
-      "conflict",
-      "The daemon is too old for --take-over and --in-place. Upgrade it first.",
-      { cause },
-    );
-  }
+  const params = { namespace };
+  return await client.call("planTakeover", { params, body, signal, skipValidation: true });
 }
 
 async function requireConsent(containers: Containers, options: TakeoverOptions): Promise<void> {
