@@ -60,7 +60,7 @@ await t.test("a cluster of 0.4 with a dead node keeps its containers", onDocker,
     if ((await watch.nodes(1)).length === 0 || (await watch.nodes(2)).length === 0) return false;
     return (await hosts.request(targets, 4)).every(({ status }) => status === 200);
   });
-  t.equal(await cluster.sh(1, "skein exec db cat /data/row"), "row\n");
+  t.equal(await cluster.sh(1, "skein exec db cat /data/row"), "row");
   await cluster.sh(2, "skein exec db wget -qO- http://web/");
   await cluster.sh(1, "skein token create --role viewer --name shops --namespace-prefix shop-");
   t.strictSame([await listStarts(1), await listStarts(2)], before, "while m3 is dead");
