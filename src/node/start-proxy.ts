@@ -27,6 +27,7 @@ export async function startNodeProxy(
     logPath: paths.proxyLog,
     configuration: proxyConfiguration(context, credentials),
     plansHotRestart: true,
+    isVerifying: context.verification !== undefined,
     logger: logger.child({ part: "proxy" }),
     clock,
   });
@@ -82,7 +83,6 @@ export function proxyConfiguration(
   const isEverywhere = settings.listen.host === wildcardHost;
   return {
     nodeId: self,
-    // An older proxy ignores `isEverywhere` and listens on IPv4 only.
     listenAddress: isEverywhere ? "0.0.0.0" : settings.listen.host,
     isEverywhere,
     edgePort: settings.listen.port,

@@ -23,7 +23,7 @@ export const controlProtocolVersion = 1;
 /**
  * Incremented by each release that changes proxy behaviour, since a proxy can outlive an upgrade.
  */
-export const proxyRevision = 7;
+export const proxyRevision = 8;
 
 export const proxyWorkersMax = 16;
 
@@ -69,13 +69,11 @@ const configurationSchema = z.object({
   libp2p: z.object({ host: text, port }),
   /** The unix socket on which the daemon serves the API to remote clients. */
   apiSocketPath: text,
-  /**
-   * The API socket for connections with a PROXY header. Absent if the daemon does not support it.
-   */
+  /** The API socket for connections with a PROXY header. */
   clientsSocketPath: text.optional(),
   /** The unix socket on which the daemon relays connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
-  /** The unix socket on which the daemon accepts bulk connections. Not sent by 0.2. */
+  /** The unix socket on which the daemon accepts bulk connections. */
   bulkSocketPath: text.optional(),
   /** Where the daemon accepts the connections of pods to the Kubernetes API. */
   podApiSocketPath: text.optional(),
@@ -117,6 +115,7 @@ export type OldProxyRestrictions = z.infer<typeof restrictionsSchema>;
 export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
   z.object({ kind: z.literal("configure"), configuration: configurationSchema }),
+  /** A whole table, which a proxy replays to its successor in a hot restart. */
   z.object({ kind: z.literal("table"), table: tableSchema }),
   /** A part of a table patch. The table takes effect with the last part. */
   z.object({ kind: z.literal("patchTable"), part: patchPartSchema }),
@@ -125,8 +124,6 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("keys"), keys: servingKeysSchema }),
   /** Refused unless the proxy's keys have the version `base`. */
   z.object({ kind: z.literal("patchKeys"), base: z.int(), patch: valuePatchSchema }),
-  /** Reads the current route table. Older proxies refuse this request. */
-  z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
   z.object({ kind: z.literal("stats") }),
   /** Reads the load on metered services since the previous `demand` request. */
@@ -138,14 +135,14 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("readAccessLog"), range: accessRangeSchema }),
   /** Reads the discovery status and the connections denied since the previous `names` request. */
   z.object({ kind: z.literal("names") }),
-  /** Reads the log level, or sets it if `change` is present. Older proxies refuse this request. */
+  /** Reads the log level, or sets it if `change` is present. */
   z.object({
     kind: z.literal("logLevel"),
     change: z.object({ level: level.nullable(), forMs: z.number().optional() }).optional(),
   }),
   /** Hot-restarts into the proxy that `command` starts. On failure the old one keeps serving. */
   z.object({ kind: z.literal("handOver"), command: z.array(z.string()).readonly() }),
-  /** Lists the replaced proxies that still serve connections. Proxies before 0.5 refuse this. */
+  /** Lists the replaced proxies that still serve connections. */
   z.object({ kind: z.literal("oldProxies") }),
   /** Stops those proxies, which resets their connections. */
   z.object({ kind: z.literal("closeOldProxies") }),
@@ -156,31 +153,30 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
 
 export type ControlRequest = z.infer<typeof controlRequestSchema>;
 
-const problemSchema = z.object({
+const problemSchema = nodeWarningSchema.extend({
   port: z.number(),
   protocol: z.literal("udp").optional(),
   address: text.optional(),
-  message: z.string(),
-  // A 0.2 proxy omits these fields.
-  ...nodeWarningSchema.omit({ message: true }).partial().shape,
 });
 
 /** A port that could not be bound. The proxy retries while the port is in the route table. */
 export type ProxyPortProblem = z.infer<typeof problemSchema>;
 
+/** The response of every release must parse, so that the daemon can tell an unsupported proxy. */
 const helloResponseSchema = z.object({
   kind: z.literal("hello"),
   protocol: z.number(),
-  /** Absent in the first revision. */
-  revision: z.number().optional(),
+  revision: z.number().default(1),
   pid: z.number(),
-  /** Path of the entry script. Absent if the proxy does not support hot restart. */
+  /** Path of the entry script. */
   program: z.string().optional(),
-  /** It accepts `patchTable`, `readTable` and `patchKeys`. */
+  /** Always true. After a rollback, a daemon of 0.5 sends patches only if it is set. */
   hasPatches: z.boolean().optional(),
   /** 0 until the proxy has received a table. */
   tableVersion: z.number(),
 });
+
+export type ProxyHello = z.infer<typeof helloResponseSchema>;
 
 const tableAckSchema = z.object({
   kind: z.literal("table"),
@@ -199,8 +195,8 @@ const statsSchema = z.object({
   retries: z.number(),
   /** Error responses generated by the proxy: bad request, no route or no replica. */
   refusals: z.number(),
-  /** Ports that cannot be served at the moment. Older proxies omit this. */
-  problems: z.array(problemSchema).readonly().optional(),
+  /** Ports that cannot be served at the moment. */
+  problems: z.array(problemSchema).readonly(),
 });
 
 const demandSchema = z.record(text, z.object({ concurrency: z.number(), isUsed: z.boolean() }));
@@ -224,11 +220,10 @@ const openConnectionsSchema = z.object({
 
 export type OpenConnections = z.infer<typeof openConnectionsSchema>;
 
-/** A proxy of a release before 0.5 has `closesAtMs`, and does not report its connections. */
+/** Its connections are absent until it has first responded. */
 const oldProxySchema = openConnectionsSchema.partial().extend({
   pid: z.int(),
   replacedAtMs: z.number(),
-  closesAtMs: z.number().optional(),
 });
 
 /** A proxy that a hot restart has replaced, and that still serves the connections it had. */
@@ -240,9 +235,8 @@ export const controlResponseSchema = z.discriminatedUnion("kind", [
   tableAckSchema,
   tableAckSchema.extend({ kind: z.literal("patchTable"), isMismatch: z.boolean() }),
   z.object({ kind: z.literal("readTable"), part: patchPartSchema.optional() }),
-  z.object({ kind: z.literal("keys"), version: z.int().optional() }),
+  z.object({ kind: z.literal("keys"), version: z.int() }),
   z.object({ kind: z.literal("patchKeys"), version: z.int() }),
-  z.object({ kind: z.literal("routes"), table: tableSchema.optional() }),
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,
   z.object({ kind: z.literal("demand"), services: demandSchema }),

@@ -4,7 +4,7 @@ import type { Abortable, Clock } from "../lib/index.ts";
 
 /** Even an idle proxy uses measurable CPU time in this interval. */
 const checkIntervalMs = 120_000;
-/** Several times what a proxy of release 0.2 needs for a table of 50,000 tasks. */
+/** Several times what a proxy needs for a whole table of 50,000 tasks. */
 const cpuBudgetMs = 60_000;
 
 /**

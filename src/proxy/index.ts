@@ -10,13 +10,13 @@ export type {
   TrafficCounts,
 } from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
+export { formatStopProxyCommand } from "./errors.ts";
 export { findAuthenticator } from "./find-authenticator.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
 export { isPathPrefix, stripTrailingSlash } from "./http/url-path.ts";
 export { RouteMiddleware } from "./middleware/route-middleware.ts";
 export type { RoutingInputs } from "./plan-routes.ts";
-export { formatStopProxyCommand } from "./proxy-compat.ts";
 export { listHttpRouteNames } from "./route-names.ts";
 export { planRoutes, planTable } from "./route-planner.ts";
 export type {

@@ -20,7 +20,7 @@ export const frameKinds = {
   credit: 6,
   /**
    * Half-closes the stream: the sender has no more data. On stream 0 it asks the dialling side to
-   * open no more streams on this link, which releases before 0.5 ignore.
+   * open no more streams on this link.
    */
   end: 7,
   /** Aborts the stream in both directions. */
@@ -28,7 +28,6 @@ export const frameKinds = {
   /** Pings and pongs use stream 0. */
   ping: 9,
   pong: 10,
-  // The remaining kinds need `skein-calls/3`.
   /** Follows data on stream 0. The peer replies with `ack`. See `send-window.ts`. */
   checkpoint: 11,
   ack: 12,

@@ -51,9 +51,7 @@ export type Backend = {
 export type PublishedPort = {
   readonly port: number;
   readonly appProtocol: "auto" | "http" | "tcp";
-  /**
-   * Balances HTTP/1 and HTTP/2 per request. Older proxies ignore it and follow `appProtocol: tcp`.
-   */
+  /** Balances HTTP/1 and HTTP/2 per request, although `appProtocol` is `tcp`. */
   readonly readsHttp2?: boolean | undefined;
   readonly backend: Backend;
   /** No endpoint would accept, so the kernel refuses new connections. The port stays bound. */
@@ -105,7 +103,7 @@ export type RouteTable = {
   /** A proxy with one listen address serves its ports on this one too, once the host has it. */
   readonly publicAddress?: string | undefined;
   readonly publishedPorts: readonly PublishedPort[];
-  /** Scoped ports. An older proxy would ignore `address` in `publishedPorts` and bind all. */
+  /** Ports that are bound to one address. */
   readonly narrowPorts?: readonly ScopedPort[] | undefined;
   readonly hostRoutes: readonly HostRoute[];
   /** The service that holds this node's HTTPS port exclusively. */
@@ -132,7 +130,7 @@ export type RouteTable = {
     | readonly { readonly nodeId: NodeId; readonly host: string; readonly port: number }[]
     | undefined;
   readonly metered?: readonly MeteredService[] | undefined;
-  /** The service discovery table. Absent until all nodes are upgraded. */
+  /** The service discovery table. Absent while the cluster has no address range. */
   readonly names?: DiscoveryTable | undefined;
 };
 

@@ -1,4 +1,5 @@
 import t from "tap";
+import { nodeWarning } from "../../src/model/reasons/warning.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
 import { controlRequestSchema, controlResponseSchema } from "../../src/proxy/control-protocol.ts";
 
@@ -38,7 +39,7 @@ const configuration = {
 
 t.test("the request schema preserves every field", async (t) => {
   for (const request of [
-    ...["hello", "routes", "stats", "stop"].map((kind) => ({ kind })),
+    ...["hello", "stats", "stop"].map((kind) => ({ kind })),
     { kind: "configure", configuration },
     { kind: "table", table },
     { kind: "inUse", taskIds: ["t1"] },
@@ -48,13 +49,12 @@ t.test("the request schema preserves every field", async (t) => {
 });
 
 t.test("the response schema preserves every field", async (t) => {
-  const problems = [{ port: 80, message: "taken" }];
+  const problems = [{ port: 80, ...nodeWarning("port_closed", "taken") }];
   const counts = { tableVersion: 1, connections: 2, requests: 3, retries: 4, refusals: 5 };
   for (const response of [
-    { kind: "hello", protocol: 1, pid: 7, tableVersion: 0 },
+    { kind: "hello", protocol: 1, revision: 8, pid: 7, tableVersion: 0 },
     { kind: "configure", problems },
     { kind: "table", version: 1, problems },
-    { kind: "routes", table },
     { kind: "inUse", counts: { t1: 2 } },
     { kind: "stats", ...counts, problems },
     { kind: "stop" },
@@ -93,7 +93,7 @@ t.test("a control frame is a length and a plain msgpack map, as in other release
 });
 
 t.test("the reader returns frames in order for any chunk size", async (t) => {
-  const bodies = [{ kind: "hello" }, { kind: "routes" }, { kind: "stop" }] as const;
+  const bodies = [{ kind: "hello" }, { kind: "stats" }, { kind: "stop" }] as const;
   const frames = bodies.map((body, id) => ({ id, body }));
   const bytes = Buffer.concat(frames.map(encodeControlFrame));
   for (const size of [1, 2, 3, 4, 5, 29, 30, 31, bytes.length]) {

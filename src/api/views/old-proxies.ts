@@ -8,13 +8,12 @@ import type { OldProxyView } from "../contract/cluster/upgrade.ts";
 import type { ClusterFacts } from "./service-views.ts";
 
 export function oldProxyView(node: string, proxy: OldProxyReport): OldProxyView {
-  const { pid, replacedAtMs, connections, closesAtMs } = proxy;
+  const { pid, replacedAtMs, connections } = proxy;
   return {
     node,
     pid,
     replacedAt: formatIsoTime(replacedAtMs),
     ...(connections !== undefined && { connections }),
-    ...(closesAtMs !== undefined && { closesAt: formatIsoTime(closesAtMs) }),
   };
 }
 

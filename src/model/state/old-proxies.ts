@@ -12,6 +12,4 @@ export type OldProxyReport = {
   readonly replacedAtMs: number;
   /** Absent if the proxy does not report it. */
   readonly connections?: number | undefined;
-  /** When a proxy of a release before 0.5 will close its connections. */
-  readonly closesAtMs?: number | undefined;
 };

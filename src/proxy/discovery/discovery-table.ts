@@ -103,7 +103,7 @@ export const discoveryServiceSchema = z.object({
     .readonly()
     .optional(),
   /**
-   * Address-specific ports and large ranges. Separate, so that an older proxy opens none of them.
+   * Address-specific ports and large ranges.
    */
   openings: z.array(publishedRangeSchema).readonly().optional(),
   /** It autoscales on load, so all its connections pass through the proxy to be counted. */

@@ -49,7 +49,7 @@ export type DiscoveryInputs = {
   readonly isBridgeIsolated?: boolean | undefined;
 };
 
-/** Returns undefined until all nodes are upgraded. */
+/** Returns undefined while the cluster has no address range. */
 export function planDiscoverySettings({
   state,
   self,

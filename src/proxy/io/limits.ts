@@ -77,7 +77,7 @@ export const retiredNoticeMs = 1_000;
 export const retiredPeerMs = 60_000;
 /**
  * An old proxy that no current one supervises would miss the removal of a node, so it stops after
- * this long. Proxies before 0.5 supervise none, and stop this long after they were replaced.
+ * this long.
  */
 export const unsupervisedMaxMs = 600_000;
 /** The same if no proxy is listening at all. A restart of the current one takes less. */

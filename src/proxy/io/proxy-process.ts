@@ -5,7 +5,6 @@ import { type Logger, messageOf } from "../../lib/index.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
 import { LogLevelSwitch } from "../../lib/io/log-level.ts";
 import { shieldFromOomKiller } from "../../lib/io/oom-score.ts";
-import { readProcessIdentity } from "../../lib/io/process-identity.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { releaseStartupMemory } from "../../lib/io/startup-memory.ts";
@@ -93,9 +92,8 @@ export async function startProxyServer({
     isDaemonAttached: () => attached > 0,
     inherited: inherited ?? new Map(),
   });
-  const predecessor = isSuccessor() ? readProcessIdentity(process.ppid) : undefined;
   const restrictions = () => pool.engine.restrictions;
-  const oldProxies = new OldProxies({ socketPath, predecessor, restrictions, logger });
+  const oldProxies = new OldProxies({ socketPath, restrictions, logger });
   let oldProxyServer: AsyncDisposable | undefined;
   const handOver = async (command: readonly string[]) => {
     const server = await openOldProxyServer({ socketPath, pool, logger });
@@ -221,8 +219,6 @@ async function handleControlRequest(
       return { kind: "keys", version: await pool.setKeys(request.keys) };
     case "patchKeys":
       return { kind: "patchKeys", version: await pool.patchKeys(request.base, request.patch) };
-    case "routes":
-      return { kind: "routes", table: engine.table };
     case "inUse": {
       const counts = await pool.inUse(request.taskIds);
       await oldProxies.addInUse(counts, request.taskIds);

@@ -175,7 +175,7 @@ function sortByKey<V>(map: ReadonlyMap<string, V>): readonly V[] {
   return [...map].sort(([a], [b]) => compareText(a, b)).map(([, value]) => value);
 }
 
-/** Undefined until all nodes are upgraded. */
+/** Undefined while the cluster has no address range. */
 export function discoveryOf({ head, services, nodes }: IndexedTable): IndexedDiscovery | undefined {
   return head.names && { ...head.names, services, nodes };
 }

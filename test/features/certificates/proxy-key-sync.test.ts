@@ -29,7 +29,6 @@ function boot(initial: ClusterState, open: () => Promise<Uint8Array>) {
     proxy: {
       setKeys: async ({ certificates }) => {
         served.push(...certificates.flatMap(({ names }) => names));
-        return true;
       },
     },
     logger: silentLogger,

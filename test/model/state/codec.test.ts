@@ -233,7 +233,7 @@ t.test("a report with every field round-trips", async (t) => {
     ...report,
     isUpgrading: true,
     proxyPid: 4711,
-    oldProxies: [{ pid: 41, replacedAtMs: 1_000, connections: 2, closesAtMs: 601_000 }],
+    oldProxies: [{ pid: 41, replacedAtMs: 1_000, connections: 2 }],
     httpsPort: 443,
     issuer: "local",
     settings: { trustedProxy: "192.0.2.10" },

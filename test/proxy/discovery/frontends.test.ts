@@ -14,7 +14,6 @@ import { planNat, planServicePorts } from "../../../src/proxy/discovery/plan-nat
 import { RefusalCounts } from "../../../src/proxy/discovery/refusal-counts.ts";
 import { planRoutes } from "../../../src/proxy/index.ts";
 import { LocalUsage } from "../../../src/proxy/io/upstream/local-usage.ts";
-import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
 import { serviceSpec, task, updateTasks } from "../../builders.ts";
 import { podsOf, webPort } from "../../model/state/objects/frontend-builders.ts";
 import { taskStatus } from "../../model/state/reports.ts";
@@ -186,11 +185,6 @@ t.test(
     });
   },
 );
-
-t.test("a proxy of release 0.2 gets no frontends", async (t) => {
-  const { names } = downgradePlan(4, planRoutes(webOn("n1").inputs()));
-  t.notOk(defined(names).services.some(({ frontend }) => frontend));
-});
 
 t.test("a long grace period does not prolong the drain of a pod", async (t) => {
   t.equal(drainTimeMs({ ...podsOf("db").template, stopGracePeriodMs: 86_400_000 }), 10_000);

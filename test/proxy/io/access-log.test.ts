@@ -4,14 +4,12 @@ import { connect } from "node:net";
 import t, { type Test } from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { accessEntrySchema } from "../../../src/model/spec/network/access-entry.ts";
-import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
 import { matchWhole } from "../../match-whole.ts";
 import {
   backend,
   exchangeRaw,
   local,
   type ProxyHarness,
-  plan,
   startTcpServer,
   until,
   web,
@@ -191,9 +189,4 @@ t.test("the log exists only once a route needs it, and turning it off frees it",
   matchWhole(t, (await read(harness, 1)).entries, [{ path: "/during" }]);
   await harness.change([{}]);
   t.strictSame(harness.engine.accessLog?.select({ services: [web] }), []);
-});
-
-t.test("a proxy of release 0.2 gets the route without the option", async (t) => {
-  const hostRoutes = [{ ...hostRoute("a.test"), options: { ...options, weight: 1 } }];
-  t.strictSame(downgradePlan(4, plan({ hostRoutes })).hostRoutes[0]?.options, { weight: 1 });
 });

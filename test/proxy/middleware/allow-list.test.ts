@@ -1,27 +1,13 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import t from "tap";
-import { nodeId, serviceKey } from "../../../src/lib/index.ts";
+import { serviceKey } from "../../../src/lib/index.ts";
 import { AllowList, intersectRanges } from "../../../src/model/spec/network/allow-list.ts";
 import { PortRangeListener } from "../../../src/proxy/discovery/io/port-range-listener.ts";
 import { HostRouter } from "../../../src/proxy/index.ts";
 import { mergeHostRoutes } from "../../../src/proxy/plan-routes.ts";
-import {
-  closeRestricted,
-  findUnsupportedHosts,
-  findUnsupportedPorts,
-} from "../../../src/proxy/proxy-compat.ts";
-import { flattenTable, indexTable } from "../../../src/proxy/table/indexed-table.ts";
 import { findProblems } from "../../compose/parse.ts";
-import {
-  backend,
-  exchangeRaw,
-  freePort,
-  local,
-  plan,
-  published,
-  web,
-} from "../fixtures/harness.ts";
+import { backend, exchangeRaw, freePort, local, published, web } from "../fixtures/harness.ts";
 import { http2Request, openSession } from "../fixtures/http2.ts";
 import { startMiddlewareHarness } from "../fixtures/middleware-harness.ts";
 import { hostRoute, keys } from "../fixtures/tls-harness.ts";
@@ -165,38 +151,4 @@ t.test("every share of a weighted route is restricted", async (t) => {
   ]);
   t.strictSame(first?.options, { weight: 1, ...shared });
   t.equal(first?.authenticator, authenticator);
-});
-
-t.test("the proxy of release 0.3 closes what it cannot restrict", async (t) => {
-  const hostRoutes = [
-    { ...hostRoute("a.test"), options: { allow } },
-    { ...hostRoute("b.test"), options: { forwardAuth: { url: "http://auth" } } },
-    { ...hostRoute("c.test"), options: { users: [] } },
-  ];
-  const openings = [{ protocol: "udp", port: 53, target: 53, count: 1, allow }] as const;
-  const services = [
-    { key: web, address: "198.18.1.1", networks: [], places: [], tasks: [], openings },
-  ];
-  const table = indexTable(
-    plan({
-      hostRoutes,
-      publishedPorts: [{ ...published(81, []), allow }, published(82, [])],
-      names: { range: "198.18.0.0/16", self: nodeId("n1"), nodes: [], services },
-    }),
-  );
-  const sent = flattenTable(closeRestricted(5, table));
-  const closed = { isInMaintenance: true };
-  t.strictSame(
-    sent.hostRoutes.map(({ options }) => options),
-    [closed, closed, { users: [] }],
-  );
-  t.strictSame(sent.publishedPorts, [published(82, [])]);
-  t.strictSame(sent.names?.services[0]?.openings, []);
-  t.strictSame([...findUnsupportedHosts(5, hostRoutes)], ["a.test", "b.test"]);
-  const problems = findUnsupportedPorts({ revision: 5, socketPath: "proxy.sock" }, table);
-  t.strictSame(
-    problems.map(({ port }) => port),
-    [81, 53],
-  );
-  t.equal(closeRestricted(6, table), table);
 });

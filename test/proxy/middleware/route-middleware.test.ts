@@ -11,17 +11,8 @@ import {
   waitingPerClientMax,
 } from "../../../src/proxy/io/middleware/password-verifier.ts";
 import { RateLimiter } from "../../../src/proxy/middleware/rate-limiter.ts";
-import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
 import { hasWhole } from "../../match-whole.ts";
-import {
-  backend,
-  exchangeRaw,
-  type HttpResult,
-  local,
-  plan,
-  published,
-  tlsExchange,
-} from "../fixtures/harness.ts";
+import { backend, exchangeRaw, type HttpResult, tlsExchange } from "../fixtures/harness.ts";
 import { http2Request, openSession } from "../fixtures/http2.ts";
 import { startMiddlewareHarness } from "../fixtures/middleware-harness.ts";
 import { hostRoute, tlsClientOptions } from "../fixtures/tls-harness.ts";
@@ -327,25 +318,3 @@ t.test("the maintenance page is served if a service does not wake in time", asyn
   const { status, body } = await get("/");
   t.equal(`${status} ${body}`, "503 <p>Soon");
 });
-
-t.test(
-  "downgradePlan removes the endpoints of hosts that an older proxy cannot protect",
-  async (t) => {
-    const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
-    const fullPlan = plan({
-      hostRoutes: [
-        a,
-        { ...a, path: "/admin", options: { users: [] } },
-        { ...b, options: { compresses: true } },
-      ],
-      publishedPorts: [{ ...published(25, []), proxyProtocol: "v1" }],
-    });
-    const { hostRoutes, publishedPorts } = downgradePlan(3, fullPlan);
-    t.strictSame(
-      hostRoutes.map(({ backend }) => backend.endpoints.length),
-      [0, 0, 1],
-    );
-    t.strictSame(publishedPorts, []);
-    t.strictSame(downgradePlan(4, fullPlan), fullPlan);
-  },
-);

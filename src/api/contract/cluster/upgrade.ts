@@ -97,8 +97,6 @@ export const oldProxyViewSchema = z.object({
   replacedAt: z.string(),
   /** Absent if the proxy does not report it. */
   connections: z.number().optional(),
-  /** When a proxy of a release before 0.5 will close its connections. */
-  closesAt: z.string().optional(),
 });
 
 export const oldProxyDetailSchema = oldProxyViewSchema.extend({

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { AllowList } from "../../../model/spec/network/allow-list.ts";
 import { formatPortRange } from "../../../model/spec/network/port-address.ts";
-import type { PortProblem } from "../../../model/state/index.ts";
+import type { ProxyPortProblem } from "../../control-protocol.ts";
 import type { PublishedRange } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { isAddressUnavailable } from "../published-ranges.ts";
@@ -61,7 +61,7 @@ export class PortRangeListener implements Disposable {
   }
 
   /** Binds the ports that are still unbound. An address that the host lacks is not an error. */
-  async open(): Promise<PortProblem | undefined> {
+  async open(): Promise<ProxyPortProblem | undefined> {
     const failures: BindFailure[] = [];
     for (let at = 0; at < this.#unbound.length; at += batchSize) {
       if (at > 0) await nextTurn();
@@ -92,7 +92,7 @@ export class PortRangeListener implements Disposable {
 export function toBindProblem(
   { protocol, address, host, port, count, service }: RangeBinding,
   { cause, remedy }: { readonly cause: string; readonly remedy: string },
-): PortProblem {
+): ProxyPortProblem {
   return {
     port,
     ...(protocol === "udp" && { protocol }),

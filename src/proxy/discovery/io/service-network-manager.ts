@@ -13,7 +13,8 @@ import {
 } from "../../../lib/index.ts";
 import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { type PortProblem, reservedAddresses, sameValue } from "../../../model/state/index.ts";
+import { reservedAddresses, sameValue } from "../../../model/state/index.ts";
+import type { ProxyPortProblem } from "../../control-protocol.ts";
 import { findPortDenial } from "../denied-ports.ts";
 import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../discovery-status.ts";
 import type { IndexedDiscovery } from "../discovery-table.ts";
@@ -104,7 +105,7 @@ export class ServiceNetworkManager {
     return this.#hostNetwork?.status ?? this.#offStatus;
   }
 
-  get problems(): readonly PortProblem[] {
+  get problems(): readonly ProxyPortProblem[] {
     return this.#published.problems;
   }
 

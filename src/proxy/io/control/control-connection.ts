@@ -22,7 +22,6 @@ const requestsWithoutDeadline: ReadonlySet<ControlRequest["kind"]> = new Set([
   "configure",
   "table",
   "patchTable",
-  "routes",
   "readTable",
   "keys",
   "patchKeys",

@@ -12,10 +12,8 @@ import {
   startController,
   type TaskId,
 } from "../../../lib/index.ts";
-import { findRunningPid } from "../../../lib/io/process-identity.ts";
 import { systemClock, timeoutSignal } from "../../../lib/io/system.ts";
 import type { DemandMetrics, OldProxy, OldProxyRestrictions } from "../../control-protocol.ts";
-import { unsupervisedMaxMs } from "../limits.ts";
 import { addDemand } from "../upstream/demand-tracker.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { oldProxySocketPath } from "./old-proxy-server.ts";
@@ -30,8 +28,6 @@ const stopTimeoutMs = 3_000;
 type OldProxiesOptions = {
   /** The control socket of the current proxy. */
   readonly socketPath: string;
-  /** The process identity of the proxy that this one has replaced, if any. */
-  readonly predecessor: string | undefined;
   readonly restrictions: () => OldProxyRestrictions | undefined;
   readonly logger: Logger;
 };
@@ -39,18 +35,11 @@ type OldProxiesOptions = {
 export class OldProxies implements AsyncDisposable {
   readonly #options: OldProxiesOptions;
   readonly #proxies = new Map<number, OldProxy>();
-  /** A predecessor from before 0.5, which has no socket and ends by itself. */
-  readonly #legacy: OldProxy | undefined;
   readonly #controller: Controller;
 
   constructor(options: OldProxiesOptions) {
     this.#options = options;
     for (const proxy of findOldProxies(options.socketPath)) this.#proxies.set(proxy.pid, proxy);
-    const pid = findRunningPid(options.predecessor);
-    if (pid !== undefined && !this.#proxies.has(pid)) {
-      const replacedAtMs = systemClock.now();
-      this.#legacy = { pid, replacedAtMs, closesAtMs: replacedAtMs + unsupervisedMaxMs };
-    }
     this.#controller = startController({
       reconcile: () => this.#supervise(),
       retryMaxMs: 5 * superviseIntervalMs,
@@ -62,8 +51,7 @@ export class OldProxies implements AsyncDisposable {
 
   /** The old proxies as of the last second, oldest first. */
   list(): readonly OldProxy[] {
-    const proxies = [...this.#proxies.values(), ...this.#listLegacy()];
-    return proxies.sort((a, b) => a.replacedAtMs - b.replacedAtMs);
+    return [...this.#proxies.values()].sort((a, b) => a.replacedAtMs - b.replacedAtMs);
   }
 
   /** Adds their requests in flight to `counts`, so that a task's drain waits for them too. */
@@ -83,18 +71,12 @@ export class OldProxies implements AsyncDisposable {
 
   /** Stops all old proxies, which resets their connections. */
   async close(): Promise<void> {
-    for (const { pid } of this.#listLegacy()) process.kill(pid, "SIGKILL");
     await Promise.all([...this.#proxies.keys()].map((pid) => this.#stop(pid)));
   }
 
   /** Ends the supervision. The old proxies keep running. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#controller[Symbol.asyncDispose]();
-  }
-
-  #listLegacy(): readonly OldProxy[] {
-    const isRunning = findRunningPid(this.#options.predecessor) !== undefined;
-    return this.#legacy !== undefined && isRunning ? [this.#legacy] : [];
   }
 
   async #supervise(): Promise<void> {

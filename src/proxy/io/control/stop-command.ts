@@ -1,9 +1,10 @@
 // Implements `skein proxy --stop`, which is needed because a proxy outlives its daemon.
 
 import { codeOf } from "../../../lib/index.ts";
-import { formatStopProxyCommand } from "../../proxy-compat.ts";
+import { formatStopProxyCommand } from "../../errors.ts";
 import { ControlConnection } from "./control-connection.ts";
-import { ignoreUnreachable, stopProxy } from "./proxy-sessions.ts";
+import { ignoreUnreachable } from "./proxy-sessions.ts";
+import { stopProxy } from "./stop-proxy.ts";
 
 /** The CLI's exit status for a permission error. */
 const permissionDeniedStatus = 8;

@@ -26,7 +26,7 @@ import {
   unclassifiedMax,
   unclassifiedPerSourceMax,
 } from "../limits.ts";
-import { dataProtocols, isDataProtocol, isMeshProtocol, meshProtocols } from "../mesh/data-path.ts";
+import { dataProtocol, meshProtocol } from "../mesh/data-path.ts";
 import {
   confirmRemovals,
   readRemovalNotice,
@@ -114,7 +114,7 @@ export class ClusterPort {
   constructor(configuration: ProxyConfiguration, options: ClusterPortOptions) {
     this.#configuration = configuration;
     this.#options = options;
-    const mesh = options.serveMesh === undefined ? [] : meshProtocols;
+    const mesh = options.serveMesh === undefined ? [] : [meshProtocol];
     this.#certificates = loadNodeCertificates(configuration.tls);
     this.#tls = createTlsServer({
       ...this.#certificates.fallback,
@@ -122,7 +122,7 @@ export class ClusterPort {
       requestCert: true,
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
-      ALPNProtocols: [...dataProtocols, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
+      ALPNProtocols: [dataProtocol, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
@@ -268,7 +268,7 @@ export class ClusterPort {
     const { nodes, isTrusted } = peer;
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
-    if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes, isTrusted);
+    if (socket.alpnProtocol === meshProtocol) this.#options.serveMesh?.(socket, nodes, isTrusted);
     else if (socket.alpnProtocol === bulkProtocol) this.#passBulkToDaemon(socket, nodes);
     else void serveTunnel(socket, this.#options.targets);
   }
@@ -329,7 +329,7 @@ export class ClusterPort {
 }
 
 function isNodeProtocol(name: TLSSocket["alpnProtocol"]): boolean {
-  return isDataProtocol(name) || isMeshProtocol(name) || name === bulkProtocol;
+  return name === dataProtocol || name === meshProtocol || name === bulkProtocol;
 }
 
 /** Returns a key that is equal for a TCP socket and the TLS socket on top of it. */

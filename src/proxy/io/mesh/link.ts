@@ -18,7 +18,6 @@ import {
   lostLinkTimeoutMs,
   streamsPerLinkMax,
 } from "../limits.ts";
-import { bulkMeshProtocol } from "./data-path.ts";
 import { LinkSocket } from "./link-socket.ts";
 import { LinkOutbox } from "./outbox.ts";
 
@@ -45,7 +44,7 @@ const emptyPayload = new Uint8Array();
 
 /** A link never stops reading. Backpressure applies to individual streams. */
 export class MeshLink {
-  /** The TLS channel binding (RFC 9266), which both ends know. Undefined if streams cannot move. */
+  /** The TLS channel binding (RFC 9266), which both ends know. Undefined if it was closed. */
   readonly id: Buffer | undefined;
   readonly queue = new FairQueue(() => this.send(frameKinds.checkpoint, 0));
   readonly #socket: LinkSocket;
@@ -64,10 +63,9 @@ export class MeshLink {
 
   constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
-    this.id =
-      socket.alpnProtocol === bulkMeshProtocol && !socket.destroyed
-        ? socket.exportKeyingMaterial(linkIdBytes, "EXPORTER-Channel-Binding", Buffer.alloc(0))
-        : undefined;
+    this.id = socket.destroyed
+      ? undefined
+      : socket.exportKeyingMaterial(linkIdBytes, "EXPORTER-Channel-Binding", Buffer.alloc(0));
     this.#socket = new LinkSocket(socket, {
       reader: new MeshFrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
       onEnd: () => this.destroy(),
@@ -152,9 +150,8 @@ export class MeshLink {
     return this.#outbox.add(kind, id, payload, onSent);
   }
 
-  /** Asks for a stream to be moved to a bulk link, if the peer supports that. */
+  /** Asks for a stream to be moved to a bulk link. */
   requestMove(id: number): void {
-    if (this.id === undefined) return;
     if (this.#events.onMoveRequest === undefined) this.send(frameKinds.move, id);
     else this.#events.onMoveRequest(id);
   }

@@ -137,9 +137,9 @@ export class SocketStream extends MovableStream implements QueuedSender {
     return !this.#isAwaitingLink && this.#credit > 0 && this.#unsent.length === 0;
   }
 
-  /** False if the stream has a bulk link to itself, or if the peer cannot acknowledge data. */
+  /** False if the stream has a bulk link to itself. */
   get #takesTurns(): boolean {
-    return this.hasMoved ? this.link.streamCount > 1 : this.link.id !== undefined;
+    return !this.hasMoved || this.link.streamCount > 1;
   }
 
   #onRead(chunk: Uint8Array): void {

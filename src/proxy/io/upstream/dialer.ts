@@ -6,7 +6,7 @@ import type { Endpoint } from "../../index.ts";
 import { connectTimeoutMs } from "../limits.ts";
 import {
   connectNode,
-  meshProtocols,
+  meshProtocol,
   type NodeAddress,
   openTunnel,
   type TlsIdentity,
@@ -67,7 +67,7 @@ export class Dialer {
     if (this.#identity === undefined)
       throw new Error("The proxy has no node certificate yet. Check that its daemon is running.");
     return await connectNode(this.#toNodeAddress(node), this.#identity, {
-      protocols: meshProtocols,
+      protocols: [meshProtocol],
       // A proxy without this protocol has already failed the handshake.
       negotiate: (socket) => Promise.resolve(socket),
     });

@@ -2,7 +2,6 @@ import t from "tap";
 import { explainUrl } from "../../../../src/features/services/ingress-handlers.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
 import { listRulesOf } from "../../../../src/model/state/routes/backends.ts";
-import { downgradePlan } from "../../../../src/proxy/proxy-compat.ts";
 import { defined } from "../../../proxy/discovery/discovery-fixture.ts";
 import { KubeHarness } from "../harness.ts";
 import { application, backendOf, ingress, refusedFields, rule, startRoutes } from "./fixture.ts";
@@ -177,7 +176,7 @@ t.test("an invalid or unsupported Ingress is refused with its field", async (t) 
 });
 
 t.test("native views show an Ingress, and its status has the nodes' addresses", async (t) => {
-  const { kube, plan } = await startRoutes(t);
+  const { kube } = await startRoutes(t);
   const { status } = await kube.apply(
     ingress("web", { rules: [rule("x.test", "/", "a"), rule("x.test", "/", "gone", "Exact")] }),
   );
@@ -192,5 +191,4 @@ t.test("native views show an Ingress, and its status has the nodes' addresses", 
   const countRules = (name: string) =>
     listRulesOf(state, defined(state.services.get(serviceKey("default", name)))).length;
   t.strictSame(["a", "b"].map(countRules), [1, 0]);
-  t.strictSame(downgradePlan(4, plan()).hostRoutes, [], "a 0.2 proxy gets none of them");
 });

@@ -212,22 +212,26 @@ t.test("at the limit of old proxies, a daemon keeps its proxy until one ends", a
   t.strictSame(node.proxy.warnings(), []);
 });
 
-const { commit } = releases["0.4"];
-const program04 = checkOutRelease(shortDirectory(t), commit);
-const skip = program04 === undefined && `this checkout does not have commit ${commit}`;
+const { commit } = releases["0.5"];
+const previousProgram = checkOutRelease(shortDirectory(t), commit);
+const skip = previousProgram === undefined && `this checkout does not have commit ${commit}`;
 
-t.test("a proxy of 0.4 raises no warning, and is listed with its deadline", { skip }, async (t) => {
-  const node = await startNode(
-    t,
-    join(String(program04), "../../test/proxy/fixtures/proxy-main.ts"),
-  );
-  const socket = await openConnection(t, node.port);
-  const pid = node.proxy.pid.get();
-  t.strictSame(node.proxy.warnings(), [], "nobody is told to stop it before its hot restart");
-  t.equal(await node.upgradeProxy(), "handed_over");
-  matchWhole(t, await node.proxy.listOldProxies(options), [{ pid, closesAtMs: Number }]);
-  t.equal(await echo(socket, "open"), "open");
+t.test(
+  "a proxy of 0.5 raises no warning, and keeps its connections in a hot restart",
+  { skip },
+  async (t) => {
+    const node = await startNode(
+      t,
+      join(String(previousProgram), "../../test/proxy/fixtures/proxy-main.ts"),
+    );
+    const socket = await openConnection(t, node.port);
+    const pid = node.proxy.pid.get();
+    t.strictSame(node.proxy.warnings(), [], "nobody is told to stop it before its hot restart");
+    t.equal(await node.upgradeProxy(), "handed_over");
+    t.strictSame(await node.listPids(), [pid]);
+    t.equal(await echo(socket, "open"), "open");
 
-  await node.proxy.closeOldProxies(options);
-  await Promise.all([closed(socket), exited(pid)]);
-});
+    await node.proxy.closeOldProxies(options);
+    await Promise.all([closed(socket), exited(pid)]);
+  },
+);

@@ -5,15 +5,15 @@ import t, { type Test } from "tap";
 import { Cell, silentLogger as logger, serviceKey, whenCell } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { sameValue } from "../../../../src/model/state/index.ts";
-import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
-import type { ControlResponse } from "../../../../src/proxy/control-protocol.ts";
+import { ControlFrameReader } from "../../../../src/proxy/control-frames.ts";
 import { startRouteLoop } from "../../../../src/proxy/controller/route-loop.ts";
-import { planRoutes, proxyRevision } from "../../../../src/proxy/index.ts";
+import { planRoutes } from "../../../../src/proxy/index.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
 import { findChanges } from "../../../../src/proxy/route-changes.ts";
 import { flattenTable, indexTable } from "../../../../src/proxy/table/indexed-table.ts";
+import { noTable, PatchReceiver } from "../../../../src/proxy/table/table-patch.ts";
 import { updateTasks } from "../../../builders.ts";
 import { notFull } from "../../../tier.ts";
 import { defined } from "../../discovery/discovery-fixture.ts";
@@ -29,7 +29,7 @@ import { LargeCluster, replicas } from "../../fixtures/large-cluster.ts";
 const { signal } = new AbortController();
 
 /** Starts a proxy behind a relay that records what daemons write to the control socket. */
-async function startRecordedProxy(t: Test, { hasPatches = true, revision = proxyRevision } = {}) {
+async function startRecordedProxy(t: Test) {
   const directory = shortDirectory(t);
   const [socketPath, realPath] = [join(directory, "relay.sock"), join(directory, "proxy.sock")];
   const resources = new AsyncDisposableStack();
@@ -37,22 +37,12 @@ async function startRecordedProxy(t: Test, { hasPatches = true, revision = proxy
   resources.use(await startProxyServer({ socketPath: realPath, logger }));
   const sent = { bytes: 0, kinds: [] as string[] };
   const relay = createServer((daemon) => {
-    const [requests, responses] = [new ControlFrameReader(), new ControlFrameReader()];
+    const requests = new ControlFrameReader();
     daemon.on("data", (chunk: Buffer) => {
       sent.bytes += chunk.length;
       for (const { body } of requests.push(chunk)) sent.kinds.push((body as { kind: string }).kind);
     });
-    daemon.pipe(connect(realPath)).on("data", (chunk: Buffer) => {
-      for (const frame of responses.push(chunk)) {
-        const body = frame.body as ControlResponse;
-        daemon.write(
-          encodeControlFrame({
-            ...frame,
-            body: body.kind === "hello" ? { ...body, hasPatches, revision } : body,
-          }),
-        );
-      }
-    });
+    daemon.pipe(connect(realPath)).pipe(daemon);
   });
   await once(resources.use(relay).listen(socketPath), "listening");
   const options = {
@@ -64,7 +54,15 @@ async function startRecordedProxy(t: Test, { hasPatches = true, revision = proxy
   };
   const attach = async () => resources.use(await startProxyClient(options));
   const direct = resources.use(await ControlConnection.open(realPath));
-  const read = async () => defined((await direct.request({ kind: "routes" }, { signal })).table);
+  const read = async () => {
+    const receiver = new PatchReceiver();
+    for (let isFirst = true; ; isFirst = false) {
+      const { part } = await direct.request({ kind: "readTable", isFirst }, { signal });
+      const result = receiver.receive(noTable, defined(part));
+      if (typeof result === "object")
+        return { ...flattenTable(result.table), version: result.version };
+    }
+  };
   return { sent, attach, direct, read };
 }
 
@@ -169,14 +167,6 @@ t.test("a proxy whose table is not the patch's base gets the whole table", async
   t.strictSame(sent.kinds, ["patchTable", "patchTable"]);
 });
 
-t.test("a proxy without patches is sent, and asked for, flat tables", async (t) => {
-  const { sent, attach } = await startRecordedProxy(t, { hasPatches: false });
-  const client = await attach();
-  for (const id of ["a", "b"]) await client.setTable(indexTable(planWith(id)), { signal });
-  t.strictSame((await attach()).previous, indexTable(planWith("b")));
-  t.equal(sent.kinds.join(" "), "hello configure table table hello configure routes");
-});
-
 t.test("a new certificate is sent alone, unless the proxy has other keys", async (t) => {
   const { sent, attach, direct } = await startRecordedProxy(t);
   const client = await attach();
@@ -198,15 +188,11 @@ t.test("a new certificate is sent alone, unless the proxy has other keys", async
   t.strictSame(sent.kinds, ["patchKeys", "patchKeys", "keys"]);
 });
 
-t.test("a restricted route reaches a current proxy whole, and an older one closed", async (t) => {
+t.test("a restricted route reaches the proxy whole", async (t) => {
   const route = { host: "a.test", path: "/", backend: backend() };
   const options = { allow: ["private"], forwardAuth: { url: "http://auth" } };
   const hostRoutes = [{ ...route, options, authenticator: backend() }];
-  const sendTo = async (revision: number) => {
-    const { attach, read } = await startRecordedProxy(t, { revision });
-    await (await attach()).setTable(indexTable(plan({ hostRoutes })), { signal });
-    return (await read()).hostRoutes;
-  };
-  t.strictSame(await sendTo(proxyRevision), hostRoutes);
-  t.strictSame(await sendTo(5), [{ ...route, options: { isInMaintenance: true } }]);
+  const { attach, read } = await startRecordedProxy(t);
+  await (await attach()).setTable(indexTable(plan({ hostRoutes })), { signal });
+  t.strictSame((await read()).hostRoutes, hostRoutes);
 });

@@ -143,7 +143,7 @@ t.test("the data path rejects unauthenticated peers", async (t) => {
   await harness.route({ local: [tunnelTarget("a", replica.port)] });
   const { edgePort } = harness.configuration;
   const preamble = encodePreamble({ taskId: taskId("a"), target });
-  const data = { ALPNProtocols: ["skein-data/1"] };
+  const data = { ALPNProtocols: ["skein-data/2"] };
   const member = await authority.issue(nodeId("n2"));
   const foreign = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
   t.equal(await tlsExchange(edgePort, preamble, data), "", "without a certificate");

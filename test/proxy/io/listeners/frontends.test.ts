@@ -8,8 +8,6 @@ import { nodeId, randomBelow, seededRandom } from "../../../../src/lib/index.ts"
 import { planPublishedRanges } from "../../../../src/proxy/discovery/published-ranges.ts";
 import { parseClientHello } from "../../../../src/proxy/http/client-hello.ts";
 import { planRoutes } from "../../../../src/proxy/index.ts";
-import { findUnsupportedPorts } from "../../../../src/proxy/proxy-compat.ts";
-import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { web } from "../../../compose/parse.ts";
 import { put, stateAfter } from "../../../model/state/states.ts";
 import {
@@ -67,27 +65,17 @@ t.test("a service on the HTTP port gets the requests that match no ingress host"
   t.strictSame(harness.engine.problems, []);
 });
 
-t.test(
-  "address-specific ports are hidden from an older proxy, and reported as closed",
-  async (t) => {
-    const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
-    const observations = { members: new Map(), reports: new Map() };
-    const routes = planRoutes({
-      state: stateAfter(put({ ports })),
-      observations,
-      self: nodeId("n1"),
-    });
-    t.strictSame(routes.publishedPorts, []);
-    t.strictSame(Object.keys(planPublishedRanges(ports)), ["openings"]);
-    const problemsAt = (revision: number) =>
-      findUnsupportedPorts({ revision, socketPath: "/s" }, indexTable(routes));
-    t.match(
-      problemsAt(3)[0]?.message,
-      /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/,
-    );
-    t.strictSame(problemsAt(4), []);
-  },
-);
+t.test("address-specific ports are not planned as ports of all addresses", async (t) => {
+  const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
+  const observations = { members: new Map(), reports: new Map() };
+  const routes = planRoutes({
+    state: stateAfter(put({ ports })),
+    observations,
+    self: nodeId("n1"),
+  });
+  t.strictSame(routes.publishedPorts, []);
+  t.strictSame(Object.keys(planPublishedRanges(ports)), ["openings"]);
+});
 
 t.test(
   "parseClientHello handles any record split, and never throws on corrupt input",

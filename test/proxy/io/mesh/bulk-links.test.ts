@@ -17,19 +17,10 @@ import {
   moveAfterBytes,
   peerIdleMs,
 } from "../../../../src/proxy/io/limits.ts";
-import { connectNode, createTlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
 import { resetAppSocket } from "../../../../src/proxy/io/mesh/splice.ts";
-import { connectTcp } from "../../../../src/proxy/io/sockets/connect-tcp.ts";
 import { freshSeed, perTier } from "../../../tier.ts";
 import { until } from "../../fixtures/harness.ts";
-import {
-  configurations,
-  echo,
-  startEcho,
-  startMeshPair,
-  startTask,
-  untilEnded,
-} from "../../fixtures/mesh-pair.ts";
+import { echo, startEcho, startMeshPair, startTask, untilEnded } from "../../fixtures/mesh-pair.ts";
 
 type Pair = Awaited<ReturnType<typeof startMeshPair>>;
 
@@ -157,20 +148,6 @@ t.test("only the same two proxies can continue a stream", async (t) => {
     t.ok(await transfer(task, client), change);
     t.ok(bytesOn(pair, 0) - before > content.length, change);
   }
-});
-
-t.test("streams stay on the shared link of a 0.2 proxy", async (t) => {
-  const pair = await startMeshPair(t);
-  const address = { ...pair.node, connect: () => connectTcp({ ...pair.node, timeoutMs: 10_000 }) };
-  const options = { protocols: ["skein-calls/2", "skein-calls/1"] };
-  pair.dialer.dialMesh = () =>
-    connectNode(address, createTlsIdentity(configurations.a.tls), {
-      ...options,
-      negotiate: async (link) => link,
-    });
-  const { client, task } = await connectEnds(t, pair);
-  t.ok((await transfer(task, client)) && (await transfer(client, task)));
-  t.equal(pair.network.connections, 1);
 });
 
 t.test("a fast UDP flow moves to a bulk link", async (t) => {

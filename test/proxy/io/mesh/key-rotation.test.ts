@@ -4,7 +4,7 @@ import t, { type Test } from "tap";
 import { tlsTransport } from "../../../../src/api/client/io/http-transport.ts";
 import { codeOf, nodeId } from "../../../../src/lib/index.ts";
 import { tlsFiles } from "../../../../src/node/start-proxy.ts";
-import { createTlsIdentity, meshProtocols } from "../../../../src/proxy/io/mesh/data-path.ts";
+import { createTlsIdentity, meshProtocol } from "../../../../src/proxy/io/mesh/data-path.ts";
 import { caFingerprint, type Root } from "../../../../src/transport/io/pki/credentials.ts";
 import { issuePhases, newRoot, oldRoot, type Phase } from "../../../transport/rotation-phases.ts";
 import { configurations, echo, startEcho, startMeshPair } from "../../fixtures/mesh-pair.ts";
@@ -67,7 +67,7 @@ t.test("an API client that resumes its TLS session does not become a node", asyn
   const target = { host: "127.0.0.1", port: edgePort, rejectUnauthorized: false };
   const first = connect({ ...target, ALPNProtocols: ["http/1.1"] }).resume();
   const [session] = await once(first, "session");
-  const second = connect({ ...target, session, ALPNProtocols: [...meshProtocols] });
+  const second = connect({ ...target, session, ALPNProtocols: [meshProtocol] });
   second.on("error", () => undefined);
   await once(second, "secureConnect");
   t.ok(second.isSessionReused());

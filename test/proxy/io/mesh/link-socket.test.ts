@@ -1,29 +1,15 @@
 import t, { type Test } from "tap";
 import { lostLinkTimeoutMs, shutdownSilenceMs } from "../../../../src/proxy/io/limits.ts";
 import type { ServedConnection } from "../../../../src/proxy/io/listeners/tcp-listener.ts";
-import { connectNode, createTlsIdentity } from "../../../../src/proxy/io/mesh/data-path.ts";
-import { connectTcp } from "../../../../src/proxy/io/sockets/connect-tcp.ts";
 import { startTcpServer } from "../../fixtures/harness.ts";
-import {
-  configurations,
-  echo,
-  startEcho,
-  startMeshPair,
-  untilEnded,
-} from "../../fixtures/mesh-pair.ts";
+import { echo, startEcho, startMeshPair, untilEnded } from "../../fixtures/mesh-pair.ts";
 
 const message = "not for the wire";
 const tlsData = 0x17;
 
 /** Captures the network traffic for one message and its echo on a new link. */
-async function captureTraffic(t: Test, protocols?: readonly string[]): Promise<Buffer[]> {
-  const { dial, network, dialer, node } = await startMeshPair(t);
-  if (protocols !== undefined) {
-    const address = { ...node, connect: () => connectTcp({ ...node, timeoutMs: 10_000 }) };
-    const identity = createTlsIdentity(configurations.a.tls);
-    dialer.dialMesh = () =>
-      connectNode(address, identity, { protocols, negotiate: async (link) => link });
-  }
+async function captureTraffic(t: Test): Promise<Buffer[]> {
+  const { dial, network } = await startMeshPair(t);
   const { client } = await dial(await startEcho(t));
   const chunks: Buffer[] = [];
   network.tap = (chunk) => chunks.push(chunk);
@@ -32,12 +18,11 @@ async function captureTraffic(t: Test, protocols?: readonly string[]): Promise<B
   return chunks;
 }
 
-t.test("service traffic stays in TLS, also when a 0.2 proxy offers its record layer", async (t) => {
-  const offeredBy02 = ["skein-calls/2", "skein-calls/1"];
-  const chunks = [...(await captureTraffic(t)), ...(await captureTraffic(t, offeredBy02))];
+t.test("service traffic stays in TLS", async (t) => {
+  const chunks = await captureTraffic(t);
   t.strictSame(
     chunks.map(([kind]) => kind),
-    Array(4).fill(tlsData),
+    [tlsData, tlsData],
   );
 });
 
@@ -72,14 +57,6 @@ t.test("a resumed session uses fresh keys", async (t) => {
     await untilEnded(client);
   }
   t.equal(records.size, 4);
-});
-
-t.test("traffic with a peer that offers only skein-calls/1 stays in TLS", async (t) => {
-  const chunks = await captureTraffic(t, ["skein-calls/1"]);
-  t.strictSame(
-    chunks.map(([kind]) => kind),
-    [tlsData, tlsData],
-  );
 });
 
 t.test(

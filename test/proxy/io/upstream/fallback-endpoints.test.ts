@@ -1,11 +1,9 @@
-import { createServer as createTlsServer } from "node:tls";
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../../src/lib/index.ts";
 import { encodePreamble } from "../../../../src/proxy/tunnel-preamble.ts";
 import {
   authority,
   freePort,
-  listen,
   local,
   published,
   remote,
@@ -87,26 +85,4 @@ t.test("a failing replica that is still routed gets no fallback", async (t) => {
   });
   const preamble = encodePreamble({ taskId: taskId("a"), target: 80, service: web });
   t.equal(await tlsExchange(harness.configuration.edgePort, preamble, member), "\x02");
-});
-
-t.test("a peer with the older data protocol gets a preamble without a service", async (t) => {
-  const { key, cert, ca } = await authority.issue(nodeId("n1"));
-  const preambles: string[] = [];
-  const earlier = createTlsServer({ key, cert, ca, ALPNProtocols: ["skein-data/1", "http/1.1"] });
-  earlier.on("secureConnection", (socket) => {
-    socket.on("error", () => undefined);
-    socket.once("data", (preamble: Buffer) => {
-      preambles.push(preamble.toString("latin1"));
-      socket.once("data", () => socket.end("HTTP/1.1 204 No Content\r\n\r\n"));
-      socket.write("\0");
-    });
-  });
-  t.teardown(() => earlier.close());
-  const edgePort = await listen(earlier);
-  const harness = await startProxyHarness(t, "n2");
-  const port = await freePort();
-  await harness.route({ publishedPorts: [published(port, [remote("a", "n1", edgePort)])] });
-  t.equal((await sendRequest(port)).status, 204);
-  const { buffer } = encodePreamble({ taskId: taskId("a"), target: 80 });
-  t.strictSame(preambles, [Buffer.from(buffer).toString("latin1")]);
 });
