@@ -156,7 +156,6 @@ async function run({ directory, index, members, httpPort }: RaftNodeConfig, sign
       transport,
       timing: raftTimings.lan,
       bootstrap: index === 0,
-      usesProposeMessages: () => true,
       onFatal,
     }),
   );

@@ -44,7 +44,7 @@ import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import type { DiskCheck } from "../../src/node/identity/stale-disk/disk-check.ts";
 import { gateBarrier, gateTransport } from "../../src/node/identity/stale-disk/raft-gates.ts";
 import { watchMembers } from "../../src/node/members.ts";
-import { decodeObservations, supportsGossipDeltas } from "../../src/node/report/observe.ts";
+import { decodeObservations } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
 import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
@@ -169,7 +169,6 @@ export async function startSimDaemon(
     logger,
     timing: timing.raft,
     bootstrap: isFirst,
-    usesProposeMessages: () => true,
     extraSources: () => [...admitted.get()],
     knownHead,
     snapshots: timing.snapshots,
@@ -186,7 +185,6 @@ export async function startSimDaemon(
     network,
     admitted,
     lastContactMs: (node) => raft.lastContactMs(node),
-    supportsDeltas: () => supportsGossipDeltas(store.state.get()),
     logger,
   });
   const { cell: gossiped } = decodeObservations(gossip, decodeOnce);
@@ -370,7 +368,6 @@ function startSimGossip(
     readonly network: PeerNetwork;
     readonly admitted: ReadableCell<ReadonlySet<NodeId>>;
     readonly lastContactMs: (node: NodeId) => number | undefined;
-    readonly supportsDeltas: () => boolean;
     readonly logger: Logger;
   },
 ): Promise<Gossip> {

@@ -199,7 +199,6 @@ export class RunnerHost {
       logger: this.#logger(),
       timing,
       bootstrap: isFirst,
-      usesProposeMessages: () => true,
       extraSources: this.#others,
       knownHead,
       snapshots,

@@ -296,12 +296,7 @@ class RunningGossip implements Gossip {
 
   #fetch(from: NodeId, id: RecordId): void {
     if (id.owner !== from || !isNewerRecord(id, this.#recordTable.records.get(from))) return;
-    if (this.#supportsDeltas()) this.#receiver.onAnnounce(id);
-    else this.#antiEntropy.syncWith(from);
-  }
-
-  #supportsDeltas(): boolean {
-    return this.#options.supportsDeltas?.() ?? true;
+    this.#receiver.onAnnounce(id);
   }
 
   #recordContact(node: NodeId, { incarnation, slowdown }: Ping): void {
@@ -388,7 +383,7 @@ class RunningGossip implements Gossip {
   #sendOwnRecord(): void {
     const record = this.#recordTable.records.get(this.#options.network.self);
     if (record === undefined) return;
-    const base = this.#supportsDeltas() ? this.#sentRecord : undefined;
+    const base = this.#sentRecord;
     this.#sentRecord = record;
     this.#send(stateTopic, toRecordMessage(record, base));
   }

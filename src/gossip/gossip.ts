@@ -19,8 +19,6 @@ export type GossipOptions = {
    * contact replaces a ping.
    */
   readonly lastContactMs?: (node: NodeId) => number | undefined;
-  /** Whether every member understands deltas and serves single records. True by default. */
-  readonly supportsDeltas?: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -101,7 +101,7 @@ export type Ping = {
 };
 type IndirectPing = z.input<typeof indirectSchema>;
 export type GossipSync = {
-  /** Limits the sync to these members. Releases before 0.5 ignore it, and respond with all. */
+  /** Limits the sync to these members. */
   readonly about?: readonly NodeId[] | undefined;
   readonly claims: readonly Claim[];
   readonly digest: readonly RecordId[];

@@ -132,7 +132,7 @@ const pack = (value: unknown): Uint8Array => packr.pack(value);
 const unpack = (bytes: Uint8Array): unknown => packr.unpack(bytes);
 const joinContents = pack({
   ...{ nodeId: "a", tokenId: "ab", secret: "s", name: "n", address: "10.0.0.1:7946" },
-  ...{ labels: { zone: "a" }, publicKeyPem: "pem" },
+  ...{ labels: { zone: "a" }, publicKeyPem: "pem", hosts: [], rules: 10 },
 });
 const sealedJoin = seal(
   Buffer.from(cluster.clusterPublicKey, "base64url"),

@@ -4,12 +4,11 @@ import { nodeId } from "../../src/lib/index.ts";
 import { claim, formatRecordId, record, self, startWithPeers } from "./scripted-peers.ts";
 
 const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };
-/** Without deltas, an announcement triggers a sync. */
-const withoutDeltas = { ...withoutPings, supportsDeltas: () => false };
-const announcement = {
-  kind: "announce",
-  id: { owner: nodeId("a"), epoch: 1, version: 1 },
-} as const;
+/** Starts a sync with `a` every 750 ms. */
+const withFrequentSyncs = {
+  timing: { ...withoutPings.timing, syncIntervalMs: 1_000 },
+  random: { next: () => 0 },
+};
 
 t.test("a newly connected peer receives a digest and then its missing records", async (t) => {
   const { gossip, hub, clock, a, b } = await startWithPeers(t);
@@ -29,9 +28,9 @@ t.test("a newly connected peer receives a digest and then its missing records", 
 t.test(
   "a sync times out after five seconds, and queued requests cause one follow-up",
   async (t) => {
-    const { clock, a, logged } = await startWithPeers(t, withoutDeltas);
+    const { clock, a, logged } = await startWithPeers(t, withFrequentSyncs);
     a.isUnresponsive = true;
-    for (let times = 0; times < 4; times += 1) await a.publish(announcement);
+    await clock.advance(750);
     a.isUnresponsive = false;
     await clock.advance(4_999);
     t.equal(a.exchanges.length, 1);
@@ -44,9 +43,9 @@ t.test(
 );
 
 t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
-  const { clock, a, network, logged, stop } = await startWithPeers(t, withoutDeltas);
+  const { clock, a, network, logged, stop } = await startWithPeers(t, withFrequentSyncs);
   a.isUnresponsive = true;
-  for (let times = 0; times < 2; times += 1) await a.publish(announcement);
+  await clock.advance(2 * 750);
   const requests = t.capture(network, "request", network.request);
   await stop();
   await clock.advance(0);

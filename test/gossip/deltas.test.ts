@@ -65,16 +65,15 @@ t.test("changing, adding or removing one of 500 tasks sends under 400 bytes", as
   for (const { length } of messages.map(encodeGossip)) t.ok(length < 400, `${length} bytes`);
 });
 
-t.test("deltas start once all members support them, and skip coalesced versions", async (t) => {
-  let isSupported = false;
-  const { gossip, clock, a } = await startWithPeers(t, { supportsDeltas: () => isSupported });
-  for (isSupported of [false, true]) {
+t.test("deltas follow the first record, and skip coalesced versions", async (t) => {
+  const { gossip, clock, a } = await startWithPeers(t);
+  for (let round = 0; round < 2; round += 1) {
     for (let times = 0; times < 3; times += 1) gossip.publish(Buffer.alloc(100));
     await clock.advance(100);
   }
   t.strictSame(
     a.published.map((sent) => (sent?.kind === "delta" ? [sent.base, sent.version] : sent?.kind)),
-    ["record", "record", [3, 4], [4, 6]],
+    ["record", [1, 3], [3, 4], [4, 6]],
   );
 });
 

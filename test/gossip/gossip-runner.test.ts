@@ -174,14 +174,14 @@ t.test("a published record is accepted only from its owner, even if validly sign
 });
 
 t.test("a record is fetched when its owner announces a newer one", async (t) => {
-  const { a, held } = await startWithPeers(t, { supportsDeltas: () => false });
+  const { a, held } = await startWithPeers(t);
   await a.publish({ kind: "record", record: record("a") });
-  a.syncResponse = { records: [record("a", { version: 2 })] };
+  a.fetchResponse = record("a", { version: 2 });
   const announce = (owner: string, version: number) =>
     a.publish({ kind: "announce", id: { owner: nodeId(owner), epoch: 1, version } });
   await announce("a", 1);
   await announce("b", 2);
-  t.strictSame(a.exchanges, []);
+  t.equal(a.fetches, 0);
   await announce("a", 2);
   t.strictSame(held(), ["a 1.2"]);
 });

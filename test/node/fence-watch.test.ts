@@ -2,11 +2,7 @@ import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs, type ServiceSpec } from "../../src/model/spec/index.ts";
 import { defaultReplication } from "../../src/model/spec/storage/protection-spec.ts";
-import {
-  groupLeaseExtensionMinVersion,
-  leaseExtensionMinVersion,
-  storageMinVersion,
-} from "../../src/model/state/fsm/cluster-version.ts";
+import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import { apply, type ClusterState } from "../../src/model/state/index.ts";
 import { noObservations } from "../../src/model/state/observations.ts";
 import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
@@ -40,20 +36,18 @@ class FenceHarness implements AsyncDisposable {
     hasQuorum = true,
     sinceMs,
     found = new Map(),
-    rules = storageMinVersion,
     spec = serviceSpec({ failover }),
   }: {
     hasQuorum?: boolean;
     sinceMs?: number;
     found?: Deadlines;
-    rules?: number;
     spec?: ServiceSpec;
   } = {}) {
     const put = { kind: "put_services", specs: [spec], nowMs: 0 } as const;
     const known = applyAll([put], clusterOf("n1"));
     this.state = new Cell<ClusterState>({
       ...known,
-      rules,
+      rules: maxClusterVersion,
       tasks: new Map([[taskId("t1"), task()]]),
     });
     this.hasQuorum = hasQuorum;
@@ -239,12 +233,11 @@ t.test("A lease", async (t) => {
 });
 
 t.test("An extension of the leases", async (t) => {
-  const rules = leaseExtensionMinVersion;
   const { signal } = new AbortController();
   const extend = { kind: "extend_leases", nodeId: self, durationMs: upgradeGraceMs } as const;
 
   t.test("reaches the watchdog, and makes the leader wait as much longer", async (t) => {
-    await using harness = new FenceHarness({ rules });
+    await using harness = new FenceHarness();
     await Promise.all([harness.watch.extendLeases({ signal }), harness.clock.advance(3_000)]);
     const leftMs = (harness.held.get(task().id) ?? 0) - harness.clock.monotonic();
     t.ok(leftMs > upgradeGraceMs && leftMs < upgradeGraceMs + lease, `${leftMs} ms`);
@@ -256,7 +249,7 @@ t.test("An extension of the leases", async (t) => {
 
   t.test("is ended by the next daemon once the watchdog has shorter deadlines", async (t) => {
     const found = new Map([[task().id, lease + upgradeGraceMs]]);
-    await using harness = new FenceHarness({ rules, found });
+    await using harness = new FenceHarness({ found });
     harness.isWatchdogDown = true;
     harness.state.set(applyAll([extend], harness.state.get()));
     await harness.clock.advance(20_000);
@@ -264,13 +257,6 @@ t.test("An extension of the leases", async (t) => {
     harness.isWatchdogDown = false;
     await harness.clock.advance(10_000);
     t.equal(leaseExtensionMs(harness.state.get(), self), 0);
-  });
-
-  t.test("is not used while a leader of 0.3 could ignore it", async (t) => {
-    await using harness = new FenceHarness();
-    await harness.watch.extendLeases({ signal });
-    await harness.clock.advance(3_000);
-    t.ok((harness.held.get(task().id) ?? Infinity) < harness.clock.monotonic() + lease);
   });
 });
 
@@ -373,13 +359,6 @@ t.test("The watchdog", async (t) => {
     t.equal(harness.held.size, 0);
   });
 
-  t.test("is not used while the node may fall back to 0.2", async (t) => {
-    await using harness = new FenceHarness({ rules: storageMinVersion - 1 });
-    await harness.clock.advance(2_000);
-    await harness.watch.confirmLease(t1, never);
-    t.equal(harness.held.size, 0);
-  });
-
   t.test("kills at the deadline, and again after a start that was in flight", async (t) => {
     const clock = new VirtualClock();
     const running = new Set([t1, t2]);
@@ -401,7 +380,6 @@ t.test("The watchdog", async (t) => {
 });
 
 t.test("An extension of a volume group's lease", async (t) => {
-  const rules = groupLeaseExtensionMinVersion;
   const { signal } = new AbortController();
   const plain = serviceSpec();
   const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
@@ -419,7 +397,7 @@ t.test("An extension of a volume group's lease", async (t) => {
   }
 
   t.test("lasts as long as the leader waits, and renewals do not move its end", async (t) => {
-    await using harness = new FenceHarness({ rules, spec });
+    await using harness = new FenceHarness({ spec });
     const leftMs = await extend(harness);
     t.ok(leftMs > plannedStopMs && leftMs < plannedStopMs + lease, `${leftMs} ms`);
     const before = harness.held;
@@ -427,22 +405,15 @@ t.test("An extension of a volume group's lease", async (t) => {
     t.strictSame(harness.held, before);
   });
 
-  t.test("is not used while a leader of 0.4 could ignore it", async (t) => {
-    await using harness = new FenceHarness({ rules: leaseExtensionMinVersion, spec });
-    const leftMs = await extend(harness);
-    t.ok(leftMs < lease, `${leftMs} ms`);
-    t.equal(recordedIn(harness), undefined);
-  });
-
   t.test("leaves out a task whose service is fenced by itself", async (t) => {
-    await using harness = new FenceHarness({ rules, spec: { ...spec, failover } });
+    await using harness = new FenceHarness({ spec: { ...spec, failover } });
     const leftMs = await extend(harness);
     t.ok(leftMs < lease, `${leftMs} ms`);
     t.equal(recordedIn(harness), undefined, "so its failover stays automatic");
   });
 
   t.test("stays, like that of an upgrade, while a standby in sync has no known lag", async (t) => {
-    await using harness = new FenceHarness({ rules, spec, found });
+    await using harness = new FenceHarness({ spec, found });
     const standbys = [nodeId("n2")];
     const upgrade = { kind: "extend_leases", nodeId: self, durationMs: upgradeGraceMs } as const;
     harness.state.set(applyAll([upgrade], harness.state.get()));
@@ -457,7 +428,7 @@ t.test("An extension of a volume group's lease", async (t) => {
   });
 
   t.test("is ended by the next daemon once the watchdog has shorter deadlines", async (t) => {
-    await using harness = new FenceHarness({ rules, spec, found });
+    await using harness = new FenceHarness({ spec, found });
     harness.isWatchdogDown = true;
     harness.setGroup(lease, { leaseExtension });
     await harness.clock.advance(20_000);
@@ -468,7 +439,7 @@ t.test("An extension of a volume group's lease", async (t) => {
   });
 
   t.test("ends within a lease if its task was stopped during the restart", async (t) => {
-    await using harness = new FenceHarness({ rules, spec, found });
+    await using harness = new FenceHarness({ spec, found });
     const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
     harness.state.set({ ...harness.state.get(), tasks: new Map([[stopped.id, stopped]]) });
     harness.setGroup(lease, { leaseExtension });

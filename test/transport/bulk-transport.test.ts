@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { z } from "zod";
-import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
+import { whenCell } from "../../src/lib/index.ts";
 import { systemClock as clock } from "../../src/lib/io/system.ts";
 import { dialBulk } from "../../src/node/dial-bulk.ts";
 import {
@@ -13,7 +13,6 @@ import {
   serveBlobs,
 } from "../../src/transport/blobs/transfer.ts";
 import {
-  NetworkError,
   openDuplex,
   type PeerStream,
   serveDuplex,
@@ -23,7 +22,6 @@ import {
 } from "../../src/transport/index.ts";
 import { BulkConnection } from "../../src/transport/io/bulk/bulk-connection.ts";
 import { BulkPool } from "../../src/transport/io/bulk/bulk-pool.ts";
-import { BulkTransport } from "../../src/transport/io/bulk/bulk-transport.ts";
 import {
   type Credentials,
   createClusterCredentials,
@@ -201,25 +199,6 @@ t.test("a peer that dials in again has lost its bulk connections too", async (t)
   await redialled;
   await t.rejects(stream.send(Uint8Array.of(1), b), { code: "unreachable" });
   t.ok(await download());
-});
-
-t.test("a call to an outbound-only node of 0.2 waits for no dial", async (t) => {
-  const peer = nodeId("old");
-  const notServed = new NetworkError("refused", "unknown protocol", { remoteCode: "not_served" });
-  const transport = new BulkTransport({
-    network: {
-      connected: new Cell<ReadonlySet<typeof peer>>(new Set([peer])),
-      request: () => Promise.reject(notServed),
-      handle: () => undefined,
-    },
-    handlers: new Map(),
-    dial: () => new Promise(() => undefined),
-    hasDialled: () => false,
-    clock,
-    logger: silentLogger,
-  });
-  const opening = transport.open(peer, silent.id, { signal });
-  t.equal(await Promise.race([opening, nextTurn("waiting")]), undefined);
 });
 
 t.test("while dials keep failing, the pool retries without making calls wait", async (t) => {

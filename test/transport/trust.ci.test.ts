@@ -482,11 +482,18 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
 
   const fields = { nodeId: joined.identity.nodeId, tokenId: "ab", secret, name: "x", address: "" };
   const tls = generateTlsKey();
-  const request = pack({ ...fields, labels: {}, publicKeyPem: tls.publicKeyPem });
-  const clusterKey = Buffer.from(seed.credentials.clusterPublicKey, "base64url");
+  const { clusterPublicKey } = seed.credentials;
+  const request = pack({
+    ...fields,
+    labels: {},
+    publicKeyPem: tls.publicKeyPem,
+    hosts: [],
+    rules: 10,
+  });
+  const clusterKey = Buffer.from(clusterPublicKey, "base64url");
   const sealed = seal(clusterKey, request, "join c1");
   t.notOk(Buffer.from(sealed).includes(secret));
-  const asAnother = pack({ nodeId: network.self, sealed });
+  const asAnother = pack({ nodeId: network.self, sealed, clusterPublicKey });
   await t.rejects(
     network.request(seed.network.self, "/skein/admit/1", asAnother, { signal: soon() }),
     { message: /belongs to another node/ },
@@ -495,10 +502,10 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   t.equal(seed.admissions.length, 2);
 
   const { publicKeyPem } = generateTlsKey();
-  const renewed = await joinService.renew({ publicKeyPem }, { signal: soon() });
+  const renewed = await joinService.renew({ publicKeyPem, clusterPublicKey }, { signal: soon() });
   t.equal(verifyMembership(renewed.membership, credentials.clusterPublicKey), network.self);
   seed.formerMembers.add(network.self);
-  await t.rejects(joinService.renew({ publicKeyPem }, { signal: soon() }), {
+  await t.rejects(joinService.renew({ publicKeyPem, clusterPublicKey }, { signal: soon() }), {
     code: "not_admitted",
   });
 });

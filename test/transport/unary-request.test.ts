@@ -3,7 +3,7 @@ import t, { type Test } from "tap";
 import { CodedError } from "../../src/lib/index.ts";
 import {
   sendUnaryRequest,
-  serveUnaryRequest,
+  type serveUnaryRequest,
   serveUnaryRequests,
 } from "../../src/transport/io/unary-request.ts";
 import { PeerCodec } from "../../src/transport/peer-codec.ts";
@@ -14,13 +14,14 @@ const { signal } = new AbortController();
 
 type Handler = Parameters<typeof serveUnaryRequest>[1];
 
-async function startServer(t: Test, handler: Handler, { isReleased = false } = {}) {
+async function startServer(t: Test, handler: Handler) {
   const [client, server] = [await newHost(t), await newHost(t)];
   const world = { isAdmitted: true, streams: [] as Promise<void>[] };
   await server.handle(protocol, (stream, connection) => {
-    const served = isReleased
-      ? serveUnaryRequest(stream, handler)
-      : serveUnaryRequests(stream, handler, { connection, isAdmitted: () => world.isAdmitted });
+    const served = serveUnaryRequests(stream, handler, {
+      connection,
+      isAdmitted: () => world.isAdmitted,
+    });
     world.streams.push(served);
     return served;
   });
@@ -73,14 +74,7 @@ t.test("an open stream does not serve a caller that is no longer a member", asyn
   await t.rejects(send(2), { code: "unreachable" });
 });
 
-t.test("a server of 0.4 gets a new stream for each request", async (t) => {
-  const { world, send } = await startServer(t, echo, { isReleased: true });
-  t.equal(await send(1), 1);
-  t.equal(await send(2), 2);
-  t.equal(world.streams.length, 2);
-});
-
-t.test("a client of 0.4 closes the stream after its request, and so does the server", async (t) => {
+t.test("when a client closes the stream after its request, so does the server", async (t) => {
   const { world, connection } = await startServer(t, echo);
   const stream = await connection.newStream(protocol);
   const frames = lpStream(stream);

@@ -14,7 +14,7 @@ import {
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
 import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
-import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
+import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { sendUnaryRequest } from "../../src/transport/io/unary-request.ts";
@@ -23,7 +23,7 @@ import { newIdentity, startJoinService, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";
 
-async function startAlone(t: Test): Promise<Libp2pNetwork> {
+async function startAlone(t: Test) {
   const identity = await newIdentity(t);
   const self = identity.nodeId;
   const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
@@ -40,7 +40,7 @@ async function startAlone(t: Test): Promise<Libp2pNetwork> {
   t.teardown(() => network[Symbol.asyncDispose]());
   const refuse = async () => Promise.reject(new CodedError("token_invalid", "No token."));
   startJoinService(network, { identity, holds: credentials, admit: refuse });
-  return network;
+  return { network, clusterPublicKey: credentials.clusterPublicKey };
 }
 
 async function startOutsider(t: Test) {
@@ -75,7 +75,7 @@ function withLength(bytes: Uint8Array): Buffer {
 }
 
 t.test("an evicted unauthenticated peer is removed from the peer store", async (t) => {
-  const network = await startAlone(t);
+  const { network } = await startAlone(t);
   const { host, identity } = await startOutsider(t);
   await host.unhandle("/ipfs/id/1.0.0");
   await host.handle("/ipfs/id/1.0.0", (stream) => {
@@ -96,7 +96,7 @@ t.test("an evicted unauthenticated peer is removed from the peer store", async (
 });
 
 t.test("an unauthenticated peer is offered only the admission protocols", async (t) => {
-  const network = await startAlone(t);
+  const { network } = await startAlone(t);
   const { host } = await startOutsider(t);
   const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
   for (const { type, protocols } of [
@@ -119,7 +119,7 @@ t.test("an unauthenticated peer is offered only the admission protocols", async 
 t.test(
   "an unauthenticated peer that exceeds its quota is disconnected, but a member is not",
   async (t) => {
-    const network = await startAlone(t);
+    const { network } = await startAlone(t);
     const { host } = await startOutsider(t);
     const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
     let sent = 0;
@@ -145,7 +145,7 @@ t.test(
 );
 
 t.test("repeated identity queries do not use up the join rate limit", async (t) => {
-  const network = await startAlone(t);
+  const { network, clusterPublicKey } = await startAlone(t);
   const { host } = await startOutsider(t);
   const { signal } = new AbortController();
   const dial = () => host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`), { force: true });
@@ -158,10 +158,22 @@ t.test("repeated identity queries do not use up the join rate limit", async (t) 
     connection.abort(new Error("the next one"));
   }
   const connection = await dial();
-  const admit = pack({ kind: "admit", sealed: new Uint8Array(100) });
+  const admit = pack({ kind: "admit", sealed: new Uint8Array(100), clusterPublicKey });
   const unsealError = { code: "refused", remoteCode: "refused" };
   await t.rejects(sendUnaryRequest(connection, join, admit, signal), unsealError);
   await sendUnaryRequest(connection, join, whoAreYou, signal);
   await t.rejects(sendUnaryRequest(connection, join, whoAreYou, signal), { code: "unreachable" });
   t.not(connection.status, "open");
+});
+
+t.test("a joining node that selects no root is told that it is too old", async (t) => {
+  const { network } = await startAlone(t);
+  const { host } = await startOutsider(t);
+  const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
+  const admit = pack({ kind: "admit", sealed: new Uint8Array(100) });
+  const { signal } = new AbortController();
+  await t.rejects(sendUnaryRequest(connection, "/skein/join/2", admit, signal), {
+    remoteCode: "invalid",
+    message: /older than the cluster's.*Install the version/,
+  });
 });

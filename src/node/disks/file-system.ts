@@ -77,7 +77,7 @@ export function toWarning(checked: CheckedFileSystem): NodeWarning | undefined {
   }
   if (inodesShare >= fullDiskThreshold)
     return warn("disk_full", `uses ${toPercent(inodesShare)}% of its inodes`, freeInodes);
-  // The bytes of the data directory are in the node's usage, from which older nodes alert too.
+  // The bytes of the data directory are in the node's usage, which has its own alert.
   if (bytesShare >= fullDiskThreshold && !contents.includes("state"))
     return warn("disk_full", `is ${toPercent(bytesShare)}% full`, freeSpace);
   return undefined;

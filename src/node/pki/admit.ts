@@ -1,12 +1,9 @@
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { clusterVersionOf, effectiveLabels } from "../../model/state/index.ts";
-import type { NodeAdmission } from "../../transport/io/join/join-messages.ts";
+import { type NodeAdmission, tooOldError } from "../../transport/io/join/join-messages.ts";
 import { findJoinConflict } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
 import { hashSecret, verifyJoinToken } from "./tokens.ts";
-
-const tooOldMessage =
-  "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.";
 
 function describeRunningOriginal(name: string): string {
   return `Node ${name} is still running. If this host is a clone of it, choose another --name. If its daemon has only just stopped, try again in a minute.`;
@@ -29,8 +26,7 @@ export function createNodeAdmitter(
 ): (admission: NodeAdmission, options: Abortable) => Promise<readonly Member[]> {
   const { state, submit, isDown, now } = options;
   return async ({ nodeId, name, address, labels, tokenId, secret, ...rest }, { signal }) => {
-    if (clusterVersionOf(rest) < clusterVersionOf(state.get()))
-      throw new CodedError("invalid", tooOldMessage);
+    if (rest.rules < clusterVersionOf(state.get())) throw tooOldError();
     const nowMs = now(tokenId);
     const secretHash = hashSecret(secret);
     const refusal = verifyJoinToken(state.get(), { nodeId, tokenId, secretHash }, nowMs);
@@ -38,7 +34,7 @@ export function createNodeAdmitter(
     const range = state.get().addresses?.range;
     // A node that repeats its request was admitted already.
     const isNew = !state.get().nodes.has(nodeId);
-    const conflict = isNew && range !== undefined && findJoinConflict(rest.routes ?? [], range);
+    const conflict = isNew && range !== undefined && findJoinConflict(rest.routes, range);
     if (conflict) throw new CodedError("invalid", conflict);
     const former = rest.formerId && state.get().nodes.get(rest.formerId);
     // Under another name, the host is a clone that becomes a node of its own.

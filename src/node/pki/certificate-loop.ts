@@ -14,7 +14,7 @@ import {
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import { type ClusterState, clusterVersionOf } from "../../model/state/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 import { type Keyring, trustedRoots } from "../../model/state/keys/keyring.ts";
 import type { JoinService } from "../../transport/io/join/join-service.ts";
 import { splitPeerAddress } from "../../transport/io/peer-address.ts";
@@ -106,7 +106,6 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
   const changes = selectChanges(state, (current) => [
     current.keyring?.version,
     current.nodes.get(options.self)?.address,
-    clusterVersionOf(current),
   ]);
   const controller = startController({
     watch: [changes],
@@ -132,7 +131,6 @@ function readRenewalInputs({ self, state }: CertificateLoopOptions): RenewalInpu
   const address = state.get().nodes.get(self)?.address;
   return {
     host: address === undefined ? undefined : splitPeerAddress(address).host,
-    clusterVersion: clusterVersionOf(state.get()),
   };
 }
 

@@ -14,8 +14,7 @@ import { fanOut, serveUnary, type UnaryClient, unaryProtocol } from "../../trans
 import type { ClusterKey, HeldKey } from "../../transport/io/pki/cluster-key.ts";
 import type { NodeContext } from "../context.ts";
 
-/** Nodes before 0.4 ignore the generation, but their clusters have only the first. */
-const requestSchema = z.object({ kind: z.enum(["get", "has"]), generation: z.int().default(0) });
+const requestSchema = z.object({ kind: z.enum(["get", "has"]), generation: z.int() });
 const responseSchema = z.object({
   hasKey: z.boolean(),
   sealed: z.custom<Uint8Array>((value) => value instanceof Uint8Array).optional(),

@@ -20,7 +20,6 @@ const clockStepMs = 60_000;
 export type RenewalInputs = {
   /** The advertised host. Undefined until the replicated state lists this node. */
   readonly host: string | undefined;
-  readonly clusterVersion: number;
 };
 
 type Renewal = RenewalInputs & { readonly atMs: number; readonly clockOffsetMs: number };
@@ -28,8 +27,7 @@ type Inspection = Validity & { readonly host: string | undefined; readonly isOut
 
 /**
  * Rate-limits renewals that cannot help: with clock skew against the issuer no certificate is ever
- * fresh, and a voter from before 0.4 omits key identifiers and addresses. These are retried after a
- * clock step or an upgrade, and periodically.
+ * fresh. These are retried after a clock step, and periodically.
  */
 export class RenewalSchedule {
   readonly #clock: Clock;
@@ -43,13 +41,12 @@ export class RenewalSchedule {
     this.#renewAgainMs = renewAgainMs;
   }
 
-  isDue({ certificates, ...root }: StoredRoot, { host, clusterVersion }: RenewalInputs): boolean {
+  isDue({ certificates, ...root }: StoredRoot, { host }: RenewalInputs): boolean {
     if (certificates === undefined) return true;
     const inspection = this.#inspect({ ...root, certificates }, host);
     if (!inspection.isOutdated && isFresh(inspection, this.#clock.now())) return false;
     const last = this.#renewals.get(root.generation);
-    if (last === undefined || last.host !== host || last.clusterVersion !== clusterVersion)
-      return true;
+    if (last === undefined || last.host !== host) return true;
     if (this.#clock.monotonic() - last.atMs >= this.#renewAgainMs) return true;
     return Math.abs(wallClockOffsetMs(this.#clock) - last.clockOffsetMs) > clockStepMs;
   }
@@ -66,9 +63,10 @@ export class RenewalSchedule {
     const known = this.#inspections.get(generation);
     if (known !== undefined && known.host === host) return known;
     const validity = readCredentialValidity({ ...certificates, clusterPublicKey });
-    const isFromOlderVoter = certificates.clientCaPem === undefined;
+    // Stored certificates of 0.3 lack it, and also key identifiers and addresses.
+    const lacksClientCa = certificates.clientCaPem === undefined;
     const isOutdated =
-      host !== undefined && (isFromOlderVoter || lacksHost(certificates.tlsCertificatePem, host));
+      host !== undefined && (lacksClientCa || lacksHost(certificates.tlsCertificatePem, host));
     const inspection = { ...validity, host, isOutdated };
     this.#inspections.set(generation, inspection);
     return inspection;

@@ -44,7 +44,6 @@ export type PendingProposalsOptions = {
   readonly session: string;
   readonly propose: (encoded: readonly Uint8Array[]) => ProposeResult;
   readonly request: (to: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>;
-  readonly usesMessages: () => boolean;
   /** Sends a message on the open Raft stream, which is far cheaper than a request. */
   readonly send: (to: NodeId, encoded: readonly Uint8Array[]) => void;
   /** Schedules a `flush`. */
@@ -182,7 +181,7 @@ export class PendingProposals {
   #fitsMessage(batch: readonly Pending[]): boolean {
     const isRetry = batch.some(({ notBeforeTick }) => notBeforeTick > 0);
     const bytes = batch.reduce((sum, { encoded }) => sum + encoded.byteLength, 0);
-    return !isRetry && bytes <= maxMessageBytes && this.#options.usesMessages();
+    return !isRetry && bytes <= maxMessageBytes;
   }
 
   #send(batch: readonly Pending[], { leader }: Leadership): void {

@@ -169,7 +169,6 @@ class Runner implements RaftRunner {
       timeoutMs: proposalTimeoutMs,
       responseTimeoutTicks: timing.electionTicks,
       session: randomName(random, 16),
-      usesMessages: options.usesProposeMessages ?? (() => false),
       send: (to, proposals) => transport.send(to, [{ kind: "propose", proposals }]),
       propose: (encoded) => this.#raft.propose(encoded),
       wake: () => this.#wake(),

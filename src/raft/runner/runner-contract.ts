@@ -40,8 +40,6 @@ export type RaftRunnerOptions = {
    */
   readonly onFatal: (error: unknown) => void;
   readonly proposalTimeoutMs?: number;
-  /** Whether every node reads `propose` messages. Otherwise proposals are forwarded in requests. */
-  readonly usesProposeMessages?: () => boolean;
   readonly snapshots?: SnapshotPolicy;
   /** Additional replication sources. A new node's log lists no members yet. */
   readonly extraSources?: () => readonly NodeId[];

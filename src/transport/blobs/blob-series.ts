@@ -6,7 +6,7 @@ import { type Abortable, abortOnDispose, type NodeId } from "../../lib/index.ts"
 import type { ContentService } from "./content-service.ts";
 
 export const seriesBlobSchema = blobRefSchema.extend({
-  /** The following blob, which can already be fetched. Not sent by 0.2. */
+  /** The following blob, which can already be fetched. Absent in the last. */
   next: blobRefSchema.optional(),
 });
 

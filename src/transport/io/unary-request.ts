@@ -28,7 +28,7 @@ const maxWaitMs = 30_000;
 /** Time allowed for the request to arrive once its stream is open. */
 const maxReceiveMs = 10_000;
 
-/** Whether the server waits for another request on the stream. Releases before 0.5 ignore it. */
+/** Whether the server waits for another request on the stream. */
 const keptOpenSchema = z.boolean().optional();
 
 const envelopeSchema = z.union([
@@ -145,8 +145,8 @@ export async function serveUnaryRequest(
 }
 
 /**
- * Serves a member's requests on one stream until the member closes it, as releases before 0.5 do
- * after the first. Further streams of the same protocol serve one request each. Never rejects.
+ * Serves a member's requests on one stream until the member closes it. Further
+ * streams of the same protocol serve one request each. Never rejects.
  */
 export async function serveUnaryRequests(
   stream: Stream,

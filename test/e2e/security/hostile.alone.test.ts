@@ -190,12 +190,12 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
         ["random bytes", "/skein/join/2", randomBytes(4_000)],
         ["20 KB", "/skein/join/2", randomBytes(20_000)],
         [
-          "a random sealed payload",
+          "an admission that selects no root",
           "/skein/join/2",
           pack({ kind: "admit", sealed: randomBytes(300) }),
         ],
         ["a member's protocol", "/skein/sync/1", pack({ claims: [], digest: [], records: [] })],
-        ["the cluster key", "/skein/cluster-key/1", pack({ kind: "get" })],
+        ["the cluster key", "/skein/cluster-key/1", pack({ kind: "get", generation: 0 })],
         ["the Raft protocol", "/skein/raft/1", new Uint8Array(10)],
       ];
       for (const [name, protocol, body] of refused) {

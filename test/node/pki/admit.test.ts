@@ -24,7 +24,7 @@ t.test("a node joins only if its version and its routes suit the cluster", async
     },
     now: () => clock.now(),
   });
-  const join = (name: string, clusterVersion?: number, routes = "") =>
+  const join = (name: string, clusterVersion: number, routes = "") =>
     admit(
       {
         nodeId: nodeId(name),
@@ -38,17 +38,17 @@ t.test("a node joins only if its version and its routes suit the cluster", async
       },
       { signal: new AbortController().signal },
     );
-  t.equal((await join("n2")).length, 2, "an old node joins an old cluster");
-  state.set(applyAll([{ kind: "raise_rules", rules: 2 }], state.get()));
-  await t.rejects(join("n3"), { message: /older than the cluster's.*Install the version/ });
-  t.equal((await join("n4", 2)).length, 3);
+  state.set(
+    applyAll([{ kind: "raise_rules", rules: 9, addressRange: "10.56.0.0/15" }], state.get()),
+  );
+  t.equal((await join("n2", 9)).length, 2);
+  await t.rejects(join("n3", 8), { message: /older than the cluster's.*Install the version/ });
+  t.equal((await join("n4", 10)).length, 3);
 
-  const raise = { kind: "raise_rules", rules: 6, addressRange: "10.56.0.0/15" } as const;
-  state.set(applyAll([raise], state.get()));
-  await t.rejects(join("n5", 6, "10.57.0.0/24 dev wg0"), {
+  await t.rejects(join("n5", 9, "10.57.0.0/24 dev wg0"), {
     message: /range 10\.56\.0\.0\/15 overlaps this host's route to 10\.57\.0\.0\/24 on wg0/,
   });
-  t.equal((await join("n5", 6, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length, 4);
+  t.equal((await join("n5", 9, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length, 4);
 });
 
 t.test(
@@ -78,9 +78,8 @@ t.test(
     });
     const rejoin = (id: string, name: string, { secret = "s", mayRemoveFormer = true } = {}) => {
       const node = { nodeId: nodeId(id), name, address: `${id}:1`, labels: {}, formerId };
-      const { rules } = state.get();
       return admit(
-        { ...node, tokenId: "t1", secret, rules, mayRemoveFormer },
+        { ...node, tokenId: "t1", secret, rules: 9, routes: [], mayRemoveFormer },
         new AbortController(),
       );
     };

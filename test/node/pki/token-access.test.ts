@@ -96,7 +96,14 @@ t.test("a node whose clock is behind rejects an expired join token", async (t) =
   });
   put(60_000, "node");
   await trueClock.advance(61_000);
-  const node = { nodeId: nodeId("n9"), name: "n9", address: "n9:1", labels: {} };
+  const node = {
+    nodeId: nodeId("n9"),
+    name: "n9",
+    address: "n9:1",
+    labels: {},
+    rules: 10,
+    routes: [],
+  };
   const { signal } = new AbortController();
   await t.rejects(admit({ ...node, tokenId: "a1", secret: "secret" }, { signal }), {
     code: "token_invalid",

@@ -38,7 +38,6 @@ async function startCertificates(aheadMs = 0, overrides: Partial<Credentials> = 
   const credentials = new Cell<Credentials>({ ...cluster, ...overrides });
   const voters = {
     isReachable: true,
-    isOfRelease03: false,
     keys: [cluster],
     requests: 0,
     aheadMs: undefined as number | undefined,
@@ -70,8 +69,7 @@ async function startCertificates(aheadMs = 0, overrides: Partial<Credentials> = 
           lifetimeMs,
         });
         voters.inFlight = issued;
-        const { membership, tlsCertificatePem } = await issued;
-        return voters.isOfRelease03 ? { membership, tlsCertificatePem } : await issued;
+        return await issued;
       },
     },
     save: (renewed) => saved.push(renewed),
@@ -117,19 +115,14 @@ function stateWithAddress(address: string): ClusterState {
   return { ...emptyClusterState, nodes: new Map([[n1, { ...node, eligibility: "active" }]]) };
 }
 
-t.test("a certificate of 0.3 is replaced as soon as the voters are upgraded", async (t) => {
-  const { state, credentials, voters, loop, hours, nextPoll } = await startCertificates(0, {
+t.test("a stored certificate of 0.3 is replaced at once", async (t) => {
+  const { credentials, voters, loop, hours, nextPoll } = await startCertificates(0, {
     clientCaPem: undefined,
   });
-  voters.isOfRelease03 = true;
-  for (let poll = 0; poll < 3; poll += 1) await nextPoll();
-  t.equal(voters.requests, 1);
-  voters.isOfRelease03 = false;
-  state.set({ ...state.get(), rules: 8 });
   await nextPoll();
   t.ok(credentials.get().clientCaPem);
   await hours(2);
-  t.equal(voters.requests, 2);
+  t.equal(voters.requests, 1);
   await loop[Symbol.asyncDispose]();
 });
 

@@ -21,12 +21,11 @@ const [leading, following] = [
 ];
 const respondWith = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
 
+/** A proposal of this size is too large for a message, and goes in a request. */
+const requestBytes = 20_000;
+
 /** Creates the pending proposals of node `a`. */
-function start({
-  respond = respondWith("accepted"),
-  isDropped = false,
-  usesMessages = false,
-} = {}) {
+function start({ respond = respondWith("accepted"), isDropped = false } = {}) {
   const clock = new VirtualClock();
   const sent: string[] = [];
   const requests: AbortSignal[] = [];
@@ -50,7 +49,6 @@ function start({
       requests.push(signal);
       return respond();
     },
-    usesMessages: () => usesMessages,
     send: (to, encoded) => record(`message to ${to}`, encoded),
     wake: () => undefined,
   };
@@ -59,7 +57,7 @@ function start({
     ...{ pending, clock },
     abortedRequests: () => requests.map(({ aborted }) => aborted),
     tick: () => pending.tick({ isLeaderless: false }),
-    propose: (overrides: Partial<ProposeOptions> = {}, bytes = 1) =>
+    propose: (overrides: Partial<ProposeOptions> = {}, bytes = requestBytes) =>
       trackOutcome(pending.propose(new Uint8Array(bytes), { ...noAbort, ...overrides })),
     flush: async (leadership: Leadership | undefined) => {
       pending.flush(leadership);
@@ -176,8 +174,8 @@ t.test(
 t.test(
   "a small proposal goes to each leader in a message, and after a loss in a request",
   async (t) => {
-    const { propose, flush, tick } = start({ usesMessages: true });
-    propose();
+    const { propose, flush, tick } = start();
+    propose({}, 1);
     t.strictSame(await flush({ leader: c, term: 0 }), [`message to ${c} s:1`]);
     tick();
     t.strictSame(await flush(following), [`message to ${b} s:1`]);
@@ -185,7 +183,7 @@ t.test(
       tick();
       t.strictSame(await flush(following), expected);
     }
-    propose({}, 20_000);
+    propose();
     t.strictSame(await flush(following), [`${b} s:2`], "a large one goes in a request");
   },
 );

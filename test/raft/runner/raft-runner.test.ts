@@ -90,10 +90,12 @@ t.test("a forwarded proposal whose response is lost is resent and applied once",
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const follower = others(nodes, findLeader(nodes))[0];
   network.responsesToDrop = 1;
-  await follower?.runner.propose(toBytes("once"), soon());
+  // Only a large proposal goes in a request, which has a response.
+  const text = "once".padEnd(20_000);
+  await follower?.runner.propose(toBytes(text), soon());
   await follower?.runner.barrier(soon());
   t.equal(network.responsesToDrop, 0, "the response was dropped");
-  t.strictSame(follower?.stateMachine.texts, ["once"]);
+  t.strictSame(follower?.stateMachine.texts, [text]);
   await dispose(nodes);
 });
 
@@ -512,9 +514,11 @@ t.test(
       network.down.add(leader.id);
       whenAccepted = () => undefined;
     };
-    await follower.runner.propose(toBytes("kept"), soon());
+    // Only a large proposal goes in a request, whose response shows that it was accepted.
+    const text = "kept".padEnd(20_000);
+    await follower.runner.propose(toBytes(text), soon());
     t.not(findLeader(others(nodes, leader)), leader);
-    t.strictSame(follower.stateMachine.texts, ["kept"]);
+    t.strictSame(follower.stateMachine.texts, [text]);
     t.strictSame(leader.stateMachine.texts, []);
     await dispose(nodes);
   },

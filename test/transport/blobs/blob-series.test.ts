@@ -1,4 +1,3 @@
-import { text } from "node:stream/consumers";
 import t from "tap";
 import { fetchSeries, storeSeries } from "../../../src/transport/blobs/index.ts";
 import { threeMembers } from "./members.ts";
@@ -25,10 +24,4 @@ t.test("the next blob is fetched before the current one is consumed", async (t) 
   for await (const _ of fetchSeries(b.content, series, { from: a.id, signal })) break;
   t.equal(fetches().length, 2);
   t.strictSame([...a.store.digests()], [], "the sender removes both when the receiver leaves");
-});
-
-t.test("a series from 0.2, which names no next blob, arrives whole", async (t) => {
-  const { a, b, signal } = await threeMembers(t);
-  const blobs = await Array.fromAsync(chunks, (chunk) => a.content.put([chunk], { signal }));
-  t.equal(await text(fetchSeries(b.content, blobs, { from: a.id, signal })), "abbca");
 });

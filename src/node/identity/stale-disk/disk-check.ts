@@ -74,7 +74,7 @@ export class DiskCheck implements AsyncDisposable {
   #originalProbe: Promise<boolean> | undefined;
   #running: Promise<void> | undefined;
 
-  /** Serves the peers at once: they take a missing handler for a release without this check. */
+  /** Serves the peers at once: one of 0.5 takes a missing handler for an empty record. */
   constructor(options: DiskCheckOptions) {
     this.#options = options;
     this.#store = new GenerationStore(options.file);

@@ -10,7 +10,6 @@ import {
 } from "../../../lib/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import {
-  NotServedError,
   type RpcHost,
   serveUnary,
   type UnaryClient,
@@ -59,13 +58,7 @@ export class GenerationExchange {
 
   /** Returns the generation of `node` that `peer` has recorded. */
   async lookUp(peer: NodeId, node: NodeId, { signal }: Abortable): Promise<Generation | null> {
-    try {
-      return (await this.#call(peer, { kind: "lookup", node }, { signal })).known;
-    } catch (error) {
-      // Releases before 0.5 record nothing.
-      if (error instanceof NotServedError) return null;
-      throw error;
-    }
+    return (await this.#call(peer, { kind: "lookup", node }, { signal })).known;
   }
 
   /** Has `peer` record this node's generation, and returns the one that it held before. */

@@ -158,11 +158,9 @@ export class BulkTransport {
     } = peer;
     using headStart = deadline(this.#options.clock, { timeoutMs: headStartMs, signal });
     const preferred = this.#connectOneWay(peer, dialsBack).then(() => dialsBack);
-    const other = raceAbort(preferred, headStart.signal).catch((error: unknown) => {
-      // A daemon of 0.2 has no bulk connections in either direction.
-      if (error instanceof NetworkError && error.remoteCode === "not_served") throw error;
-      return this.#connectOneWay(peer, !dialsBack).then(() => !dialsBack);
-    });
+    const other = raceAbort(preferred, headStart.signal).catch(() =>
+      this.#connectOneWay(peer, !dialsBack).then(() => !dialsBack),
+    );
     peer.dialsBack = await Promise.any([preferred, other]);
   }
 

@@ -101,7 +101,7 @@ export async function isDuplicateRunning(
     const encoded = encodeLocation(where);
     const signature = createNodeSigner(identity).sign(duplicateSigningBytes(sender, encoded));
     const request: JoinRequest = { kind: "twin", where: encoded, signature };
-    // An older daemon rejects this request, but its presence is all that matters.
+    // The original runs, whether or not this notice reaches it.
     await sendUnaryRequest(connection, joinProtocol, packr.pack(request), bounded).catch(
       () => undefined,
     );

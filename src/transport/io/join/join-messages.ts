@@ -1,11 +1,11 @@
 import { z } from "zod";
-import type { NodeId } from "../../../lib/index.ts";
+import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { hostsSchema } from "../pki/certificate-hosts.ts";
 import { issuedSchema, rootSchema } from "../pki/credentials.ts";
 import { formerIdentityProofSchema } from "./former-identity.ts";
 
-/** Selects a root by its cluster key. Nodes from before 0.4 send none, and get the oldest. */
-export const rootSelector = { clusterPublicKey: z.string().max(64).optional() };
+/** Selects a root by its cluster key. */
+export const rootSelector = { clusterPublicKey: z.string().max(64) };
 
 /**
  * Requests of the join protocol. The seed first proves that it belongs to the token's cluster, and
@@ -13,8 +13,12 @@ export const rootSelector = { clusterPublicKey: z.string().max(64).optional() };
  * token, so a non-voter can forward it without learning the token's secret.
  */
 export const joinRequestSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("who_are_you"), ...rootSelector }),
-  z.object({ kind: z.literal("admit"), sealed: z.instanceof(Uint8Array), ...rootSelector }),
+  /** The probe for a duplicate selects no root. */
+  z.object({ kind: z.literal("who_are_you"), ...rootSelector }).partial({ clusterPublicKey: true }),
+  /** A node that selects no root is refused as too old. */
+  z
+    .object({ kind: z.literal("admit"), sealed: z.instanceof(Uint8Array), ...rootSelector })
+    .partial({ clusterPublicKey: true }),
   z.object({
     kind: z.literal("twin"),
     where: z.string().max(400),
@@ -55,12 +59,15 @@ export const sealedJoinSchema = z.object({
   address: z.string().max(300),
   labels: z.record(z.string().max(128), z.string().max(256)),
   publicKeyPem: z.string().max(1_024),
-  hosts: hostsSchema.optional(),
-  /** The highest cluster version that the node supports. Absent means the first. */
-  rules: z.int().positive().optional(),
-  /** The routes that the cluster's address range must not hide. Absent before 0.5. */
-  routes: z.array(routeSchema).max(joinRoutesMax).optional(),
-  /** Sent by a host that rejoins. Absent before 0.5. */
+  hosts: hostsSchema,
+  /** The highest cluster version that the node supports. */
+  rules: z.int().positive(),
+  /**
+   * The routes that the cluster's address range must not hide. The default lets a node that is too
+   * old reach the version check, which says so.
+   */
+  routes: z.array(routeSchema).max(joinRoutesMax).default([]),
+  /** Sent by a host that rejoins. */
   former: formerIdentityProofSchema.optional(),
   /** Whether the operator has confirmed that the former node is to be removed. */
   mayRemoveFormer: z.boolean().optional(),
@@ -72,8 +79,8 @@ export const seedSchema = z.object({ membership: z.string().max(2_048) });
 
 export const admittedSchema = issuedSchema.extend({
   clusterId: z.string(),
-  ...rootSchema.omit({ clusterPublicKey: true }).partial({ generation: true }).shape,
-  otherRoots: z.array(rootSchema).optional(),
+  ...rootSchema.omit({ clusterPublicKey: true }).shape,
+  otherRoots: z.array(rootSchema),
   keyringVersion: z.int().optional(),
   members: z.array(z.object({ nodeId: z.string(), address: z.string() })).max(10_000),
 });
@@ -86,12 +93,19 @@ export type NodeAdmission = {
   readonly labels: Readonly<Record<string, string>>;
   readonly tokenId: string;
   readonly secret: string;
-  readonly rules?: number | undefined;
-  readonly routes?: readonly JoinRoute[] | undefined;
+  readonly rules: number;
+  readonly routes: readonly JoinRoute[];
   /** A node whose key the joining host has proven to hold. */
   readonly formerId?: NodeId | undefined;
   readonly mayRemoveFormer?: boolean | undefined;
 };
+
+export function tooOldError(): CodedError<"invalid"> {
+  return new CodedError(
+    "invalid",
+    "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.",
+  );
+}
 
 export function joinPurpose(clusterId: string): string {
   return `join ${clusterId}`;

@@ -41,6 +41,7 @@ import {
   type NodeAdmission,
   rootSelector,
   sealedJoinSchema,
+  tooOldError,
 } from "./join-messages.ts";
 
 /** Forwards a join request from a non-voter to a voter. */
@@ -180,9 +181,10 @@ export class JoinService {
       }
       return packr.pack({});
     }
+    const { sealed, clusterPublicKey } = request;
+    if (clusterPublicKey === undefined) throw tooOldError();
     // Limit only admissions, so that identity queries cannot lock out nodes with a token.
     using _permit = this.#limiter.acquire();
-    const { sealed, clusterPublicKey } = request;
     const join = { nodeId: joiner, sealed, clusterPublicKey };
     try {
       const admitted =
@@ -237,9 +239,8 @@ export class JoinService {
     return { ...issued, ...root, clusterId, otherRoots, keyringVersion, members };
   }
 
-  #findRoot({ clusterPublicKey }: RootSelector) {
+  #findRoot({ clusterPublicKey }: { readonly clusterPublicKey?: string | undefined }) {
     const roots = listRoots(this.#options.credentials());
-    if (clusterPublicKey === undefined) return roots[0];
     return roots.find((root) => root.clusterPublicKey === clusterPublicKey);
   }
 

@@ -50,11 +50,15 @@ export const issuedSchema = z.object({
   /** Signed by the cluster key, base64url; see {@link readMembership}. */
   membership: z.string(),
   tlsCertificatePem: z.string(),
-  /** The CA's certificate for strict clients. A voter from before 0.4 sends none. */
-  clientCaPem: z.string().optional(),
+  /** The CA's certificate for strict clients. */
+  clientCaPem: z.string(),
 });
 
-const certificatesSchema = issuedSchema.extend({ tlsKeyPem: z.string() });
+const certificatesSchema = issuedSchema.extend({
+  /** Absent in credentials that 0.3 stored. */
+  clientCaPem: z.string().optional(),
+  tlsKeyPem: z.string(),
+});
 const storedRootSchema = rootSchema.extend({ certificates: certificatesSchema.optional() });
 
 export type Root = Readonly<z.infer<typeof rootSchema>>;
@@ -178,7 +182,7 @@ export async function issueNodeCertificates(
   };
 }
 
-type Signed = IssuedCertificates & Pick<Root, "clusterPublicKey">;
+type Signed = Omit<IssuedCertificates, "clientCaPem"> & Pick<Root, "clusterPublicKey">;
 export type Validity = { readonly fromMs: number; readonly untilMs: number };
 
 /** Cached because every API response needs it, and verifying the signature would dominate. */
