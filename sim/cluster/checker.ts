@@ -1,9 +1,7 @@
 // Connects all invariant checkers to a simulated cluster.
 
-import type { NodeId, TaskId } from "../../src/lib/index.ts";
+import type { NodeId } from "../../src/lib/index.ts";
 import {
-  type ClusterState,
-  clusterVersionOf,
   isFinal,
   type NodeReport,
   phaseOrder,
@@ -12,7 +10,6 @@ import {
 import { AddressChecker } from "./address-checker.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { SimDaemon } from "./daemon.ts";
-import { taskOf } from "./engine.ts";
 import { EngineChecker } from "./engine-checker.ts";
 import type { SimHost } from "./host.ts";
 import { QueuedChangeChecker } from "./queued-change-checker.ts";
@@ -34,8 +31,6 @@ export class ClusterChecker {
   readonly #cluster: SimCluster;
   readonly #ownership: OwnershipChecker;
   readonly #engines: EngineChecker;
-  /** Tasks of removed services, whose reservations cluster version 1 does not count. */
-  readonly #uncounted = new Set<TaskId>();
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
@@ -57,7 +52,6 @@ export class ClusterChecker {
     const { store, observations, gossip } = daemon;
     const onState = () => {
       const state = store.state.get();
-      if (clusterVersionOf(state) < 2) this.#recordUncountedTasks(state);
       this.addresses.onState(state);
       this.queuedChanges.onState(this.#cluster.committed, state);
       this.state.onState(state);
@@ -108,16 +102,10 @@ export class ClusterChecker {
     });
   }
 
-  #recordUncountedTasks({ tasks, services }: ClusterState): void {
-    for (const { id, service } of tasks.values())
-      if (!services.has(service)) this.#uncounted.add(id);
-  }
-
   /** Running and stopping containers must not reserve more than the node's capacity. */
   #checkCapacity(host: SimHost): void {
     const { engine } = host;
-    const counted = engine.running().filter((each) => !this.#uncounted.has(taskOf(each)));
-    const reserved = counted.reduce((sum, { id }) => {
+    const reserved = engine.running().reduce((sum, { id }) => {
       const template = engine.memory.find(id)?.request.template;
       return sum + (template?.reservations.cpuMillis ?? 0);
     }, 0);

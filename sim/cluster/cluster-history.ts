@@ -7,12 +7,12 @@ import { SpecGenerator } from "./services.ts";
 const smallRange = { text: "10.200.4.0/22", size: 1_024 };
 
 /**
- * Gives some runs a history: a cluster created by an older release, or an address range about to
+ * Gives some runs a history: a cluster created by the previous release, or an address range about to
  * wrap.
  */
 export class ClusterHistory {
   /** The settings of the `bootstrap` command. */
-  readonly bootstrap: { readonly rules?: number; readonly addressRange?: string };
+  readonly bootstrap: { readonly rules: number; readonly addressRange?: string };
   readonly #cluster: SimCluster;
   /** A separate stream, so that runs without a history draw the same numbers. */
   readonly #random: Random;
@@ -22,11 +22,7 @@ export class ClusterHistory {
     this.#random = seededRandom(seed ^ 0x5bd1e995);
     const roll = this.#random.next();
     if (roll < 0.2) {
-      this.bootstrap = roll < 0.1 ? {} : { rules: 2 };
-      for (const host of cluster.hosts) host.maxClusterVersion = 2;
-    } else if (roll >= 0.8 && roll < 0.93) {
-      // Users may skip a release.
-      const previous = maxClusterVersion - (roll < 0.89 ? 1 : 2);
+      const previous = maxClusterVersion - 1;
       this.bootstrap = { rules: previous };
       for (const host of cluster.hosts) host.maxClusterVersion = previous;
     } else {

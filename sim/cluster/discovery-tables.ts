@@ -13,13 +13,7 @@ export function checkDiscoveryTables(
   isServing: (task: Task) => boolean,
 ): string | undefined {
   const running = cluster.hosts.filter(({ state }) => state === "running");
-  if (cluster.committed.addresses === undefined) {
-    // The cluster may never have learned that a dead node was upgraded.
-    const isDue =
-      running.length === cluster.committed.nodes.size &&
-      running.every(({ maxClusterVersion }) => maxClusterVersion >= 3);
-    return isDue ? "all nodes are upgraded, but there are no addresses" : undefined;
-  }
+  if (cluster.committed.addresses === undefined) return "the cluster has no addresses";
   const serving = [...cluster.committed.tasks.values()].filter(
     (task) => task.desired === "running" && isServing(task),
   );

@@ -7,7 +7,6 @@ import {
 } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { leaseMs } from "../../src/model/spec/index.ts";
-import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { SimCluster } from "./cluster.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
@@ -68,8 +67,7 @@ export class FenceChecker {
       this.#unfenced.add(taskId);
       return;
     }
-    if (clusterVersionOf(host.daemon?.store.state.get() ?? {}) >= storageMinVersion)
-      this.#excusedAtMs.set(taskId, host.process.clock.monotonic());
+    this.#excusedAtMs.set(taskId, host.process.clock.monotonic());
     const minLeaseMs = lease * (1 - clockSkew);
     const endedMs = this.#state.endedForMs(taskId) ?? 0;
     if (endedMs > lease * (1 + clockSkew) && host.unimpairedMs > resumingMs) {

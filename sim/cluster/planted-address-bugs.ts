@@ -67,20 +67,6 @@ export const addressBugs = [
     replace: "(known?.left ? undefined : known?.own) ?? allocator.allocate();",
   },
   {
-    name: "allocates addresses before all nodes are upgraded",
-    seeds: 60,
-    file: allocator,
-    find: "clusterVersionOf(state) < discoveryMinVersion",
-    replace: "clusterVersionOf(state) < discoveryMinVersion - 1",
-  },
-  {
-    name: "allocates no addresses for existing services after an upgrade",
-    seeds: 40,
-    file: allocator,
-    find: "if (isSame && state.addresses !== undefined) return applied;",
-    replace: "if (isSame) return applied;",
-  },
-  {
     name: "omits the next address from a snapshot",
     seeds: 60,
     file: "model/state/fsm/snapshot.ts",

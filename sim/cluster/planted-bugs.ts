@@ -175,13 +175,6 @@ const apply: readonly Bug[] = [
     replace: "createdAtIndex: Math.floor(performance.now() * 1_000),",
   },
   {
-    name: "stores the codes of stop reasons before the cluster version is raised",
-    seeds: 20,
-    file: "model/state/stored-reasons.ts",
-    find: "return clusterVersionOf(state) >= stopCodesMinVersion;",
-    replace: "return true;",
-  },
-  {
     name: "drops part of the state when restoring a snapshot",
     seeds: 20,
     file: "model/state/fsm/cluster-store.ts",

@@ -1,5 +1,5 @@
 import { type Random, seededRandom } from "../../src/lib/index.ts";
-import { clusterVersionOf, formatAuthor } from "../../src/model/state/index.ts";
+import { formatAuthor } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { SimHost } from "./host.ts";
 
@@ -34,7 +34,7 @@ export class RevokedClient {
     // A change queued here must not be applied after the revocation. That is rare by chance, so
     // force it.
     const isCutOff = host.daemon?.raft.status.get().hasQuorum === false;
-    const isRevocable = clusterVersionOf(committed) >= 2 && committed.tokens.has(revocableToken.id);
+    const isRevocable = committed.tokens.has(revocableToken.id);
     if (isRevocable && (isCutOff || this.#random.next() < 0.5)) {
       this.#cluster.submit(leader, { kind: "revoke_token", tokenId: revocableToken.id });
     }

@@ -1,12 +1,6 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import type { AppliedEntry } from "../../src/model/state/fsm/cluster-store.ts";
-import { limitsMinVersion, storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
-import {
-  type Command,
-  clusterVersionOf,
-  formatAuthor,
-  serviceKeyOf,
-} from "../../src/model/state/index.ts";
+import { type Command, formatAuthor, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import { revocableToken } from "./revoked-client.ts";
 import { SpecGenerator } from "./services.ts";
@@ -38,15 +32,13 @@ export class Tenants {
 
   /** The commands that create their tokens, and set limits that snapshots must carry. */
   tokens(): readonly Command[] {
-    if (!this.#isEnabled || clusterVersionOf(this.#cluster.committed) < storageMinVersion)
-      return [];
+    if (!this.#isEnabled) return [];
     const tokens = namespaces.map(
       (id): Command => ({
         kind: "put_token",
         token: { ...revocableToken, id, role: "deploy", namespaces: [id] },
       }),
     );
-    if (clusterVersionOf(this.#cluster.committed) < limitsMinVersion) return tokens;
     return [...tokens, { kind: "set_limits", limits: { namespaceBytes: 2 ** 20 } }];
   }
 

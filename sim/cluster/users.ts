@@ -1,11 +1,6 @@
 import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import {
-  clusterVersionOf,
-  composeBehaviorMinVersion,
-  platformImagesMinVersion,
-} from "../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
@@ -99,7 +94,6 @@ export class Users {
   #withPlatforms(command: Command): Command {
     const { committed } = this.#cluster;
     if (command.kind !== "put_services") return command;
-    if (clusterVersionOf(committed) < platformImagesMinVersion) return command;
     const specs = command.specs.map((spec) => {
       const { image } = spec.template;
       if (committed.services.get(serviceKeyOf(spec))?.spec.template.image === image) return spec;
@@ -108,10 +102,9 @@ export class Users {
     return { ...command, specs };
   }
 
-  /** Every third deploy adds `x-behavior: compose`, once the cluster can store it. */
+  /** Every third deploy adds `x-behavior: compose`. */
   #withComposeBehavior(command: Command): Command {
     if (command.kind !== "put_services" || this.actionCount % 3 !== 0) return command;
-    if (clusterVersionOf(this.#cluster.committed) < composeBehaviorMinVersion) return command;
     const specs = command.specs.map((spec) => ({ ...spec, onlyReportsHealth: true as const }));
     return { ...command, specs };
   }

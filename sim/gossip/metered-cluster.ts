@@ -10,7 +10,7 @@ import { noWork, SharedCores, type Work, type WorkCounts } from "./cpu.ts";
 const voterCount = 5;
 const reportDelayMs = 500;
 const reportBytes = 600;
-/** With this, an idle node costs 1.7 % of a core, about as much as a real daemon of 0.4. */
+/** With this, an idle node costs 1.7 % of a core, about as much as a real daemon. */
 const choreIntervalMs = 500;
 const startupMs = 90_000;
 const { signal } = new AbortController();

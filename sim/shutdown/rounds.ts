@@ -121,7 +121,7 @@ export const rounds = {
     if (scenario.primary === primary) throw new Error("liveness: the failover waits without end");
   },
 
-  /** The lease is not extended, as on a node of 0.4. */
+  /** The daemon exits without extending its lease. */
   async "SIGTERM, then power-off"(scenario) {
     const { primary } = scenario;
     scenario.cluster.terminate(primary);
