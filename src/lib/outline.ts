@@ -63,51 +63,13 @@ export class Outline {
     return { known: unknown.length === 0 ? value : known, unknown };
   }
 
-  allows(value: unknown): boolean {
-    return this.compare(value).unknown.length === 0;
-  }
-
-  /**
-   * Copies the fields that the outline lacks from `source` to `target`, where `target` has the
-   * object that holds them and no value of its own.
-   */
-  copyUnknown<Value extends object>(source: Value, target: Value): Value {
-    const result = structuredClone(target);
-    for (const { path } of this.compare(source).unknown) {
-      const name = path.at(-1);
-      const holder = valueAt(result, path.slice(0, -1));
-      if (name === undefined || !isObject(holder)) continue;
-      holder[name] ??= valueAt(source, path);
-    }
-    return result;
-  }
-
-  /**
-   * The outline of a nested part, if it has one. Each name is a field, or the tag of a union's
-   * option. Arrays and records stand for their items.
-   */
-  at(...names: readonly string[]): Outline | undefined {
-    let id = this.#root;
-    for (const name of names) {
-      const shape = this.#shape(id);
-      let next: ShapeId | undefined;
-      if (shape.kind === "object") next = fieldOf(shape, name);
-      if (shape.kind === "union") next = this.#optionsWithTag(shape, name)[0];
-      if (next === undefined) return undefined;
-      id = this.#itemsOf(next);
-    }
-    return new Outline(this.#shapes, id);
-  }
-
   #optionsWithTag({ tag, options }: UnionShape, tagValue: unknown): readonly ShapeId[] {
     if (tag === undefined) return [];
-    return options.filter((id) => new Outline(this.#shapes, id).at(tag)?.allows(tagValue));
-  }
-
-  #itemsOf(id: ShapeId): ShapeId {
-    const shape = this.#shape(id);
-    if (shape.kind === "array") return shape.items;
-    return shape.kind === "record" ? shape.values : id;
+    return options.filter((id) => {
+      const option = this.#shape(id);
+      const field = option.kind === "object" ? fieldOf(option, tag) : undefined;
+      return field !== undefined && matchesTopLevel(tagValue, this.#shape(field));
+    });
   }
 
   #shape(id: ShapeId): Shape {
@@ -196,11 +158,6 @@ export function formatPart({ path, enumValue }: UnknownPart): string {
   return enumValue === undefined ? names : `${names}=${enumValue}`;
 }
 
-/** Whether the formatted part ends with whole fields, such as `test.host` or `kind=image`. */
-export function pathEndsWith(part: UnknownPart, end: string): boolean {
-  return `.${formatPart(part)}`.endsWith(`.${end}`);
-}
-
 /** Checks the type and bounds of a value, but not what it contains. */
 function matchesTopLevel(value: unknown, shape: Shape): boolean {
   switch (shape.kind) {
@@ -220,12 +177,6 @@ function matchesTopLevel(value: unknown, shape: Shape): boolean {
     case "object":
       return isObject(value);
   }
-}
-
-function valueAt(value: unknown, path: Path): unknown {
-  let current = value;
-  for (const step of path) current = (current as Record<string, unknown> | undefined)?.[step];
-  return current;
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

@@ -83,9 +83,3 @@ t.test("nothing remains of a value whose required field is unknown", async (t) =
     unknown: [{ path: ["name"] }],
   });
 });
-
-t.test("unknown fields are copied only where the target has their object", async (t) => {
-  const source = { name, user: "a", limits: { a: { soft: 1, hard: 2 }, b: { soft: 1, hard: 2 } } };
-  const copied = outline.copyUnknown<object>(source, { name: "db", limits: { a: { soft: 5 } } });
-  t.strictSame(copied, { name: "db", user: "a", limits: { a: { soft: 5, hard: 2 } } });
-});

@@ -1,6 +1,6 @@
 import t from "tap";
-import { frozenReleases } from "../../src/model/spec/releases/frozen-releases.ts";
-import { type Command, checkVersionGates, maxClusterVersion } from "../../src/model/state/index.ts";
+import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
+import { type Command, checkVersionGates } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
@@ -31,22 +31,11 @@ function listSchedulerCommands(rules: number) {
   return { commands, cluster };
 }
 
-function listRefusals(
-  { commands, cluster }: ReturnType<typeof listSchedulerCommands>,
-  rules: number,
-): string[] {
-  const facts = { state: { ...cluster.state, rules }, observations: cluster.observations };
-  return commands.flatMap((command) => checkVersionGates(command, facts) ?? []);
-}
-
 t.test("the version gate refuses nothing that the scheduler proposes in an upgrade", async (t) => {
-  for (const { name, clusterVersion } of frozenReleases) {
-    const run = listSchedulerCommands(clusterVersion);
-    t.strictSame(listRefusals(run, clusterVersion), [], `beside release ${name}`);
-  }
-});
-
-t.test("it would refuse the codes of stop reasons at cluster version 8", async (t) => {
-  const refusals = listRefusals(listSchedulerCommands(maxClusterVersion), 8);
-  t.match(refusals.join("\n"), "The field `stop.record` of the command `update_tasks` requires");
+  const { commands, cluster } = listSchedulerCommands(minClusterVersion);
+  t.ok(commands.length > 10);
+  t.strictSame(
+    commands.flatMap((command) => checkVersionGates(command, cluster) ?? []),
+    [],
+  );
 });

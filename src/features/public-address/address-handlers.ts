@@ -6,7 +6,6 @@ import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { isLoopback, parseBindAddress } from "../../model/spec/network/port-address.ts";
-import { checkVersionGates } from "../../model/state/fsm/version-gate.ts";
 import { type ClusterNode, type Envelope, memberStatus } from "../../model/state/index.ts";
 import {
   findAddressRecord,
@@ -42,8 +41,6 @@ export const addressHandlers: Handlers<"publicAddress", Deps> = {
       const credentials = spec.hook && deps.sealToken(token);
       const record = { ...publicAddressName, spec, ...(credentials && { credentials }) };
       const command = { kind: "put_automation", record } as const;
-      const tooOld = checkVersionGates(command, readCluster(deps));
-      if (tooOld !== undefined) throw new ApiError("conflict", tooOld);
       const warnings = [...(await checkAddress(deps, spec, request))];
       return { index: await commit(deps.submit, command, request), warnings };
     },

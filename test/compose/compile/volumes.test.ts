@@ -2,8 +2,6 @@ import t from "tap";
 import { withSecretsHidden } from "../../../src/api/views/hide-secrets.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { formatSpecDiff, redactDriverOptions } from "../../../src/model/spec/index.ts";
-import { findNewerSetting, withoutStorageHints } from "../../../src/model/spec/legacy-spec.ts";
-import { frozenRelease } from "../../../src/model/spec/releases/frozen-releases.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { findProblems, parseValid, webFile } from "../parse.ts";
 
@@ -45,17 +43,10 @@ volumes:
   t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
 });
 
-t.test(
-  "`external` and exports restart nothing, and only exports wait for an upgrade",
-  async (t) => {
-    const exported = compile("{external: true, x-export: '@daily'}");
-    t.strictSame(exported.template, compile("{name: data, driver: local}").template);
-    t.ok(findNewerSetting([withoutStorageHints(exported)], frozenRelease("0.1")));
-    t.notOk(
-      findNewerSetting([withoutStorageHints(compile("{external: true}"))], frozenRelease("0.1")),
-    );
-  },
-);
+t.test("`external` and exports restart nothing", async (t) => {
+  const exported = compile("{external: true, x-export: '@daily'}");
+  t.strictSame(exported.template, compile("{name: data, driver: local}").template);
+});
 
 t.test("a volume that binds a directory is treated as a bind mount", async (t) => {
   const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;

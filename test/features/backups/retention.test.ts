@@ -10,8 +10,7 @@ import {
   parseKeep,
 } from "../../../src/model/spec/storage/backup-keep.ts";
 import { dropAlertMs, nextDrop } from "../../../src/model/state/backups/size-drop.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
-import { configured, spec, status, update } from "../cluster-backup/fixtures.ts";
+import { spec, status } from "../cluster-backup/fixtures.ts";
 
 const hourMs = 3_600_000;
 const series = { volume: "data", replica: "1", lineage: "own", cluster: "ours" };
@@ -114,14 +113,8 @@ t.test("`keep` is written as it is read", async (t) => {
     t.equal(parseKeep(text), undefined, text);
 });
 
-t.test("thinning needs cluster version 8, and its removal is announced", async (t) => {
+t.test("the removal of thinning is announced", async (t) => {
   const thinned = { ...spec, thinning: { daily: 7 } };
-  const inputs = {
-    state: { ...configured, rules: 7 },
-    observations: { members: new Map(), reports: new Map() },
-  };
-  t.match(checkVersionGates(update({ kind: "configure", spec: thinned }), inputs), /^Thinning/);
-  t.equal(checkVersionGates(update({ kind: "configure", spec }), inputs), undefined);
   t.match(describeShorterKeep(thinned, spec), /will be deleted/);
   t.equal(describeShorterKeep(spec, thinned), undefined);
 });

@@ -1,9 +1,7 @@
 import t from "tap";
 import { rotateAccountKey } from "../../../src/features/certificates/rotate-account-key.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { minuteMs, OneLeader } from "./one-leader.ts";
-import { envelope } from "./states.ts";
 
 const { signal } = new AbortController();
 const fail = (code: CertificateError["code"]) =>
@@ -55,16 +53,11 @@ t.test("a refusal keeps the old key, and does not affect the next request", asyn
   t.strictSame(await rotate(leader), { state: "replaced" });
 });
 
-t.test("a rehearsal and a cluster with older nodes keep their key", async (t) => {
+t.test("a rehearsal keeps its key", async (t) => {
   const leader = new OneLeader();
   await t.rejects(rotateAccountKey(leader.deps, { signal }), { code: "not_found" });
   await leader.pass(minuteMs);
   const state = leader.state.get();
   leader.state.set(Object.assign({ ...state }, { clusterBackup: { isRehearsal: true } }));
   await t.rejects(rotateAccountKey(leader.deps, { signal }), /rebuilt from a backup/);
-  const refusal = checkVersionGates(
-    { kind: "put_https", shared: { nextAccount: envelope } },
-    { state: { ...state, rules: 8 }, observations: { members: new Map(), reports: new Map() } },
-  );
-  t.match(refusal, /^Replacing the ACME account key requires a newer version/);
 });

@@ -27,7 +27,6 @@ import {
 } from "../../../src/model/state/certificates/views.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import type {
   ClusterState,
   Command,
@@ -225,7 +224,6 @@ t.test(
     t.match(state.https, { authority: { rootPem: "first" }, account: { key: "first" } });
     t.strictSame([...keysNeededOn(state, nodeId("n2"))], [envelope.key]);
     const replace = make("next", true);
-    t.match(checkVersionGates(replace, facts({ ...state, rules: 7 })), "requires a newer version");
     t.match(apply(state, state.index + 1, replace).state.https, {
       authority: { rootPem: "next" },
       account: { key: "first" },

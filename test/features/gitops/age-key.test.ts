@@ -5,8 +5,7 @@ import {
   loadAgeKeys,
   sealNextAgeKey,
 } from "../../../src/features/gitops/render/io/age-key.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
-import { type Command, noObservations } from "../../../src/model/state/index.ts";
+import { type Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { unsealedCredentials } from "./unsealed-credentials.ts";
 
@@ -52,13 +51,3 @@ t.test(
     t.equal(digest(Buffer.from(digestKeyOf(keys), "hex")), digest(seen.at(-1) ?? ""));
   },
 );
-
-t.test("the key is not replaced while a leader of 0.4 could go on using the old one", async (t) => {
-  const cluster = createCluster();
-  const command = await cluster.rotate();
-  const state = { ...cluster.state.get(), rules: 8 };
-  t.match(
-    checkVersionGates(command, { state, observations: noObservations }),
-    "Replacing the age key requires a newer version",
-  );
-});

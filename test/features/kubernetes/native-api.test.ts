@@ -5,7 +5,6 @@ import { requestedServiceSchema } from "../../../src/api/contract/workloads/serv
 import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { isManifestService } from "../../../src/features/services/io/deploy/orphans.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { checkVersionGates } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";
 import { workload } from "./workloads/manifests.ts";
@@ -25,17 +24,10 @@ t.test("Compose neither replaces a workload nor takes it for an orphan", async (
   await t.rejects(kube.get("Deployment", "web"), /404/, "removing the service deletes the object");
 });
 
-t.test("a pod setting needs cluster version 7, and cannot be submitted natively", async (t) => {
-  await using kube = await KubeHarness.start();
-  const facts = kube.deps.facts();
+t.test("a pod setting cannot be submitted natively", async (t) => {
   const mounts = [{ kind: "claim" as const, source: "data", target: "/data", readOnly: false }];
   for (const settings of [{ mounts }, { variables: [] }, { pod: { main: "a", others: [] } }]) {
     const spec = serviceSpec({ template: template(settings) });
-    const command = { kind: "put_services", specs: [spec], nowMs: 0 } as const;
-    t.match(
-      checkVersionGates(command, { ...facts, state: { ...facts.state, rules: 6 } }),
-      /newer version/,
-    );
     t.match(requestedServiceSchema.safeParse(spec).error?.message, /Kubernetes workload/);
   }
 });

@@ -7,12 +7,9 @@ import {
 } from "../../../src/features/logs/access-log-reader.ts";
 import { Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
-import { noObservations } from "../../../src/model/state/index.ts";
 import { AccessBuffer } from "../../../src/proxy/io/access-log/access-buffer.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { clusterOf } from "../../builders.ts";
-import { web } from "../../compose/parse.ts";
 
 const service = serviceKey("shop", "web");
 const entry = {
@@ -117,17 +114,4 @@ t.test("follow resumes after an outage and a proxy restart, without repeats", as
   t.strictSame([await next(), await next()], [4, 5]);
   n2.proxy.isDown = false;
   t.equal(await next(), 3);
-});
-
-t.test("access_log is refused while a node runs release 0.2", async (t) => {
-  const check = (isOn: boolean) => {
-    const specs = [web(`x-ingress: [{host: a.test, port: 80, access_log: ${isOn}}]`)];
-    const state = { ...clusterOf("n1"), rules: 6 };
-    return checkVersionGates(
-      { kind: "put_services", specs, nowMs: 0 },
-      { state, observations: noObservations },
-    );
-  };
-  t.match(check(true), /^`access_log` requires a newer version/);
-  t.equal(check(false), undefined);
 });

@@ -4,13 +4,11 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { automationBackupHandlers } from "../../../src/features/cluster-backup/io/automation-backup-handlers.ts";
 import { describeAddressOutcome } from "../../../src/features/diagnostics/address-outcome.ts";
 import { listIngressAddresses } from "../../../src/features/kubernetes/cluster/facts.ts";
-import { addressHandlers } from "../../../src/features/public-address/address-handlers.ts";
 import { checkAddress } from "../../../src/features/public-address/check-address.ts";
 import { chooseInterfaces } from "../../../src/features/public-address/io/inspect-host.ts";
 import { isUnknownToHolder, planVrrp } from "../../../src/features/public-address/plan-vrrp.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import type { PublicAddressSpec } from "../../../src/model/state/automation/public-address.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import type { Command } from "../../../src/model/state/index.ts";
 import {
   findActiveAddress,
@@ -99,34 +97,6 @@ t.test("settings that would leave the address without a holder are refused", asy
   await t.rejects(check({ address: "192.0.2.101" }), /first run: skein node address rm/);
   await t.rejects(check({ constraints: ["n1", "n2", "n3"].flatMap(without) }), /No node meets/);
   matchWhole(t, await check({ constraints: ["n2", "n3"].flatMap(without) }), [/cannot fail over/]);
-  const old = { state: { ...cluster.state, rules: 7 }, observations: cluster.observations };
-  t.match(checkVersionGates(setAddress(), old), /requires a newer version/);
-});
-
-t.test("during an upgrade, setting an address is refused before any node is asked", async (t) => {
-  const cluster = createCluster();
-  const inspected: string[] = [];
-  const deps = {
-    state: new Cell({ ...cluster.state, rules: 7 }),
-    observations: new Cell(cluster.observations),
-    clock: new VirtualClock(),
-    inspect: async (node: string) => {
-      inspected.push(node);
-      throw new Error("A daemon of 0.3 does not know this protocol.");
-    },
-  };
-  const request = {
-    body: { spec: { address, constraints: [] } },
-    signal: new AbortController().signal,
-  };
-  await t.rejects(
-    async () => addressHandlers.setPublicAddress.handle(request as never, deps as never),
-    {
-      code: "conflict",
-      message: /requires a newer version of Skein on every node/,
-    },
-  );
-  t.strictSame(inspected, []);
 });
 
 t.test("on a terminal, the address is removed only after a confirmation", async (t) => {

@@ -6,11 +6,18 @@ import { assert } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../../src/model/spec/service-spec.ts";
 import { commandSchema } from "../../../src/model/state/fsm/command-codec.ts";
-import { type Command, maxClusterVersion, storageOf } from "../../../src/model/state/index.ts";
+import {
+  type Command,
+  checkVersionGates,
+  maxClusterVersion,
+  noObservations,
+  storageOf,
+} from "../../../src/model/state/index.ts";
 import { storageRecordSchema } from "../../../src/model/state/volumes/storage-codec.ts";
-import { serviceSpec, updateTasks } from "../../builders.ts";
+import { clusterOf, serviceSpec, updateTasks } from "../../builders.ts";
 import { hasWhole, matchWhole } from "../../match-whole.ts";
 import { startSingleStore } from "../../node/consensus/single-store.ts";
+import { reportEntry } from "./reports.ts";
 
 const tasksSchema = commandSchema.options.find(({ shape }) => shape.kind.value === "update_tasks");
 assert(tasksSchema !== undefined, "the scheduler's command has a schema");
@@ -21,7 +28,6 @@ for (const { shape } of [serviceSpecSchema, storageRecordSchema, tasksSchema])
 const added = { added: "value" };
 const plain = serviceSpec();
 const spec: ServiceSpec = { ...plain, ...added };
-const olderVersions = Array.from({ length: maxClusterVersion - 1 }, (_, index) => index + 1);
 
 const cases: readonly { command: Command; subject: string }[] = [
   {
@@ -35,16 +41,31 @@ const cases: readonly { command: Command; subject: string }[] = [
   },
 ];
 
-t.test("an added field is refused at every older cluster version", async (t) => {
-  for (const rules of olderVersions) {
-    const { submit, signal, entries } = startSingleStore(rules);
-    for (const { command, subject } of cases) {
-      const message = `${subject} requires a newer version of Skein on every node. Upgrade first: n1 (version unknown).`;
-      const outcome = await submit(command, { signal });
-      t.strictSame(outcome, { kind: "rejected", code: "conflict", message }, `version ${rules}`);
-    }
-    t.equal(entries.length, 1, "the log has only the bootstrap");
+t.test("an added field is refused during an upgrade", async (t) => {
+  const { submit, signal, entries } = startSingleStore(maxClusterVersion - 1);
+  for (const { command, subject } of cases) {
+    const message = `${subject} requires a newer version of Skein on every node. Upgrade first: n1 (version unknown).`;
+    const outcome = await submit(command, { signal });
+    t.strictSame(outcome, { kind: "rejected", code: "conflict", message });
   }
+  t.equal(entries.length, 1, "the log has only the bootstrap");
+});
+
+t.test("the refusal names the nodes to upgrade, until the version is raised", async (t) => {
+  const state = { ...clusterOf("n1", "n2"), rules: maxClusterVersion - 1 };
+  const check = (rules: number) => {
+    const reports = new Map([
+      reportEntry("n1", { rules: maxClusterVersion }),
+      reportEntry("n2", { rules, skeinVersion: "0.5.0" }),
+    ]);
+    const observations = { ...noObservations, reports };
+    return checkVersionGates(
+      { kind: "put_services", specs: [spec], nowMs: 0 },
+      { state, observations },
+    );
+  };
+  t.match(check(maxClusterVersion - 1), /\. Upgrade first: n2 \(0\.5\.0\)\.$/);
+  t.match(check(maxClusterVersion), /\. All nodes have just been upgraded: try again\.$/);
 });
 
 t.test("an added field is accepted at the newest cluster version", async (t) => {

@@ -2,8 +2,7 @@ import t from "tap";
 import type { AutomationContent } from "../../../src/model/state/automation/automation.ts";
 import { findAutomation } from "../../../src/model/state/automation/records.ts";
 import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
-import { type Command, noObservations } from "../../../src/model/state/index.ts";
+import { type Command } from "../../../src/model/state/index.ts";
 import { describeOutcome, stateAfter } from "./states.ts";
 
 const policy = { kind: "policy", name: "base", spec: { mode: "warn", namespace: "shop" } } as const;
@@ -53,17 +52,6 @@ t.test("a kind has at most 500 records, which can still be changed", async (t) =
   t.match(describeOutcome(state, put()), /^conflict: .*limit is 500/);
   t.equal(describeOutcome(state, put({ ...policy, name: "p499", status })), "accepted");
   t.equal(describeOutcome(state, put({ kind: "ageKey", name: "cluster", spec: {} })), "accepted");
-});
-
-t.test("the commands need cluster version 7", async (t) => {
-  const at = (rules: number) => ({
-    state: stateAfter({ ...raise, rules }),
-    observations: noObservations,
-  });
-  for (const command of [put(), remove]) {
-    t.match(checkVersionGates(command, at(6)), /requires a newer version/);
-    t.equal(checkVersionGates(command, at(7)), undefined);
-  }
 });
 
 t.test("only an admin's token can write or remove a record", async (t) => {

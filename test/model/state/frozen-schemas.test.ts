@@ -6,18 +6,17 @@ import {
   contentSchema,
   newestFormat,
 } from "../../../src/features/cluster-backup/io/state/backup-format.ts";
-import { assert } from "../../../src/lib/index.ts";
+import { minClusterVersion, previousRelease } from "../../../src/model/state/fsm/upgrade-path.ts";
 import type { Shape } from "../../../src/lib/outline.ts";
-import outlines from "../../../src/model/spec/releases/outlines.json" with { type: "json" };
+import last from "../../../src/model/state/fsm/previous-outline.json" with { type: "json" };
 import { serviceSpecSchema } from "../../../src/model/spec/service-spec.ts";
 import { commandSchema } from "../../../src/model/state/fsm/command-codec.ts";
 import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import { startSingleStore } from "../../node/consensus/single-store.ts";
 
 t.test("a schema that has changed since the last release has a new version", async (t) => {
-  const last = outlines.releases.at(-1);
-  assert(last !== undefined, "a release is frozen");
-  const table = new ShapeTable(outlines.shapes as readonly Shape[]);
+  t.equal(minClusterVersion, last.clusterVersion);
+  const table = new ShapeTable(last.shapes as readonly Shape[]);
   const backupSchema = contentSchema.extend({ services: z.array(serviceSpecSchema) });
   t.ok(
     table.add(commandSchema) === last.command || maxClusterVersion > last.clusterVersion,
@@ -29,7 +28,7 @@ t.test("a schema that has changed since the last release has a new version", asy
     "changed backup content needs a higher `newestFormat`",
   );
   t.ok(
-    isBackupFrozen || userAgent !== `skein/${last.name}`,
+    isBackupFrozen || !userAgent.endsWith(`/${previousRelease}`),
     "clients that read changed specs and backups need a new `userAgent`",
   );
 });

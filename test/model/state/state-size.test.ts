@@ -1,13 +1,7 @@
 import t from "tap";
 import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import {
-  apply,
-  type ClusterState,
-  type Command,
-  checkVersionGates,
-  noObservations,
-} from "../../../src/model/state/index.ts";
+import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
 import type { LimitChanges } from "../../../src/model/state/limits/limits.ts";
 import { measureCluster, measureNamespace } from "../../../src/model/state/limits/state-size.ts";
 import { applyAll, template } from "../../builders.ts";
@@ -128,13 +122,9 @@ t.test("a node that starts from a snapshot has the same sizes and limits", async
   }
 });
 
-t.test("cluster version 7 has no limit on services, and none can be set", async (t) => {
+t.test("cluster version 7 has no limit on services", async (t) => {
   const state = stateAfter({ kind: "raise_rules", rules: 7 });
   const large = put({ labels: { a: "x".repeat(2 ** 25) } });
   t.equal(describeOutcome(state, large), "accepted");
   t.match(describeOutcome(empty, large), namespaceFull);
-  t.match(
-    checkVersionGates({ kind: "set_limits", limits: {} }, { state, observations: noObservations }),
-    /Changing a limit/,
-  );
 });

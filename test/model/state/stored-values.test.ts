@@ -7,13 +7,11 @@ import {
   apply,
   type ClusterState,
   type Command,
-  checkVersionGates,
   decodeCommand,
   encodeCommand,
   findStoredValue,
   findValueVersion,
   lastVersion,
-  noObservations,
   placeholderValueCommands,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
@@ -123,11 +121,9 @@ t.test("the total size of sealed values is limited", async (t) => {
   t.match(describeOutcome(stateAfter(set(1, { body })), other), "more than 16 MiB");
 });
 
-t.test("stored value commands round-trip and require cluster version 3", async (t) => {
-  const inputs = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
+t.test("stored value commands round-trip", async (t) => {
   for (const command of [set(1, { ...declared, isTemplate: true, labels: { a: "b" } }), remove]) {
     t.strictSame(decodeCommand(encodeCommand(command)), command);
-    t.match(checkVersionGates(command, inputs), "Upgrade first");
   }
 });
 

@@ -1,10 +1,8 @@
 import t from "tap";
 import { seededRandom, serviceKey } from "../../../src/lib/index.ts";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
 import { selectTargetTasks } from "../../../src/proxy/discovery/index.ts";
 import { planNat } from "../../../src/proxy/discovery/plan-nat.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";
-import { serviceSpec } from "../../builders.ts";
 import { DiscoveryFixture, defined, natInputsOf } from "./discovery-fixture.ts";
 
 /** Runs `db` on n1, n2 and n3, which are in the given zones. */
@@ -67,16 +65,4 @@ t.test("service connections ignore locality during a canary", async (t) => {
   const specs = [{ ...withCanary, template: { ...spec.template, image: "db:2" } }];
   cluster.apply({ kind: "put_services", specs, nowMs: 2 });
   t.strictSame(targets(cluster), ["db1", "db2", "db3"]);
-});
-
-t.test("locality is refused until every node supports it", async (t) => {
-  const { state, observations } = new DiscoveryFixture();
-  const specs = [serviceSpec({ balance: { locality: "node" } })];
-  const check = (rules: number) =>
-    checkVersionGates(
-      { kind: "put_services", specs, nowMs: 1 },
-      { state: { ...state, rules }, observations },
-    );
-  t.match(check(6), /`x-balance.locality` requires a newer version/);
-  t.equal(check(7), undefined);
 });

@@ -3,7 +3,6 @@
 import t from "tap";
 import { routes } from "../../../../src/api/contract/cluster/tokens.ts";
 import type { ServiceSpec } from "../../../../src/model/spec/index.ts";
-import { checkVersionGates } from "../../../../src/model/state/fsm/version-gate.ts";
 import type { Command } from "../../../../src/model/state/index.ts";
 import { listUsedNamespaces } from "../../../../src/model/state/limits/state-size.ts";
 import { serviceSpec, template } from "../../../builders.ts";
@@ -85,16 +84,4 @@ t.test("the API accepts only a prefix that ends with a dash and has no underscor
   t.ok(accepts(pattern));
   for (const entry of ["*", "-*", "pr*", "shop_*", "shop_pr-*", "*-pr", "pr-*-*", "pr-**"])
     t.notOk(accepts(entry), entry);
-});
-
-t.test("no such token is stored while a node of 0.4 may be a member", async (t) => {
-  const { state, observations } = createCluster();
-  const token = state.tokens.get("ci");
-  if (token === undefined) throw new Error("The fixture has no token");
-  const command = { kind: "put_token", token: { ...token, secretHash: "0".repeat(64) } } as const;
-  t.match(
-    checkVersionGates(command, { state: { ...state, rules: 8 }, observations }),
-    "A token for a namespace prefix requires a newer version",
-  );
-  t.equal(checkVersionGates(command, { state, observations }), undefined);
 });

@@ -8,7 +8,6 @@ import type { FrontendPort } from "../../../../src/model/state/frontends/fronten
 import {
   type ClusterState,
   type Command,
-  checkVersionGates,
   noObservations,
 } from "../../../../src/model/state/index.ts";
 import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
@@ -97,7 +96,6 @@ t.test("below cluster version 8, SSH ports are refused before the proposal", asy
     message: /2200\/tcp: it is the SSH port of n1/,
   });
   t.equal(checkReservedPorts(publish({ published: 22, protocol: "udp" }), facts), undefined);
-  t.match(checkVersionGates(reserve("53/udp"), facts), /requires a newer version/);
 });
 
 t.test("a port on one address does not entitle to the others", async (t) => {

@@ -2,12 +2,9 @@ import t from "tap";
 import { bindHandlers, handlerEntries } from "../../../../src/api/server/handler.ts";
 import { Guard } from "../../../../src/api/server/rbac/guard.ts";
 import { sourceHandlers } from "../../../../src/features/gitops/source-handlers.ts";
-import { withoutDefaults } from "../../../../src/features/gitops/source-settings.ts";
 import { assert, codeOf } from "../../../../src/lib/index.ts";
 import { automationsOf } from "../../../../src/model/state/automation/records.ts";
-import type { SourceSpec } from "../../../../src/model/state/automation/source.ts";
-import { checkVersionGates, type Grant } from "../../../../src/model/state/index.ts";
-import { sourceSpec } from "../controller/world.ts";
+import { type Grant } from "../../../../src/model/state/index.ts";
 import { config, core, ingress, withMetadata } from "./manifests.ts";
 import { SyncedCluster } from "./synced-cluster.ts";
 
@@ -132,21 +129,4 @@ t.test("a token needs all rights of a source to operate or remove it", async (t)
     automationsOf(cluster.state, "source").map(({ name }) => name),
     ["shop"],
   );
-});
-
-t.test("only a setting that differs from its default needs cluster version 8", async (t) => {
-  await using shop = await SyncedCluster.start();
-  const { state, observations } = shop.kube.cluster;
-  const check = (settings: Partial<SourceSpec>) => {
-    const spec = {
-      ...withoutDefaults("shop", { ...sourceSpec, ...settings }),
-      ref: sourceSpec.ref,
-    };
-    return checkVersionGates(
-      { kind: "put_automation", record: { kind: "source", name: "shop", spec } },
-      { state: { ...state, rules: 7 }, observations },
-    );
-  };
-  t.equal(check({ namespace: "shop", allowsCluster: false, ageRecipients: [] }), undefined);
-  t.match(check({ namespace: "blog" }), "requires a newer version");
 });
