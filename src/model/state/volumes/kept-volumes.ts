@@ -2,7 +2,6 @@
 
 import type { NodeId } from "../../../lib/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { clusterVersionOf, volumeKeeperMinVersion } from "../fsm/cluster-version.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
 import { storageOf } from "./storage.ts";
@@ -15,7 +14,6 @@ import { allStorageMounts, storageOfTask } from "./storage-mounts.ts";
  * The data of a pooled volume is outside the engine, on its primary and on its standbys.
  */
 export function listVolumesToKeep(state: ClusterState, node: NodeId): readonly string[] {
-  if (clusterVersionOf(state) < volumeKeeperMinVersion) return [];
   const kept = new Set<string>();
   for (const task of tasksOnNode(state, node)) {
     if (task.desired !== "running") continue;

@@ -8,7 +8,6 @@ import { DockerEngine } from "../../../../src/agent/runtime/io/docker/docker-eng
 import { engineSocketPath } from "../../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import { nodeId } from "../../../../src/lib/index.ts";
-import { until } from "../../../until.ts";
 import { contractOwner } from "../container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
 
@@ -55,15 +54,13 @@ t.test("kept volumes survive a prune, and can still be removed", { skip }, async
   t.strictSame(await pruneAndList(), []);
 });
 
-t.test("no first keeper starts while older containers hold all volumes", { skip }, async (t) => {
+t.test("the keeper also mounts a volume that a running container holds", { skip }, async (t) => {
   const options = { signal: AbortSignal.timeout(60_000) };
   using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
   const id = `skein-test-${randomBytes(4).toString("hex")}`;
   const [held, added] = [`${id}-held`, `${id}-new`];
   const task = ["--name", id, "--network=none", "-v", `${held}:/a`, testImage, "sleep", "600"];
   await docker("run", "--detach", "--stop-timeout=0", ...task);
-  const createdSecond = Math.floor(Date.now() / 1_000);
-  await until("the next second", () => Date.now() / 1_000 >= createdSecond + 1);
   const store = new DockerVolumeStore(engine, { ...contractOwner, nodeId: nodeId(id) });
   const listKept = async () => {
     const filters = { label: [`skein.keeper=${id}`] };
@@ -72,15 +69,15 @@ t.test("no first keeper starts while older containers hold all volumes", { skip 
   };
 
   await store.keep([held], options);
-  t.strictSame(await listKept(), []);
+  t.strictSame(await listKept(), [held]);
 
   await store.create({ name: added }, options);
   await store.keep([held, added], options);
-  t.strictSame(await listKept(), [held, added], "the first keeper mounts the held volume too");
+  t.strictSame(await listKept(), [held, added]);
 
   await store.remove(added, options);
   await store.keep([held], options);
-  t.strictSame(await listKept(), [held], "an existing keeper stays");
+  t.strictSame(await listKept(), [held]);
 
   await docker("rm", "--force", id);
   await store.remove(held, options);

@@ -25,8 +25,6 @@ export class VolumeKeeper {
   readonly #nodeId: string;
   readonly #labels: Labels;
   readonly #lock = new Semaphore(1);
-  /** In whole seconds, like the creation times that the engine lists. */
-  readonly #daemonStartSeconds = Math.floor(Date.now() / 1_000);
   /** The volumes that are being removed, which no new keeper may mount. */
   readonly #released = new Set<{ readonly name: string }>();
 
@@ -38,7 +36,7 @@ export class VolumeKeeper {
     this.#engine = engine;
     this.#listVolumes = listVolumes;
     this.#nodeId = nodeId;
-    // As a helper, it counts as no volume's user, and a release without keepers removes it.
+    // As a helper, it counts as no volume's user.
     this.#labels = {
       [keeperLabel]: nodeId,
       [helperContainerLabel]: nodeId,
@@ -50,7 +48,6 @@ export class VolumeKeeper {
     using _lock = await this.#lock.acquire(options);
     const wanted = await this.#selectPrunable(names, options);
     const keepers = await this.#list({ label: [`${keeperLabel}=${this.#nodeId}`] }, options);
-    if (keepers.length === 0 && (await this.#areHeldByOlderContainers(wanted, options))) return;
     const current = keepers.find((keeper) => {
       const differences = new Set(volumesOf(keeper)).symmetricDifference(new Set(wanted));
       return keeper.State === "running" && differences.size === 0;
@@ -94,18 +91,6 @@ export class VolumeKeeper {
         (volume) => storageKind({ name: volume.driver, options: volume.options }) === "engine",
       )
       .map(({ name }) => name);
-  }
-
-  /**
-   * Whether running containers that are older than this daemon mount all of these volumes. An
-   * upgrade leaves a node's containers exactly as they are, so a node that an earlier release ran
-   * gets its first keeper only when a task with a volume starts or stops.
-   */
-  async #areHeldByOlderContainers(names: readonly string[], options: Abortable): Promise<boolean> {
-    const running = await this.#list({ status: ["running"] }, options);
-    const older = running.filter(({ Created }) => Created < this.#daemonStartSeconds);
-    const held = new Set(older.flatMap(volumesOf));
-    return names.every((name) => held.has(name));
   }
 
   /** Not cancellable: the engine could finish creating the container after an abort. */
