@@ -2,7 +2,6 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findPromotable } from "../../src/features/replication/replicator/rules.ts";
-import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import { isPrimaryLost } from "../../src/model/state/replication/failover-rules.ts";
 import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
 import { type Action, commands, failOver, faults } from "./actions.ts";
@@ -23,7 +22,7 @@ export async function runReplicationWorld(
   const context = new StorageContext(options);
   const scenario = new ReplicationScenario(context, directory.path);
   const { cluster, file } = scenario;
-  cluster.bootstrap(maxClusterVersion);
+  cluster.bootstrap();
   scenario.tickEverySecond();
   if (context.chance(0.3)) file.volumes.push("wal");
   if (context.chance(0.4)) {

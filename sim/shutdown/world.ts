@@ -1,7 +1,6 @@
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
 import { rounds } from "./rounds.ts";
 import { ShutdownScenario } from "./scenario.ts";
@@ -19,7 +18,7 @@ export async function runShutdownWorld(
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
   const context = new StorageContext(options);
   const scenario = new ShutdownScenario(context, directory.path);
-  scenario.cluster.bootstrap(maxClusterVersion);
+  scenario.cluster.bootstrap();
   scenario.cluster.needsMajority = true;
   scenario.tickEverySecond();
   scenario.file.count = context.pickOne([2, 2, 3]);

@@ -5,7 +5,6 @@ import { oldestFirst } from "../../src/model/state/claims/claims.ts";
 import {
   type Command,
   locationNodeName,
-  maxClusterVersion,
   serviceKeyOf,
   storageOf,
 } from "../../src/model/state/index.ts";
@@ -114,7 +113,7 @@ export const faults = {
     const directory = context.pick(engine.disk.directories);
     // The engine recreates what is deleted between the last check and the start.
     if (directory === undefined || daemon?.starting) return false;
-    // A node that has not learned of the upgrade checks nothing yet.
+    // A node that has not received the state checks nothing yet.
     if (host.store?.state.get().storage === undefined) return false;
     scenario.hideUnusedData(host, { isPermanent: true });
     scenario.damage(directory.name);
@@ -231,8 +230,7 @@ function backUp(scenario: Scenario): () => void {
   return () => {
     context.trace.line(() => "operator: RESTORE");
     for (const host of cluster.hosts) retire(scenario, host);
-    cluster.bootstrap(maxClusterVersion);
-    oracle.recordUpgrade();
+    cluster.bootstrap();
     oracle.slots.clear();
     oracle.datasets.restore(known);
     cluster.commit({ kind: "restore_storage", records } as Command);

@@ -18,6 +18,7 @@ import {
   type Command,
   decodeReport,
   type Member,
+  maxClusterVersion,
   type NodeReport,
   type Task,
 } from "../../src/model/state/index.ts";
@@ -123,7 +124,7 @@ export class StorageCluster {
   }
 
   /** Forms a new cluster of all hosts. Only their volumes and paths remain of an earlier one. */
-  bootstrap(clusterVersion: number): void {
+  bootstrap(): void {
     for (const host of this.hosts) this.stop(host, { losesPower: true });
     this.#log = [];
     this.#store = new ClusterStore();
@@ -139,7 +140,7 @@ export class StorageCluster {
       kind: "bootstrap",
       clusterId,
       node: this.#reinstall(first),
-      rules: clusterVersion,
+      rules: maxClusterVersion,
     });
     const times = { createdAtMs: 0, expiresAtMs: Number.MAX_SAFE_INTEGER };
     this.commit({

@@ -23,12 +23,7 @@ import { formOf, type MountForm } from "./project.ts";
 /** Storage that is claimed after the start must be known once its node was connected this long. */
 const claimWithinMs = 6 * maxDelayMs;
 
-const moves: readonly Command["kind"][] = [
-  "raise_rules",
-  "adopt_storage",
-  "unlock_volumes",
-  "remove_node",
-];
+const moves: readonly Command["kind"][] = ["adopt_storage", "unlock_volumes", "remove_node"];
 
 /** An operator command in progress for a volume on a host. */
 export type VolumeOperation = {
@@ -56,16 +51,10 @@ export class Oracle implements ClusterObserver {
   #deployedAtMs = 0;
   /** Host paths whose sharers are on different nodes, with a warning. */
   readonly #splitPaths = new Set<string>();
-  #upgrade = { index: Infinity, atMs: Infinity };
 
   constructor(context: StorageContext, cluster: () => StorageCluster) {
     this.#context = context;
     this.#cluster = cluster;
-  }
-
-  /** Records the upgrade to cluster version 7. */
-  recordUpgrade(): void {
-    this.#upgrade = { index: this.#cluster().state.index, atMs: this.#context.now };
   }
 
   /** Invariant 2: `up` must warn when each replica gets its own storage. */
@@ -193,7 +182,7 @@ export class Oracle implements ClusterObserver {
       .flatMap(({ engine, changedAtMs }) =>
         engine.running.filter(
           ({ request, startedAtMs, mount }) =>
-            now - Math.max(startedAtMs, changedAtMs, this.#upgrade.atMs) > claimWithinMs &&
+            now - Math.max(startedAtMs, changedAtMs) > claimWithinMs &&
             this.#isDesired(request) &&
             formOf(mount) !== "required",
         ),
@@ -343,13 +332,8 @@ export class Oracle implements ClusterObserver {
     });
   }
 
-  #isClaimedBeforeStart({ mount, request }: Attachment): boolean {
-    const isNew = (this.#taskOf(request).createdAtIndex ?? 0) > this.#upgrade.index;
-    const forms: readonly MountForm[] = isNew
-      ? ["volume", "external", "synced", "shared", "path", "claim"]
-      : this.#isGlobal(request)
-        ? []
-        : ["volume", "external", "synced", "shared"];
+  #isClaimedBeforeStart({ mount }: Attachment): boolean {
+    const forms: readonly MountForm[] = ["volume", "external", "synced", "shared", "path", "claim"];
     return forms.includes(formOf(mount));
   }
 

@@ -1,11 +1,7 @@
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  isUnboundVolume,
-  maxClusterVersion,
-  storageMinVersion,
-} from "../../src/model/state/index.ts";
+import { isUnboundVolume } from "../../src/model/state/index.ts";
 import {
   type Action,
   changes,
@@ -36,28 +32,13 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   const context = new StorageContext(options);
   const hasClaims = options.seed % 4 === 0;
   const scenario = new Scenario(context, directory.path, hasClaims);
-  const { cluster, oracle, projects } = scenario;
-  const isOld = !hasClaims && context.chance(0.2);
-  cluster.bootstrap(isOld ? storageMinVersion - 1 : maxClusterVersion);
-  if (!isOld) oracle.recordUpgrade();
+  const { cluster, projects } = scenario;
+  cluster.bootstrap();
   for (const project of projects) {
-    if (!isOld && project.shape === "single" && context.chance(0.4))
-      seedExistingData(scenario, project);
+    if (project.shape === "single" && context.chance(0.4)) seedExistingData(scenario, project);
     scenario.up(project);
   }
   tick(scenario);
-  if (isOld) {
-    await act(scenario, Object.entries({ update: changes.update, copy: volumeCommands.copy }), 2);
-    // Version 6 pins a volume before it exists, and the upgrade has to assume that it held data.
-    for (const [key, node] of cluster.state.volumeHomes) {
-      const [name = ""] = key.split("#");
-      if (!cluster.hosts.find(({ id }) => id === node)?.engine.disk.find(name))
-        scenario.damage(name);
-    }
-    cluster.commit({ kind: "raise_rules", rules: maxClusterVersion });
-    oracle.recordUpgrade();
-    context.count("upgrade");
-  }
   // Swarm testing: omitting some actions makes the others interact more often.
   const all = Object.entries({
     ...changes,

@@ -245,7 +245,9 @@ function startWorkloadFeatures(
         ...context,
         resealSecret: secrets.resealSecret,
         addSavedClasses: async (saved) =>
-          (await import("../features/kubernetes/io/saved-classes.ts")).addSavedClasses(saved),
+          (await import("../features/kubernetes/io/legacy-saved-classes.ts")).addSavedClasses(
+            saved,
+          ),
       }),
     },
     { handlers: bindHandlers(blobHandlers, context.content) },

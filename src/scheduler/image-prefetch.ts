@@ -1,12 +1,7 @@
 // Delays a stop-first update until the node has pulled the new image.
 
 import { findUnmetPlatform, findUnmetRule } from "../model/state/constraints.ts";
-import {
-  clusterVersionOf,
-  imagesToPrefetch,
-  maxImagePrefetches,
-  type Task,
-} from "../model/state/index.ts";
+import { imagesToPrefetch, maxImagePrefetches, type Task } from "../model/state/index.ts";
 import { findDataOnUnfitNode } from "../model/state/volumes/unfit-data.ts";
 import {
   explainAwaitedImage,
@@ -18,9 +13,6 @@ import type { SlotState } from "./slots.ts";
 
 /** After this many failed pulls, the revision counts as faulty. */
 const maxPullFailures = 3;
-
-/** The cluster versions from which a daemon prefetches images. */
-const prefetchMinVersions = { service: 2, pod: 8 };
 
 /**
  * Explains that a slot's leaving task must keep running because its node lacks the successor's
@@ -68,7 +60,6 @@ function missingImages(view: SchedulerView, task: Task) {
   const spec = view.service(task.service)?.spec;
   if (report === undefined || node === undefined || spec === undefined) return [];
   const isPod = spec.template.sandbox !== undefined;
-  if (clusterVersionOf(report) < prefetchMinVersions[isPod ? "pod" : "service"]) return [];
   // The update moves the pod, and its image may exist only on or for the nodes that it selects.
   if (isPod && findUnmetRule(spec, node) !== undefined) return [];
   // So does an image for another platform, unless data holds the task here. Then the pull fails,

@@ -159,11 +159,9 @@ function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
       (group) => isPrimaryLost(view.state, group) && group.standbys.length > 0,
     );
     if (!isUnreplicated && !view.status(task)?.startFailures) continue;
-    const isMisplaced =
-      view.state.storage !== undefined &&
-      storageOfTask(view.state, task).some((mount) =>
-        locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
-      );
+    const isMisplaced = storageOfTask(view.state, task).some((mount) =>
+      locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
+    );
     if (isMisplaced || findClaimProblem(view.state, task, node))
       draft.stop(task, { code: "data_elsewhere" });
   }

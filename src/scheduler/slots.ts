@@ -150,7 +150,7 @@ function evictionCause(
 
 /**
  * A paused rollout replaces nothing, and a canary leaves the other slots alone. A task without a
- * creation index, from an older daemon or from this plan, is not restarted for a dependency.
+ * creation index, from an old log entry or from this plan, is not restarted for a dependency.
  */
 function revisionCause(
   service: Service,

@@ -30,10 +30,10 @@ import { blobVerifyProtocol } from "../../src/transport/blobs/verify-protocol.ts
 import { decodeMessage, encodeMessage } from "../../src/transport/rpc.ts";
 
 const messages = z.array(z.string().transform((hex) => Buffer.from(hex, "hex"))).min(1);
-/** Messages as release 0.2 encodes them, by protocol id. `rpc.test.ts` pins the frames around them. */
+/** Messages as the previous release encodes them, by protocol id. `rpc.test.ts` pins the frames around them. */
 const released = z
   .record(z.string(), z.object({ request: messages, response: messages }))
-  .parse(JSON.parse(readFileSync(new URL("peer-messages-0.2.json", import.meta.url), "utf8")));
+  .parse(JSON.parse(readFileSync(new URL("peer-messages.json", import.meta.url), "utf8")));
 
 const protocols = [
   auditProtocol,
@@ -62,7 +62,7 @@ const protocols = [
 ];
 
 for (const [id, samples] of Object.entries(released)) {
-  t.test(`${id} reads and writes the messages of release 0.2`, async (t) => {
+  t.test(`${id} reads and writes the messages of the previous release`, async (t) => {
     const protocol = protocols.find((each) => each.id === id);
     if (protocol === undefined) throw new Error(`${id} is no longer defined`);
     for (const direction of ["request", "response"] as const) {
@@ -75,7 +75,7 @@ for (const [id, samples] of Object.entries(released)) {
   });
 }
 
-t.test("the usage rows of release 0.2 are decoded", async (t) => {
+t.test("the usage rows of the previous release are decoded", async (t) => {
   const responses = released[usageProtocol.id]?.response ?? [];
   const tasks = responses.map(
     (bytes) => parseCurrentSample(decodeMessage(z.unknown(), bytes)).tasks.size,
@@ -83,7 +83,7 @@ t.test("the usage rows of release 0.2 are decoded", async (t) => {
   t.strictSame(tasks, [1]);
 });
 
-t.test("the duplex protocols keep the ids of release 0.2", async (t) => {
+t.test("the duplex protocols keep the ids of the previous release", async (t) => {
   const { exec, attach, stat, download, upload, connect } = execProtocols;
   for (const { id } of [exec, attach]) t.equal(id, "/skein/console/1");
   for (const { id } of [stat, download, upload, connect]) t.equal(id, "/skein/console/2");

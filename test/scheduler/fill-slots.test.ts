@@ -185,11 +185,6 @@ t.test("an update waits for its image until the third attempt has failed", async
   ]);
   t.strictSame(after(2).pending, ["shop/web.1 is not updated: n1 cannot fetch web:2: denied"]);
   t.strictSame(after(3).steps, ["rollout paused"]);
-  t.strictSame(
-    [1, 2].map((version) => withReport({ rules: version, images: [] }).steps),
-    [["stop a"], []],
-    "an older daemon does not prefetch",
-  );
   const others = (length: number) =>
     Array.from({ length }, (_, i) => ({ image: `other:${i}`, isThere: true, failures: 0 }));
   t.strictSame(

@@ -25,7 +25,6 @@ const protectionSteps = [
   "unprotect",
   "uninstall",
   "deletion of a released volume",
-  "upgrade",
 ];
 const backupEvents = [
   ...["leader", "follower"].flatMap((role) => [`${role} steps ahead`, `${role} steps back`]),
@@ -39,7 +38,6 @@ const rareEvents = [
   ...Object.keys(volumeCommands).map((name) => `volume ${name}`),
   ...waits.map((name) => `wait: ${name}`),
   ...protectionSteps.map((name) => `protection: ${name}`),
-  "upgrade",
   "claim deletion",
   "volume reclaimed",
   "data from before the cluster",

@@ -1,12 +1,8 @@
 // A cluster whose nodes have their own wall clocks, and write to a simulated repository.
 
 import { chooseBackup } from "../../../src/features/backups/choose-backup.ts";
-import {
-  orderSnapshots,
-  orderUnnumberedStates,
-  readMoment,
-  toOrderTags,
-} from "../../../src/features/backups/order.ts";
+import { orderUnnumberedStates } from "../../../src/features/backups/legacy-unnumbered.ts";
+import { orderSnapshots, readMoment, toOrderTags } from "../../../src/features/backups/order.ts";
 import type { RepositorySnapshot } from "../../../src/features/backups/repository-snapshot.ts";
 import {
   parseVolumeBackups,

@@ -23,13 +23,12 @@ export class ProtectionCluster extends FakeCluster {
   readonly oracle = new ProtectionOracle();
   readonly context: StorageContext;
 
-  constructor(context: StorageContext, clusterVersion: number) {
+  constructor(context: StorageContext) {
     super(["n1", "n2", "n3"], {
       hasPools: true,
       behaviourOf: (image) => (image === crashingImage ? "crashes" : "serves"),
     });
     this.context = context;
-    this.state = { ...this.state, rules: clusterVersion };
   }
 
   get wallMs(): number {

@@ -1,8 +1,6 @@
 // The part of a storage simulation run that puts protected volumes through routine operations.
 
-import { recordedProtectionMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import type { StorageContext } from "../context.ts";
 import { ClaimOperator } from "./claim-operator.ts";
 import { ProtectionCluster } from "./cluster.ts";
@@ -13,11 +11,7 @@ const steps = 14;
 
 /** @throws if data loses protection that was declared for it. */
 export function runProtectionWorld(context: StorageContext, hasClaims: boolean): void {
-  const isOld = context.chance(0.3);
-  const cluster = new ProtectionCluster(
-    context,
-    isOld ? recordedProtectionMinVersion - 1 : maxClusterVersion,
-  );
+  const cluster = new ProtectionCluster(context);
   const operator: Operator = hasClaims ? new ClaimOperator(cluster) : new ComposeOperator(cluster);
   const perform = (name: string, action: () => boolean) => {
     context.trace.line(() => `operator: ${name}`);
@@ -32,8 +26,6 @@ export function runProtectionWorld(context: StorageContext, hasClaims: boolean):
   };
   perform("up", () => operator.deploy());
   if (cluster.oracle.declared.size === 0) throw new Error("liveness: no task has used a volume.");
-  if (isOld)
-    perform("upgrade", () => cluster.commit({ kind: "raise_rules", rules: maxClusterVersion }));
   for (let step = 0; step < steps; step += 1)
     perform(...context.pickOne(Object.entries(operator.actions)));
 }

@@ -26,8 +26,6 @@ export interface ApiAccess {
 /** A pod that calls the Kubernetes API. Its roles decide each request, in place of a token's grant. */
 export interface PodCaller {
   readonly account: AccountName;
-  /** Why no pod may write yet, in a cluster with older nodes. */
-  checkWritesEnabled(): string | undefined;
   authorize(request: AccessRequest): Grant | undefined;
   /** Like `authorize`, but also ends the current response when the result changes. */
   begin(request: AccessRequest): Grant | undefined;

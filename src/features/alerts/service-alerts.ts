@@ -41,7 +41,7 @@ import {
   suggestRollback,
 } from "./rollback.ts";
 
-/** An older rollback raises no new alert: earlier releases had already dropped it. */
+/** An older rollback raises no new alert. */
 const rolledBackAlertMs = 86_400_000;
 
 /** Failures after which the task may have logs. */

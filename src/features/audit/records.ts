@@ -26,7 +26,7 @@ export function deriveAuditEvents(
   const { command, authority, before, after } = entry;
   const { index } = after;
   if (command.kind === "note_deed") return [noteToAuditEvent(command, { by: "log", index })];
-  // A daemon that predates the audit log sends only the token.
+  // Log entries from before the audit log have only the token.
   const actor: Actor | undefined =
     entry.asker ??
     (authority && "tokenId" in authority ? { node: "", tokenId: authority.tokenId } : undefined);

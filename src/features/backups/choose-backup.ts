@@ -91,7 +91,7 @@ export function requireRecordedBackup(
   if (id !== undefined || atMs !== undefined) return;
   const recorded = all.find((backup) => backup.id === location?.backup?.success?.id);
   if (recorded !== undefined) {
-    // Dates alone order the listing of a node of version 0.4, and the archives that it has written.
+    // Dates alone order the backups that have no number.
     const mayBeOlder = chosen.sequence === undefined && isFarAhead(chosen.atMs, request.nowMs);
     if (!mayBeOlder || chosen.atMs <= recorded.atMs) return;
     throw ambiguityError(

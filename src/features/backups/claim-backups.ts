@@ -21,7 +21,7 @@ export function toBackupSubject(state: ClusterState, volume: string): BackupSubj
 export function isBackupOf({ volume, claim }: BackupSubject, backup: BackupView): boolean {
   if (backup.volume === volume) return true;
   if (claim === undefined) return false;
-  // Version 0.3 wrote no such labels.
+  // Old backups have no such labels.
   if (backup.kind === undefined) return isProvisionedFor(claim, backup.volume);
   return (
     backup.kind === "volume" && backup.namespace === claim.namespace && backup.claim === claim.name

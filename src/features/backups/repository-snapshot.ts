@@ -58,3 +58,12 @@ export function describeUnreadable(address: string, ids: readonly string[]): str
   const more = ids.length > files.length ? ` and ${ids.length - files.length} more` : "";
   return `${address} has backups that cannot be read: ${files.join(", ")}${more}. Check the access to these files. If one is damaged, restore an earlier version of it, or delete it.`;
 }
+
+/** The number of a backup among those of its name, if it has one. */
+export function sequenceOf(tags: RepositorySnapshot["tags"]): number | undefined {
+  return parseCounter(tags["sequence"]);
+}
+
+export function parseCounter(tag: string | undefined): number | undefined {
+  return tag !== undefined && /^\d{1,15}$/.test(tag) ? Number(tag) : undefined;
+}

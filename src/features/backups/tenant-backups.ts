@@ -18,7 +18,7 @@ export function filterOwnBackups(
   if (within === undefined) return backups;
   return backups.filter(({ volume, namespace, lineage }) => {
     if (namespace !== undefined) return isInScope(within, namespace);
-    // An external volume, or a backup of release 0.3. An admin has chosen a volume's own repository.
+    // An external volume, or an old backup. An admin has chosen a volume's own repository.
     if (declaredProtection(state, recordNameOf(state, volume)).backup) return true;
     return locationsOfData(state, volume).some(({ backup }) => backup?.lineage === lineage);
   });

@@ -226,7 +226,7 @@ export type EventReason = keyof typeof eventReasons;
 type ReasonInfo = {
   readonly type: EventType;
   readonly description: string;
-  /** The next step, for warnings whose message cannot include it because version 0.2 parses it. */
+  /** The next step, for warnings whose message does not include it. */
   readonly remedy?: string | undefined;
 };
 

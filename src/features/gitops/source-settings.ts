@@ -32,7 +32,7 @@ export function completeSettings(given: object, credentials: Credentials): Setti
   return settings;
 }
 
-/** Leaves out the defaults of the settings that need cluster version 8. */
+/** Leaves out the optional settings that have their default, so that equal settings are stored alike. */
 export function withoutDefaults(name: string, settings: Settings): Settings {
   const {
     namespace = name,

@@ -9,14 +9,13 @@ import { type ClusterState, nodeName } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import {
   type CallContext,
-  NotServedError,
   type StreamClient,
   serveStream,
   streamProtocol,
 } from "../../transport/index.ts";
 import { type LocalLogDeps, readLocalLog } from "./local-logs.ts";
 import type { TaskLogOptions } from "./log-handlers.ts";
-import { isSearch, searchLog } from "./log-search.ts";
+import { isSearch } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
 import type { SavedLogListing } from "./saved/find-saved-logs.ts";
 import type { LoggedTask } from "./saved/log-origin.ts";
@@ -37,10 +36,9 @@ const requestSchema = z.object({
   match: z.string().max(maxMatchLength).optional(),
   previous: z.boolean().optional(),
   untilMs: z.number().optional(),
-  /** Release 0.3 ignores this, and has no saved logs. */
   removedSinceMs: z.number().optional(),
-  /** The caller understands a failure frame. Release 0.2 neither sets nor reads this. */
-  acceptsFailure: z.boolean().optional(),
+  /** A node of release 0.5 reports a failure only if this is set. */
+  acceptsFailure: z.boolean(),
 });
 
 const lineSchema = z.object({
@@ -58,10 +56,7 @@ export const logsProtocol = streamProtocol({
   request: requestSchema,
   response: frameSchema,
 });
-/**
- * Adds `match` and `untilMs`. It has its own id, so that an older node rejects it instead of
- * ignoring them.
- */
+/** For requests with `match` or `untilMs`. */
 export const logSearchProtocol = { ...logsProtocol, id: "/skein/log-search/1" };
 
 type LogRequest = z.infer<typeof requestSchema>;
@@ -236,24 +231,15 @@ export class TaskLogs {
     task: TaskLocation,
     options: TaskLogOptions,
   ): AsyncIterable<ContainerLogLine> {
-    const read = (requested: TaskLogOptions) =>
-      unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
-    if (!isSearch(options)) return yield* read(options);
-    try {
-      yield* unwrapFrames(this.#callSearch(task.nodeId, toRequest(task, options), options));
-    } catch (error) {
-      if (!(error instanceof NotServedError)) throw error;
-      // A node that is too old to search sends all lines, which are filtered here.
-      const { sinceMs, container, signal } = options;
-      yield* searchLog((reading) => read({ sinceMs, container, signal, ...reading }), options);
-    }
+    const call = isSearch(options) ? this.#callSearch : this.#callRead;
+    yield* unwrapFrames(call(task.nodeId, toRequest(task, options), options));
   }
 
   async *#serve(request: LogRequest, { signal }: CallContext): AsyncIterable<LogFrame> {
     try {
       yield* readLocalLog(this.#options, request.taskId, { ...request, signal });
     } catch (error) {
-      if (request.acceptsFailure) yield { failure: messageOf(error) };
+      yield { failure: messageOf(error) };
     }
   }
 }

@@ -95,10 +95,6 @@ function checkVolumes(
   const list = volumes.map(
     ({ volume, services }) => `${describeData(volume)} (${services.join(", ")})`,
   );
-  const effect =
-    state.storage === undefined
-      ? "on another node it would start empty, on an older copy, or on another replica's data"
-      : "without it those services would not start";
   const forPaths = volumes.some(({ volume }) => volume.startsWith("/"))
     ? ` (copy a host path yourself, then \`skein volume adopt VOLUME --node NODE --from ${name}\`)`
     : "";
@@ -106,7 +102,7 @@ function checkVolumes(
     memberStatus(observations, id) === "alive"
       ? "move the data to a node that holds no other replica's copy, adding a node if needed: `skein volume copy VOLUME --to NODE`"
       : `bring ${name} back, then move the data`;
-  return `Only ${name} has ${list.join(", ")}, and ${effect}. Remove the service or its volume first. Or ${keep}${forPaths}. Or abandon the data: skein node rm --force ${name}`;
+  return `Only ${name} has ${list.join(", ")}, and without it those services would not start. Remove the service or its volume first. Or ${keep}${forPaths}. Or abandon the data: skein node rm --force ${name}`;
 }
 
 function checkTasks(

@@ -17,7 +17,7 @@ export type HostStatus = {
 };
 
 type NodeHealth = Pick<NodeView, "name" | "status" | "role" | "shutdown" | "isUpgrading"> & {
-  /** Absent for an upgrade, because daemons before 0.4 cannot be asked. */
+  /** Absent for an upgrade, which does not ask the hosts. */
   readonly host?: HostStatus | "silent";
   readonly isEngineSilent?: boolean;
 };

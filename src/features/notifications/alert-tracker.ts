@@ -48,7 +48,7 @@ export class AlertTracker {
     for (const alert of open) track(alert);
     const ended = new Map<string, number>();
     for (const [id, tracked] of this.#tracked) {
-      // Below cluster version 8, the outbox is the only record of an alert.
+      // An alert in the outbox may have no record in the state.
       const record = { ...tracked.alert, recordedAtMs: tracked.alert.sinceMs };
       const isClear = !active.has(id) && evaluation.hasRecovered(record);
       tracked.clearSinceMs = isClear ? (tracked.clearSinceMs ?? monotonicMs) : undefined;

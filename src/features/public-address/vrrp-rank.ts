@@ -24,7 +24,7 @@ const highestPriority = 254;
 const priorityStep = 13;
 
 /**
- * A preempting node stays below all usual priorities, which release 0.4 has too. It therefore never
+ * A preempting node stays below all usual priorities. It therefore never
  * displaces a healthy holder, nor one whose daemon is restarting.
  */
 const highestPreemptingPriority = 58;

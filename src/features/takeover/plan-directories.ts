@@ -154,7 +154,7 @@ function planGroup(project: TakeoverProject, group: Group): Partial<Directories>
       `Compose ran this project on ${origin.node.name}, and it is not known where ${root.path} is there. Deploy from the project's folder on ${origin.node.name}, or pass --sync ${root.path} to start with the files from here.`,
     );
   }
-  if (clientHost === undefined || state.storage === undefined) return {};
+  if (clientHost === undefined) return {};
   const sharers = [...state.services.values()].filter(({ spec }) =>
     mountsHostPath(spec, root.source),
   );

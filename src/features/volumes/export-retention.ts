@@ -6,9 +6,9 @@ import { type ClusterState, recordNameOf, storageOf } from "../../model/state/in
 
 /** A scheduled export of one volume on one node. */
 export type ExportArchive = {
-  /** From {@link dataLineage}. Absent in archives of version 0.2, which count as their successor's. */
+  /** From {@link dataLineage}. Absent in archives of 0.2, which count as their successor's. */
   readonly lineage?: string | undefined;
-  /** Counts the exports of its volume and node. Absent before cluster version 9. */
+  /** Counts the exports of its volume and node. Absent in archives from before 0.5. */
   readonly sequence?: number | undefined;
   readonly isEmpty: boolean;
   readonly bytes: number;

@@ -25,8 +25,6 @@ export function findReplacedNode(
   volume: string,
   node: NodeId,
 ): NodeId | undefined {
-  // Older nodes would ignore it.
-  if (state.storage === undefined) return undefined;
   const locations = locationsOfVolume(state, volume);
   if (locations.some(({ nodeId, lost }) => nodeId === node || lost)) return undefined;
   const unreachable = locations.filter(
@@ -69,8 +67,6 @@ export function explainUnusedImport(
     return `the import is not used yet, because ${name} may return with newer data. If it is permanently lost: skein node rm --force ${name}`;
   }
   const problem = `no service will use the import: the data of ${volume} is on ${[name, ...others].join(", ")}`;
-  if (state.storage === undefined)
-    return `${problem}. Import it there, or remove that node and import again`;
   const storage = recordNameOf(state, volume);
   return `${problem}. To use the import instead: skein volume adopt ${storage} --node ${node} --from ${name}`;
 }

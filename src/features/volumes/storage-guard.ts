@@ -65,7 +65,7 @@ export class StorageGuard {
   async check(task: Task, options: Abortable): Promise<string | undefined> {
     const { self, store } = this.#options;
     const state = this.#options.state.get();
-    if (state.storage === undefined || store === undefined) return undefined;
+    if (store === undefined) return undefined;
     for (const mount of storageOfTask(state, task)) {
       if (mount.isShared) continue;
       const { name } = mount;
@@ -76,7 +76,8 @@ export class StorageGuard {
         locationProblem(state, mount, self, found?.shareId);
       if (cause !== undefined) return cause;
       // Slots on one node share its files, so the locations of other slots count too.
-      const here = state.storage.get(name)?.locations.filter(({ nodeId }) => nodeId === self) ?? [];
+      const here =
+        state.storage?.get(name)?.locations.filter(({ nodeId }) => nodeId === self) ?? [];
       for (const location of here) {
         if (mount.kind === "image" && location.slot !== mount.slot) continue;
         if (location.lost || (await this.#isMissing(name, location, options))) {
@@ -120,7 +121,6 @@ export class StorageGuard {
   /** Reports data that has disappeared or returned, and records what running tasks use. */
   async reconcile(options: ProbeOptions): Promise<void> {
     const { self, state, observations } = this.#options;
-    if (state.get().storage === undefined) return;
     const tasks = inCreationOrder(state.get(), tasksOnNode(state.get(), self)).filter(
       (task) => task.desired === "running" && task.result === undefined,
     );
@@ -248,7 +248,7 @@ export class StorageGuard {
     return isAdoptable && (await wasDiskEverStale?.(options)) === true;
   }
 
-  /** Covers tasks from before cluster version 7, and anonymous volumes, which only a start reveals. */
+  /** Covers tasks that started before storage had records, and anonymous volumes, which only a start reveals. */
   async #recordRunning(task: Task, options: Abortable): Promise<void> {
     const { state, submit } = this.#options;
     const all = [
@@ -274,7 +274,7 @@ export class StorageGuard {
     const { self, store } = this.#options;
     const state = this.#options.state.get();
     const claims: MountClaim[] = [];
-    for (const mount of state.storage === undefined ? [] : storageOfTask(state, task)) {
+    for (const mount of storageOfTask(state, task)) {
       const { name, kind, isWritten } = mount;
       const location = findLocation(state, mount, self);
       if (mount.isShared || kind === "image" || (mount.isRoaming && location === undefined))

@@ -266,7 +266,7 @@ const containerFields = {
   /**
    * The pinned image to run on each platform, `image` among them. Nodes of other platforms get no
    * task. The daemon sets it, unless the image runs everywhere or its platforms are unknown. A client
-   * sends it only for a build. From cluster version 9.
+   * sends it only for a build.
    */
   platformImages: stringMap.optional(),
   entrypoint: argv.optional(),
@@ -514,7 +514,7 @@ export const serviceSpecSchema = z.strictObject({
   requiredPaths: optionalTexts,
   /**
    * An unhealthy container is neither restarted nor loses its traffic, as under Compose. Changing
-   * this restarts nothing. From cluster version 9.
+   * this restarts nothing.
    */
   onlyReportsHealth: optionalTrue,
   /** Checked only while a revision has no tasks. Changing them restarts nothing. */

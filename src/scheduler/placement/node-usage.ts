@@ -110,9 +110,7 @@ export class NodeUsages {
 
   #findClaimants(name: string): Map<number | string, NodeId> {
     const claimants = new Map<number | string, NodeId>();
-    for (const task of this.#state.storage === undefined
-      ? []
-      : tasksThatMayUse(this.#state, name)) {
+    for (const task of tasksThatMayUse(this.#state, name)) {
       if (task.desired !== "running" || task.result !== undefined) continue;
       const { phase = "preparing", holdsVolumes, startFailures } = this.#view.status(task) ?? {};
       // A task that cannot start binds nothing.

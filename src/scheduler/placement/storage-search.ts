@@ -40,7 +40,7 @@ export function findVolume(
   const { state, nodesInOrder } = view;
   const { name } = mount;
   const isExternal = isExternalVolume(replica.spec, name);
-  const needsLocation = state.storage !== undefined && !mount.isShared;
+  const needsLocation = !mount.isShared;
   if (!(needsLocation ? canBeProbed(name) : isExternal && listStorageToProbe(state).has(name)))
     return [];
   const record = state.storage?.get(name);
@@ -93,11 +93,10 @@ export function findPath(
   const { state, nodesInOrder } = view;
   const { name, mount, data } = path;
   const needsLocation = data?.isWritten === true && !data.isShared;
-  if (state.storage === undefined) return [];
   if (!(needsLocation ? canBeProbed(name) : listStorageToProbe(state).has(name))) return [];
   // Only data is worth waiting for, and only until the operator resets it.
   const waitsForNode = data?.isShared === false;
-  if (waitsForNode && state.storage.get(name)?.hasOutdatedCopies) return [];
+  if (waitsForNode && state.storage?.get(name)?.hasOutdatedCopies) return [];
   const fitting = nodesInOrder.filter(
     (each) =>
       fits(replica, each) &&

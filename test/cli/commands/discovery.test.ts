@@ -136,12 +136,6 @@ const cases: readonly (readonly [string, Case, string | null, RegExp])[] = [
     "unknown_name",
     /cannot resolve the name "198.18.9.9"/,
   ],
-  [
-    "db:80",
-    { n2: { names: { ...discoveryOff, isProxyOld: true } } },
-    "names_off",
-    /On n2: apt-get/,
-  ],
   ["db:80", { n2: { status: "suspect" }, probe: probedAs("reset") }, "silent_node", /from n2/],
   ["db:80", { n2: { status: "failed" } }, "silent_node", /from n2/],
   [

@@ -54,6 +54,6 @@ t.test("measureNodeLoad reads CPU usage from cgroup v1 and v2", async (t) => {
 t.test("measureNodeLoad reports load that it cannot measure as missing", async (t) => {
   const node = nodeWith(() => ({}));
   t.match((await measureNodeLoad(node, options))[web]?.missing, "cgroups");
-  node.proxy.takeDemand = () => Promise.reject(new ProxyError("proxy_refused", "Not understood."));
-  t.match((await measureNodeLoad(node, options))[web]?.missing, "since the upgrade");
+  node.proxy.takeDemand = () => Promise.reject(new ProxyError("proxy_unreachable", "No reply."));
+  t.match((await measureNodeLoad(node, options))[web]?.missing, "is not responding");
 });

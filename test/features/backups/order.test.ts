@@ -1,8 +1,8 @@
 import t from "tap";
+import { orderUnnumberedStates } from "../../../src/features/backups/legacy-unnumbered.ts";
 import {
   describeFutureDates,
   orderSnapshots,
-  orderUnnumberedStates,
   selectUntil,
   toOrderTags,
 } from "../../../src/features/backups/order.ts";

@@ -83,11 +83,10 @@ t.test("a thinned state and the volumes of its time keep each other", async (t) 
 t.test("a drop is recorded until the data is back, or for three days", async (t) => {
   const full = { atMs: 0, id: "full", bytes: 1e6 };
   const small = { atMs: 1, id: "small", bytes: 100 };
-  const drop = nextDrop({ rules: 8 }, { ...status, success: full }, small);
+  const drop = nextDrop({ ...status, success: full }, small);
   t.strictSame(drop, { ...full, atMs: 1 });
-  t.equal(nextDrop({ rules: 7 }, { ...status, success: full }, small), undefined);
   const next = (atMs: number, bytes: number) =>
-    nextDrop({ rules: 8 }, { ...status, success: small, drop }, { id: "next", atMs, bytes });
+    nextDrop({ ...status, success: small, drop }, { id: "next", atMs, bytes });
   t.equal(next(2, 0), drop);
   t.equal(next(2, full.bytes), undefined);
   t.equal(next(2 + dropAlertMs, 10), undefined, "tiny data may halve");

@@ -37,8 +37,8 @@ export class OneLeader {
   /** The status of an order once its challenge has been started. */
   judge: (type: ChallengeType) => Verdict = () => "ready";
 
-  constructor(overrides: Partial<IssuingDeps> = {}, rules = maxClusterVersion) {
-    this.state = new Cell<ClusterState>({ ...routing([rule(host)]), rules });
+  constructor(overrides: Partial<IssuingDeps> = {}) {
+    this.state = new Cell<ClusterState>({ ...routing([rule(host)]), rules: maxClusterVersion });
     this.deps = {
       state: this.state,
       isLeader: new Cell(true),

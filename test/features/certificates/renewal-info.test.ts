@@ -15,12 +15,11 @@ const host = "a.test";
 const issued = certificate(issuer, 90 * dayMs);
 const window = { startMs: 50 * dayMs, endMs: 52 * dayMs };
 
-async function pollFor(hours: number, respond: () => RenewalInfo | undefined, rules = 7) {
+async function pollFor(hours: number, respond: () => RenewalInfo | undefined) {
   const clock = new VirtualClock();
-  const state = new Cell<ClusterState>({
-    ...routing([rule(host)], putHost(host, { certificate: issued })),
-    rules,
-  });
+  const state = new Cell<ClusterState>(
+    routing([rule(host)], putHost(host, { certificate: issued })),
+  );
   const counts = { polls: 0, writes: 0 };
   const deps: Partial<IssuingDeps> = {
     state,
@@ -67,9 +66,8 @@ t.test("failed polls back off, and leave the renewal time alone", async (t) => {
   t.match(await pollFor(1, fail(hourMs)), { polls: 1, writes: 0 });
 });
 
-t.test("nothing is written without issuer support, or while older nodes remain", async (t) => {
+t.test("nothing is written without issuer support", async (t) => {
   t.match(await pollFor(1, () => undefined), { polls: 1, writes: 0 });
-  t.match(await pollFor(1, () => window, 6), { polls: 0, writes: 0 });
 });
 
 t.test("a suggested time causes neither an expiry nor a loop of orders", async (t) => {

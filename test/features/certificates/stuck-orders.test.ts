@@ -59,15 +59,6 @@ t.test("a refusal names a dead address, whose recovery ends the backoff", async 
   t.ok(leader.stored.record.certificate);
 });
 
-t.test("before cluster version 9, a dead address is only named", async (t) => {
-  const leader = new OneLeader({}, 8);
-  leader.plan = { ...leader.plan, deadAddresses };
-  leader.judge = () => "refused";
-  await leader.pass(minuteMs / 2);
-  t.match(leader.stored.record.problem?.cause, "192.0.2.9");
-  t.equal(leader.stored.record.problem?.deadAddresses, undefined);
-});
-
 t.test("a failing DNS hook gives way to the next challenge type, and is reported", async (t) => {
   const leader = new OneLeader({
     present: async ({ type }) => {

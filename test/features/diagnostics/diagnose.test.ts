@@ -26,7 +26,11 @@ function healthy(name: string, overrides: Partial<NodeCheckResult> = {}): Checke
     forwardsPackets: true,
     portProblems: [],
     warnings: [],
+    warningReasons: [],
     leftovers: [],
+    programs: {},
+    isDataHiddenFromEngine: false,
+    names: { names: { way: "nftables", problems: [], isChosen: false } },
     links,
     ...overrides,
   };

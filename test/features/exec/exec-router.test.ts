@@ -358,13 +358,13 @@ t.test("exec in a pod uses the main container, or the named one", async (t) => {
   await serving;
 });
 
-t.test("cp and port-forward name a node that is too old for them", async (t) => {
+t.test("cp and port-forward name a node that does not serve their protocol", async (t) => {
   const { hub, state, web, connect } = await start(t);
   const old = hub.join(nodeId("n3"));
   t.teardown(() => old[Symbol.asyncDispose]());
   old.handleStream(
     "/skein/console/1",
-    async () => void t.fail("the old protocol must not receive the request"),
+    async () => void t.fail("the other protocol must not receive the request"),
   );
   state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: old.self }]]) });
   for (const execRequest of [

@@ -92,10 +92,3 @@ t.test("a node that reaches no other gets targets, so that its hook can admit th
   world.answers.set("n2", "unreachable").set("n3", "unreachable");
   t.strictSame(await world.after(0), all);
 });
-
-t.test("during an upgrade from 0.3, a proxy without the check stays a target", async (t) => {
-  await using world = new TargetWorld();
-  world.cluster.state = { ...world.cluster.state, rules: 7 };
-  world.answers.set("n3", "unreachable");
-  t.strictSame(await world.after(10), all);
-});

@@ -137,7 +137,7 @@ t.test("a sync reports the warnings of its render", options, async (t) => {
   t.strictSame(shop.warnings, warnings);
 });
 
-const sealing = { canSeal: true, refusesPlaintext: true };
+const sealing = { refusesPlaintext: true };
 
 t.test("an imported key decrypts, and a damaged one is refused unquoted", options, async (t) => {
   const key = generateAgeKey();
@@ -202,7 +202,7 @@ t.test("a decrypted value that cannot be sealed is refused in every format", opt
     t.notMatch(message, password);
   }
   await using shop = await SyncedCluster.start();
-  await using rendered = await open({}, { canSeal: true, variables: { A: "1" } });
+  await using rendered = await open({}, { variables: { A: "1" } });
   await shop.sync([], { rendered });
   matchWhole(t, shop.warnings, ["stored unencrypted", "--env has no effect on Helm"]);
 });

@@ -16,6 +16,7 @@ import { Cell, silentLogger as logger, serviceKey } from "../../../src/lib/index
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { toEngineTag } from "../../../src/model/spec/index.ts";
 import {
+  maxClusterVersion,
   noObservations,
   type StoredValue,
   storedValueKey,
@@ -47,12 +48,12 @@ function fakeImageStore(names: Map<string, string>): ImageStore {
   };
 }
 
-async function createNode(t: Test, clusterVersion = 3) {
+async function createNode(t: Test) {
   const { a, root, signal } = await threeMembers(t);
   const { network, content } = a;
   const names = new Map<string, string>();
   const world = { nowMs: 0, latest: "" };
-  const state = new Cell(applyAll([], { ...clusterOf("a"), rules: clusterVersion }));
+  const state = new Cell(applyAll([], { ...clusterOf("a"), rules: maxClusterVersion }));
   const openLedger = () => new ImageLedger(join(root, "images.json"), logger);
   const ledger = openLedger();
   const deps: ImageDeps = {
@@ -146,12 +147,6 @@ t.test("pinImage warns if the engine cannot be checked for a newer build", async
   const warnings: string[] = [];
   t.equal(await pin({ running: built("1"), warn: (text) => warnings.push(text) }), built("1"));
   t.match(warnings.join(), /newer web:1.*It is busy/);
-});
-
-t.test("nothing is pinned by content before all nodes are upgraded", async (t) => {
-  const { names, pin } = await createNode(t, 2);
-  names.set("web:1", "1");
-  t.equal(await pin(), undefined);
 });
 
 t.test(

@@ -45,8 +45,6 @@ t.test("platforms are recorded only if they limit placement", async (t) => {
   t.strictSame((await resolve(spec, { found }))?.platformImages, found);
   t.strictSame(await resolve(spec, { found: { ...found, [amd]: served } }), spec.template);
   t.strictSame(await resolve(spec), spec.template, "nor if they are unknown");
-  const state = { ...empty, rules: 8 };
-  t.strictSame(await resolve(spec, { found, state }), spec.template, "nor during an upgrade");
 });
 
 t.test("an unchanged image keeps its template, whatever a lookup would say", async (t) => {

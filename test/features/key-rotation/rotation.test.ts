@@ -196,9 +196,8 @@ t.test(
   },
 );
 
-t.test("key holders are not recorded while a node could not apply that command", async (t) => {
-  t.strictSame(listUnrecordedHolders(factsOf({ ...empty, rules: 7 })), []);
-  t.strictSame(listUnrecordedHolders(factsOf({ ...empty, rules: 8 })), [n1, n2, n3]);
+t.test("the holders of the first key are all unrecorded at first", async (t) => {
+  t.strictSame(listUnrecordedHolders(factsOf(empty)), [n1, n2, n3]);
 });
 
 t.test("retirement waits for consent to valid old tokens, and revokes only old ones", async (t) => {

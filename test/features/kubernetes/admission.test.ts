@@ -1,9 +1,8 @@
 import t from "tap";
-import { checkVersionGates } from "../../../src/model/state/fsm/version-gate.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
-import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
+import { apply } from "../../../src/model/state/index.ts";
 import { serviceSpec, template as taskTemplate } from "../../builders.ts";
 import { type Document, KubeHarness } from "./harness.ts";
+import { withoutTemplateField } from "./older-templates.ts";
 import { pod, template, workload } from "./workloads/manifests.ts";
 
 const core = (kind: string, spec: object, name = "a") => ({
@@ -184,27 +183,13 @@ t.test("a workload needs requests under a quota only once it may have pods", asy
   await t.rejects(api.apply(deployment({}, 1)), /403.*resources.requests.cpu/);
 });
 
-t.test(
-  "a quota on a named resource waits for cluster version 8, and names older workloads",
-  async (t) => {
-    await using api = await KubeHarness.start();
-    api.cluster.state = { ...api.cluster.state, rules: 7 };
-    await api.apply(deployment(scratch));
-    const before = { state: api.cluster.state, observations: api.cluster.observations };
-    api.cluster.state = { ...api.cluster.state, rules: 8 };
-    const quota = core("ResourceQuota", { hard: { "requests.ephemeral-storage": "9Gi" } });
-    t.match((await api.tryApply(quota)).warnings, "the ephemeral-storage of web is not counted");
-    const [object] = recordsOf(api.cluster.state, "quota").values();
-    const command = {
-      kind: "put_object",
-      object,
-      record: object?.record,
-      basedOn: 0,
-      nowMs: 0,
-    } as Command;
-    t.match(checkVersionGates(command, before), /A quota on .* requires a newer version/);
-  },
-);
+t.test("a quota on a named resource names the workloads that predate its counting", async (t) => {
+  await using api = await KubeHarness.start();
+  await api.apply(deployment(scratch));
+  api.cluster.state = withoutTemplateField(api.cluster.state, "countedResources");
+  const quota = core("ResourceQuota", { hard: { "requests.ephemeral-storage": "9Gi" } });
+  t.match((await api.tryApply(quota)).warnings, "the ephemeral-storage of web is not counted");
+});
 
 t.test("a GPU quota counts Compose services, which cannot ask for all GPUs", async (t) => {
   await using api = await KubeHarness.start();

@@ -5,6 +5,7 @@ import { maskSpecValues } from "../../../src/api/server/rbac/mask-spec.ts";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
 import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
 import { KubeHarness } from "./harness.ts";
+import { withoutTemplateField } from "./older-templates.ts";
 
 function pod(spec: object, container: object = {}) {
   const containers = [{ name: "web", image: "web:1", ...container }];
@@ -74,9 +75,8 @@ t.test("after an upgrade, probes follow redirects only from the next rollout", a
     const service = cluster.state.services.get(serviceKey("default", "web"));
     return service?.spec.template.lifecycle?.followsRedirects;
   };
-  cluster.state = { ...cluster.state, rules: 7 };
-  t.equal(await deploy("web:1", 1), undefined);
-  cluster.submit({ kind: "raise_rules", rules: 8 });
+  await deploy("web:1", 1);
+  cluster.state = withoutTemplateField(cluster.state, "followsRedirects");
   t.equal(await deploy("web:1", 2), undefined);
   t.equal(await deploy("web:2", 2), true);
 });

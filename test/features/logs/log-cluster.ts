@@ -22,6 +22,7 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import {
   type ClusterState,
   type Command,
+  maxClusterVersion,
   noObservations,
   type Task,
 } from "../../../src/model/state/index.ts";
@@ -44,7 +45,7 @@ export function startLogCluster(t: Test) {
 
   function startNode(name: string) {
     const self = nodeId(name);
-    const state = new Cell<ClusterState>({ ...clusterOf("n1", "n2"), rules: 2 });
+    const state = new Cell<ClusterState>({ ...clusterOf("n1", "n2"), rules: maxClusterVersion });
     const host = new MemoryHost({ clock });
     const runtime = new MemoryRuntime({ host, nodeId: self, clusterId: "c1" });
     const observations = new Cell(noObservations);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { openWaitMs, readTimeoutMs } from "../../../src/features/logs/saved/log-saver.ts";
 import { retention } from "../../../src/features/logs/saved/retention.ts";
-import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { serviceKey, taskId } from "../../../src/lib/index.ts";
 import { clusterOf, task } from "../../builders.ts";
 import { hasWhole } from "../../match-whole.ts";
 import { startLogCluster } from "./log-cluster.ts";
@@ -123,10 +123,9 @@ t.test("the log of a container that outlives its namespace is never written", as
   t.strictSame(await holder.store.list(), []);
 });
 
-t.test("a node that does not respond is reported, and one of release 0.3 is not", async (t) => {
-  const { change, hub, open } = startLogCluster(t);
-  change((state) => ({ ...state, nodes: clusterOf("n1", "n2", "old", "down").nodes }));
-  hub.join(nodeId("old"));
+t.test("a node that does not respond is reported", async (t) => {
+  const { change, open } = startLogCluster(t);
+  change((state) => ({ ...state, nodes: clusterOf("n1", "n2", "down").nodes }));
   const entries = await Array.fromAsync(open({ since }), ({ node, reason }) => ({ node, reason }));
   t.strictSame(entries, [{ node: "down", reason: "unlisted" }]);
 });

@@ -6,7 +6,7 @@ import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../../src/li
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
-import { createMemoryNetwork, PeerCodec } from "../../../src/transport/index.ts";
+import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { clusterOf, task, template } from "../../builders.ts";
 
 /** One node with an in-memory runtime. */
@@ -160,27 +160,6 @@ t.test("each node searches its own logs, and tail counts the matches", async (t)
   ending.abort();
 });
 
-t.test("the logs of a node that is too old to search are filtered locally", async (t) => {
-  const hub = createMemoryNetwork();
-  const { logs, setTasks } = startNode({ hub });
-  const codec = new PeerCodec();
-  const { signal } = new AbortController();
-  hub.join(nodeId("n2")).handleStream("/skein/logs/1", async (_, stream) => {
-    const first = await stream.frames()[Symbol.asyncIterator]().next();
-    const { tail = printed.length } = codec.unpack(first.value) as { tail?: number };
-    for (const [timeMs, text] of [...printed.entries()].slice(-tail)) {
-      await stream.send(codec.pack({ stream: "stdout", timeMs, text }), { signal });
-    }
-    await stream.close();
-  });
-  setTasks(task({ nodeId: nodeId("n2") }));
-  const search = { follow: false, match: "ERROR", untilMs: 2, tail: 1, signal };
-  t.match(await Array.fromAsync(logs.read(() => true, search)), {
-    length: 1,
-    0: { text: "an ERROR two" },
-  });
-});
-
 t.test("a read that fails on another node is reported after its lines", async (t) => {
   const hub = createMemoryNetwork();
   const remoteTask = task({ nodeId: nodeId("n2") });
@@ -201,12 +180,4 @@ t.test("a read that fails on another node is reported after its lines", async (t
       ["It broke off.", "unreadable"],
     ],
   );
-
-  const codec = new PeerCodec();
-  const stream = await hub
-    .join(nodeId("old"))
-    .openStream(remoteTask.nodeId, "/skein/logs/1", { signal });
-  await stream.send(codec.pack({ taskId: remoteTask.id, follow: false }), { signal });
-  const frames = await Array.fromAsync(stream.frames(), (frame) => codec.unpack(frame));
-  t.strictSame(frames, [line], "release 0.2 gets no frame that it cannot decode");
 });

@@ -146,8 +146,6 @@ t.test("node reboot: a dry run or any refusal reboots no node", async (t) => {
   hosts.refusals.set("n1", "no unit");
   await t.rejects(hosts.rebootAll(), /Cannot reboot n1: no unit/);
   await t.rejects(hosts.request("n1"), /Cannot reboot n1: no unit/);
-  hosts.state = { ...hosts.state, rules: 7 };
-  await t.rejects(hosts.rebootAll(), /until all nodes run Skein 0\.4/);
   t.strictSame(hosts.rebooted, []);
 });
 

@@ -18,7 +18,8 @@ export function backedUpCluster(status: Partial<BackupStatus> = {}, count = 2): 
   });
   const storage = [...(state.storage ?? [])].map(([name, record]) => {
     const locations = record.locations.map((location) => ({ ...location, backup }));
-    return [name, { ...record, locations }] as const;
+    const protection = { ...record.protection, backup: spec };
+    return [name, { ...record, locations, protection }] as const;
   });
   cluster.state = {
     ...state,

@@ -56,7 +56,6 @@ export function createValueSetNodes(
       sets: new ValueSetStore(
         keys,
         new ContentService({ ...shared, store, nameOf: String, signal }),
-        state,
       ),
     };
   };

@@ -64,7 +64,6 @@ t.test("a flag becomes the cluster's setting only if every node has it", async (
   t.strictSame(adopt([{ n1: lan, n2: {} }]), {}, "not on one node alone");
   t.strictSame(adopt([{ n1: lan, n2: other }]), {}, "not if they disagree");
   t.strictSame(adopt([{ n1: lan, n2: undefined }]), {}, "not while a node is silent");
-  t.strictSame(adopt([{ n1: lan }], { ...empty, rules: 8 }), {}, "not during an upgrade");
   t.strictSame(adopt([{ n1: lan }], withSettings(other)), other, "not over an admin's value");
   const settings = readSettings({ outboundProxy: "http://ann:secret@proxy.test:3128" }, {});
   const reported = reportOwnValues(settings);

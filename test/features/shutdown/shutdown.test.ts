@@ -50,9 +50,6 @@ const uselessWaits: Record<string, (cluster: FakeCluster) => void> = {
     cluster.submit({ kind: "announce_shutdown", nodeId: n2, phase: "moving", sinceMs: 1 }),
   "its tasks fit nowhere": (cluster) =>
     cluster.submit({ kind: "cordon_node", nodeId: n2, isCordoned: true }),
-  "the cluster version is 7": (cluster) => {
-    cluster.state = { ...cluster.state, rules: 7 };
-  },
 };
 for (const [condition, arrange] of Object.entries(uselessWaits)) {
   t.test(`a shutdown stops its tasks promptly if ${condition}`, async (t) => {

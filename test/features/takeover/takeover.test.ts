@@ -16,8 +16,12 @@ import {
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { composeBehaviorMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
-import { apply, type Command, type Observations } from "../../../src/model/state/index.ts";
+import {
+  apply,
+  type Command,
+  maxClusterVersion,
+  type Observations,
+} from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
@@ -54,9 +58,9 @@ function container(
 }
 
 /** The deploy step, the handlers and the state machine, on two nodes with given inventories. The client is on n1. */
-function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}, clusterVersion = 7) {
+function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}) {
   const folder = shortDirectory(t);
-  const state = new Cell(stateAfter({ kind: "raise_rules", rules: clusterVersion }));
+  const state = new Cell(stateAfter({ kind: "raise_rules", rules: maxClusterVersion }));
   const probed: string[] = [];
   const stopped: string[] = [];
   const submit = async (command: Command) => {
@@ -228,7 +232,7 @@ const withPolicies = {
 
 t.test("a project that is taken over gets Compose's behavior, and keeps it", async (t) => {
   const engines = { n1: leftVolume as Partial<Inventory> };
-  const { up, down } = setUp(t, engines, composeBehaviorMinVersion);
+  const { up, down } = setUp(t, engines);
   const first = await up(withPolicies);
   t.strictSame(first.restarts, ["none", "any", "any"]);
   t.strictSame(
@@ -242,20 +246,25 @@ t.test("a project that is taken over gets Compose's behavior, and keeps it", asy
 });
 
 t.test("the file's own x-behavior applies to a project that is taken over", async (t) => {
-  const { up } = setUp(t, { n1: leftVolume as Partial<Inventory> }, composeBehaviorMinVersion);
+  const { up } = setUp(t, { n1: leftVolume as Partial<Inventory> });
   const chosen = await up({ ...withVolume, b: { "x-behavior": "skein" } });
   t.strictSame(chosen.restarts, ["none", "any"]);
   t.equal(chosen.specs[1]?.onlyReportsHealth, undefined);
   t.strictSame((await up({ ...withVolume, b: {} })).specs, chosen.specs, "as its export has it");
 });
 
-t.test("services that were taken over before an upgrade do not change after it", async (t) => {
-  const { up, submit } = setUp(t, { n1: leftVolume as Partial<Inventory> }, 8);
-  const before = await up(withPolicies);
-  t.strictSame(before.restarts, ["on-failure", "any", "any"]);
-  t.notOk(before.specs.some(({ onlyReportsHealth }) => onlyReportsHealth));
-  await submit({ kind: "raise_rules", rules: composeBehaviorMinVersion });
-  t.strictSame((await up(withPolicies)).specs, before.specs);
+t.test("services that were taken over without Compose's behavior keep theirs", async (t) => {
+  const { up, submit } = setUp(t, { n1: leftVolume as Partial<Inventory> });
+  const { specs: current } = await up(withPolicies);
+  const stored = current.map(({ onlyReportsHealth: _absent, ...spec }) => {
+    if (spec.template.restart.condition !== "none") return spec;
+    const restart = { ...spec.template.restart, condition: "on-failure" as const };
+    return { ...spec, template: { ...spec.template, restart } };
+  });
+  await submit({ kind: "put_services", specs: stored, nowMs: 1 });
+  const after = await up(withPolicies);
+  t.strictSame(after.restarts, ["on-failure", "any", "any"]);
+  t.strictSame(after.specs, stored);
 });
 
 t.test("leftovers of Compose do not change a deployed service", async (t) => {
@@ -355,7 +364,7 @@ t.test("a directory in place is kept for other clones until another is chosen", 
   t.equal((await up(withData)).sources, `${from}/data`);
 });
 
-t.test("a path stays synced if it was before, or if not all nodes are upgraded", async (t) => {
+t.test("a path stays synced if it was before", async (t) => {
   const { up, submit } = setUp(t);
   await submit({
     kind: "adopt_storage",
@@ -363,7 +372,6 @@ t.test("a path stays synced if it was before, or if not all nodes are upgraded",
     nodeId: nodeId("n1"),
   });
   t.equal((await up(withData)).sources, "./data");
-  t.equal((await setUp(t, {}, 6).up(withData)).sources, "./data");
 });
 
 t.test(
@@ -411,7 +419,7 @@ t.test("down says how to fetch what was written to a synced folder", async (t) =
     delivery,
   } as const;
   const state = stateAfter(
-    { kind: "raise_rules", rules: 7 },
+    { kind: "raise_rules", rules: maxClusterVersion },
     put({ template: template({ mounts: [mount] }) }),
     { kind: "adopt_storage", name: "shop_d", nodeId: nodeId("n2") },
   );

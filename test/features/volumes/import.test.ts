@@ -5,7 +5,6 @@ import { Readable } from "node:stream";
 import t from "tap";
 import { formatStrandedData } from "../../../src/cli/output/stranded-data.ts";
 import { planPrune, removalRefusal } from "../../../src/features/volumes/deletion.ts";
-import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts";
 import { ArchiveInventory } from "../../../src/features/volumes/io/archive-inventory.ts";
 import { storageLeftOn } from "../../../src/model/state/index.ts";
 import { operationsOn, tarOf } from "./operations.ts";
@@ -41,15 +40,6 @@ for (const to of ["b", "c"]) {
     },
   );
 }
-
-t.test("no import stands in for a node before the cluster has storage records", async (t) => {
-  const { a, b, world } = await createVolumeFixture(t);
-  world.setMember("a", "failed");
-  t.equal(findReplacedNode(world, "data", b.id), a.id);
-  const { storage: _, ...rest } = world.state;
-  const state = { ...rest, volumeHomes: new Map([["data#1", a.id]]) };
-  t.equal(findReplacedNode({ state, observations: world.observations }, "data", b.id), undefined);
-});
 
 t.test("an import that no service will use says so", async (t) => {
   const api = operationsOn(await createVolumeFixture(t));

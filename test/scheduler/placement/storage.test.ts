@@ -2,7 +2,13 @@ import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { buildOneOffSpec, containersOf } from "../../../src/model/spec/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, storageOf, tasksOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
+import {
+  apply,
+  maxClusterVersion,
+  storageOf,
+  tasksOf,
+  volumeLocationNodes,
+} from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../fake-cluster.ts";
@@ -263,11 +269,15 @@ t.test("the limit on records evicts unused ones of the largest namespace", async
 
 t.test("legacy volume locations become records when the cluster version is raised", async (t) => {
   const cluster = three();
-  cluster.state = { ...cluster.state, rules: 6 };
   t.equal(up(cluster, { db: "volumes: ['a:/a'], scale: 2" }), "n1+n2");
-  const { tasks, storage, volumeHomes } = cluster.state;
-  t.strictSame([storage, volumeHomes.size], [undefined, 2]);
-  cluster.submit({ kind: "raise_rules", rules: 7 });
+  const { storage: _records, ...state } = cluster.state;
+  const { tasks } = state;
+  const volumeHomes = new Map([
+    ["shop_a#1", nodeId("n1")],
+    ["shop_a#2", nodeId("n2")],
+  ]);
+  cluster.state = { ...state, rules: 6, volumeHomes };
+  cluster.submit({ kind: "raise_rules", rules: maxClusterVersion });
   settle(cluster);
   t.strictSame(cluster.state.tasks, tasks);
   const stored = decodeState(encodeState(cluster.state)).state.storage?.get("shop_a");

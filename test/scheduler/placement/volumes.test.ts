@@ -99,8 +99,9 @@ t.test(
 
 t.test("a node that reports a task's directory is preferred", async (t) => {
   const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];
+  const n1 = { report: { volumes: [{ name: "/srv", isThere: false }] } };
   const n2 = { report: { volumes: [{ name: "/srv", isThere: true }] } };
-  t.strictSame(planSteps({ replicas: 1, template: { mounts } }, {}, { n2 }), [
+  t.strictSame(planSteps({ replicas: 1, template: { mounts } }, {}, { n1, n2 }), [
     "start web.1 r1 on n2",
   ]);
 });

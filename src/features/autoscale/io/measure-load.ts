@@ -1,4 +1,4 @@
-import { type Abortable, codeOf, type ReadableCell, type ServiceKey } from "../../../lib/index.ts";
+import type { Abortable, ReadableCell, ServiceKey } from "../../../lib/index.ts";
 import {
   autoscaleOf,
   isInRange,
@@ -67,11 +67,8 @@ async function fetchProxyDemand(
   try {
     const demand = await proxy.takeDemand(options);
     return (service) => demand[service] ?? { missing: "its proxy is not counting requests yet" };
-  } catch (error) {
-    const isOlder = codeOf(error) === "proxy_refused";
-    return () => ({
-      missing: `its proxy ${isOlder ? "has not restarted since the upgrade" : "is not responding"}`,
-    });
+  } catch {
+    return () => ({ missing: "its proxy is not responding" });
   }
 }
 

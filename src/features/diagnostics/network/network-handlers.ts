@@ -14,12 +14,12 @@ import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../api/views/service-views.ts";
 import {
   type Abortable,
+  assert,
   type ServiceKey,
   serviceKey,
   splitServiceKey,
 } from "../../../lib/index.ts";
 import { parseFrontendKey } from "../../../model/state/frontends/frontend.ts";
-import { discoveryMinVersion, membersBelowVersion } from "../../../model/state/index.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import {
   type DiscoveryService,
@@ -90,17 +90,7 @@ export function findInDirectory(
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
   const table = discoveryOf(planTable(facts));
-  if (table === undefined) {
-    const old = membersBelowVersion(discoveryMinVersion, facts).map(({ name }) => name);
-    const remedy =
-      old.length === 0
-        ? "The last upgrade has just finished: try again."
-        : `Upgrade first: ${old.join(", ")}.`;
-    throw new ApiError(
-      "conflict",
-      `Service discovery is unavailable until every node is upgraded. ${remedy}`,
-    );
-  }
+  assert(table !== undefined, "the cluster has an address range");
   const service = table.services.get(key);
   if (service !== undefined) return { directory: new ServiceDirectory(table), service };
   throw new ApiError(

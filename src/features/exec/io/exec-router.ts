@@ -30,7 +30,7 @@ import { listContainerNames, openLocalSession, StartError } from "./local-sessio
 
 const version1: DuplexProtocol = { id: "/skein/console/1", isBulk: true };
 const version2: DuplexProtocol = { id: "/skein/console/2", isBulk: true };
-/** A node that is too old for a request kind rejects its protocol. */
+/** Both protocols carry the same frames. Peers expect each kind of request on its own. */
 export const execProtocols: Readonly<Record<ExecSessionRequest["kind"], DuplexProtocol>> = {
   exec: version1,
   attach: version1,

@@ -40,8 +40,6 @@ export type RenderSettings = {
   /** It can also decrypt the files for these namespaces. */
   readonly allowedNamespaces?: readonly string[] | undefined;
   readonly chartHosts?: readonly string[] | undefined;
-  /** Whether all nodes can start a container whose variables are sealed. */
-  readonly canSeal?: boolean | undefined;
   readonly refusesPlaintext?: boolean | undefined;
   /** Imported age identities. */
   readonly ageKeys?: readonly string[] | undefined;
@@ -107,7 +105,7 @@ export type ChartOutput = {
 /** A chart that is ready for Helm. Its objects depend on the cluster, so the sync renders them. */
 export type RenderedChart = Digested & {
   readonly format: "chart";
-  /** Unlike `digest`, it changes with a comment in a values file. Inventories of 0.3 have this one. */
+  /** Unlike `digest`, it changes with a comment in a values file. See legacy-templated-chart.ts. */
   readonly filesDigest: string;
   /** Undefined unless the source names it. */
   readonly release: string | undefined;

@@ -11,7 +11,7 @@ const maxBuilds = 1_000;
 const fileSchema = z.object({
   images: z.array(imageRecordSchema),
   refreshes: z.array(z.tuple([z.string(), z.number()])),
-  /** Absent before 0.5. */
+  /** Absent in files from before 0.5. */
   builds: z.array(z.tuple([z.string(), z.number(), buildCommitSchema.optional()])).default([]),
 });
 

@@ -42,11 +42,10 @@ const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
   platform: z.string(),
   createdAtMs: z.number(),
-  /** Absent before 0.3. */
   user: z.string().optional(),
   /** Empty if the image certainly did not come from a registry. */
   digests: z.array(z.string()).readonly(),
-  /** The images that were pushed with it as one build, by platform. Absent before 0.5. */
+  /** The images that were pushed with it as one build, by platform. */
   variants: variantsSchema,
 });
 
@@ -57,9 +56,9 @@ const responseSchemas = {
   pack: imageManifestSchema,
   /** Fetches an image, and returns the number of bytes transferred. */
   take: z.number(),
-  /** Ends the backoff of an image whose pulls fail. Nodes before 0.5 refuse it. */
+  /** Ends the backoff of an image whose pulls fail. */
   retry: z.null(),
-  /** What clients have told the node about an image's build. Nodes before 0.5 refuse it. */
+  /** What clients have told the node about an image's build. */
   build: z.object({ ageMs: z.number(), commit: buildCommitSchema.optional() }).nullable(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),

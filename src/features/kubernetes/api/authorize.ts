@@ -77,7 +77,7 @@ function checkPodWrite(pod: PodCaller, target: Target, { namespace }: AccessRequ
     return `only an admin may change ${target.resource.plural}, whatever a pod's roles say. ${remedy}`;
   if (namespace !== pod.account.namespace)
     return `a pod may write only in its own namespace, ${pod.account.namespace}, whatever its roles say. ${remedy}`;
-  return pod.checkWritesEnabled();
+  return undefined;
 }
 
 function toAccessRequest({

@@ -1,7 +1,7 @@
 // A minimal client of the Kubernetes API, over any transport of the CLI.
 
 import type { ApiTransport } from "../../../api/client/client.ts";
-import { ApiError, isProblem, type ProblemCode } from "../../../api/contract/problem.ts";
+import { ApiError, type ProblemCode } from "../../../api/contract/problem.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import { findReplacement } from "./replaced-kinds.ts";
 
@@ -125,11 +125,6 @@ export class ObjectClient {
       warnings = [],
     } = await this.#transport.send({ ...request, signal: this.#signal, onSent: () => undefined });
     const document = JSON.parse((await Array.fromAsync(lines)).join("\n"));
-    if (isProblem(document) && status === 404)
-      throw new ApiError(
-        "conflict",
-        "This daemon does not take Kubernetes manifests. Upgrade all nodes first.",
-      );
     if (status >= 300)
       throw new ApiError(problemCodes[status] ?? "internal", document.message ?? document.detail);
     // A header is a code, an agent and a quoted text.

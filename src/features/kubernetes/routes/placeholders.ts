@@ -32,7 +32,7 @@ export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact">;
 
 const maxListedPaths = 3;
 
-/** Release 0.3 enforces these options too. `users` extends them to other spellings of the URL. */
+/** `users` extends the maintenance mode to other spellings of the URL. */
 export function toClosedRule({ host, path, isExact }: PathMatch): RouteRule {
   const targets: RouteRule["targets"] = [{ options: { isInMaintenance: true, users: [] } }];
   return { host, path, ...(isExact && { isExact }), isFallback: true, targets };

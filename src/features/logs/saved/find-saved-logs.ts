@@ -2,11 +2,10 @@
 
 import { z } from "zod";
 import { type Abortable, type NodeId, raceAbort } from "../../../lib/index.ts";
-import { clusterVersionOf } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { isDownStatus } from "../../../model/state/observations.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { fanOut, NotServedError, serveStream, streamProtocol } from "../../../transport/index.ts";
+import { fanOut, serveStream, streamProtocol } from "../../../transport/index.ts";
 import type { LogSaver } from "./log-saver.ts";
 import { isSameNamespace } from "./namespace-identity.ts";
 import { type SavedLog, savedLogSchema } from "./saved-log.ts";
@@ -24,8 +23,6 @@ const listProtocol = streamProtocol({
   response: savedLogSchema,
 });
 
-/** Nodes that report a lower cluster version save no logs. */
-const savingMinVersion = 8;
 const limits = { timeoutMs: 5_000, concurrency: 32 };
 
 export type SavedLogListing = {
@@ -53,20 +50,17 @@ export function serveSavedLogs(
   const isUp = (node: NodeId) => !isDownStatus(observations.get().members.get(node)?.status);
   return async (query, { signal }) => {
     const nodes = [...state.get().nodes.keys()];
-    const { results, failures } = await fanOut(
+    const { results } = await fanOut(
       nodes.filter(isUp),
       (node, options) => raceAbort(Array.fromAsync(callList(node, query, options)), options.signal),
       { ...limits, clock, signal },
     );
-    const isTooOld = (node: NodeId) =>
-      failures.get(node) instanceof NotServedError &&
-      clusterVersionOf(observations.get().reports.get(node) ?? {}) < savingMinVersion;
     return {
       // Checked here too, because a node that has just returned may not know of a deletion yet.
       logs: [...results.values()]
         .flat()
         .filter((log) => isSameNamespace(state.get(), log.namespace)),
-      unreachable: nodes.filter((node) => !results.has(node) && !isTooOld(node)),
+      unreachable: nodes.filter((node) => !results.has(node)),
     };
   };
 }

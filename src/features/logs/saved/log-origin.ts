@@ -57,7 +57,7 @@ export function withOriginLabel(state: ClusterState, request: ContainerRequest):
   return { ...request, labels };
 }
 
-/** Undefined for a container from before release 0.4 whose task or service is gone. */
+/** Undefined for a container without the origin label whose task or service is gone. */
 export function findOrigin(state: ClusterState, container: Container): LogOrigin | undefined {
   return findOriginInState(state, container.taskId) ?? readOriginLabel(container);
 }

@@ -107,7 +107,8 @@ export class Keepalived {
   /** Returns the address of the node whose advertisements this backup hears, if it hears any. */
   async findAdvertiser(options: Abortable): Promise<string | undefined> {
     const { pid, dump } = this.#files;
-    // One that release 0.4 has started would overwrite the dump of the operator's instance in /tmp.
+    // keepalived outlives upgrades. Without the setting, it would overwrite the dump of the
+    // operator's instance in /tmp.
     const environment = readIfExists(`/proc/${this.#findProcess(pid)}/environ`)?.split("\0");
     if (!environment?.includes(this.#dumpSetting)) return undefined;
     rmSync(dump, { force: true });

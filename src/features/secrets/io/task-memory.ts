@@ -18,7 +18,7 @@ export type MemoryLocations = {
 
 /**
  * Prefers the daemon's own directory. The shared one is for a daemon without root or in a container,
- * and for the tasks that release 0.3 started.
+ * and for running tasks whose files are already there.
  */
 export class TaskMemory {
   readonly own: MemoryFiles;

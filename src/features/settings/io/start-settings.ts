@@ -6,7 +6,6 @@ import { findProgram } from "../../../lib/io/find-program.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { clusterSettingsName } from "../../../model/state/automation/cluster-settings.ts";
-import { clusterVersionOf } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
 import { listLeaderPrograms } from "../leader-needs.ts";
@@ -33,7 +32,6 @@ function adoptFlagsOnLeader(context: NodeContext): void {
   const relevantState = selectChanges(state, (current) => [
     current.nodes,
     current.automations?.settings,
-    clusterVersionOf(current),
   ]);
   resources.use(
     startController({

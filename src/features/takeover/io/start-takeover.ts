@@ -19,7 +19,7 @@ export function startTakeover(context: NodeContext) {
   };
 }
 
-/** Covers the starts that no deploy step precedes: restarts, restores and older clients. */
+/** Covers the starts that no deploy step precedes: restarts, restores and direct API calls. */
 function refuseBesideCompose({ state, runtime }: NodeContext): PrestartHook {
   return async (request, options) => {
     const task = state.get().tasks.get(request.taskId);

@@ -10,12 +10,10 @@ import {
   namedStorageWithoutClaims,
   parseAuthorToken,
   serviceKeyOf,
-  storageMinVersion,
-  upgradeRemedy,
 } from "../../../model/state/index.ts";
 import { pathAliases } from "../../../model/state/volumes/path-aliases.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { fanOut, NotServedError } from "../../../transport/index.ts";
+import { fanOut } from "../../../transport/index.ts";
 import { syncedVolumeName } from "../../file-sync/io/digest.ts";
 import type { InventoryQuery } from "../inventory.ts";
 import { planTakeover } from "../plan.ts";
@@ -90,16 +88,6 @@ export async function surveyAndPlan(
       `Only an admin may deploy ${namespace}: ${cause}. Use a token with the admin role.`,
     );
   }
-  if (state.storage === undefined && adoptions.length > 0) {
-    const remedy = upgradeRemedy(storageMinVersion, {
-      state,
-      observations: deps.observations.get(),
-    });
-    throw new ApiError(
-      "conflict",
-      `Not all nodes can use the existing data of ${namespace} in place. ${remedy}`,
-    );
-  }
   if (isUpdate || unreachable.length === 0 || mounts.length + body.paths.length === 0) return plan;
   const warning = `${unreachable.join(", ")} could not be searched for existing data of this project. If Compose ran it there, bring the node back and check which data the services use`;
   return { ...plan, warnings: [...plan.warnings, warning] };
@@ -137,9 +125,7 @@ async function collectInventories(
     hosts: [...results].flatMap(([node, found]): SurveyedNode[] =>
       found ? [{ ...found, node, report: reports.get(node.id) }] : [],
     ),
-    unreachable: nodes
-      .filter((node) => !results.has(node) && !(failures.get(node) instanceof NotServedError))
-      .map(({ name }) => name),
+    unreachable: nodes.filter((node) => !results.has(node)).map(({ name }) => name),
   };
 }
 

@@ -128,7 +128,7 @@ async function planCopy(context: VolumeContext, { params: { volume }, body, sign
   await checkHostPaths(context, { bindings, from, to }, { signal });
   const tasks = activeTasks(context, { volumes: views.map(({ name }) => name), nodes: [from.id] });
   checkCapacity(context, to, tasks);
-  // Anonymous volumes without a record are scratch space, or the cluster is too old to move them.
+  // Anonymous volumes without a record are scratch space.
   const unnamed = tasks.find(
     (task) =>
       statusOf(context.observations.get(), task)?.holdsVolumes && !anonymous.includes(task.service),

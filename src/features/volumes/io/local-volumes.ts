@@ -16,12 +16,7 @@ import {
 } from "../../../lib/io/atomic-file.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import { poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
-import {
-  locationsOfVolume,
-  maxProbeNameLength,
-  nodeName,
-  volumeLocationNodes,
-} from "../../../model/state/index.ts";
+import { locationsOfVolume, maxProbeNameLength, nodeName } from "../../../model/state/index.ts";
 import { groupOfVolume, locationOn } from "../../../model/state/replication/groups.ts";
 import { isLeftoverCopy, removalRefusal } from "../deletion.ts";
 import { describeSuperseded } from "../storage-guard.ts";
@@ -134,10 +129,8 @@ export class LocalVolumes {
     // In a pool, the files stay until the volume is forgotten, which also ends the mark.
     if (view.role === undefined) await this.markComplete(name);
     recordEvent("VolumeRemoved", name, `${subject} was removed.`);
-    if (state.get().storage !== undefined || volumeLocationNodes(state.get(), name).has(self)) {
-      const outcome = await submit({ kind: "forget_volume", volume: name, nodeId: self }, options);
-      if (outcome.kind === "rejected" && view.role) throw rejectionError(outcome);
-    }
+    const outcome = await submit({ kind: "forget_volume", volume: name, nodeId: self }, options);
+    if (outcome.kind === "rejected" && view.role) throw rejectionError(outcome);
   }
 
   async erase(name: string, options: Abortable): Promise<void> {

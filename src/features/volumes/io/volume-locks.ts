@@ -214,6 +214,5 @@ function jobRefusal(tasks: readonly Task[]): string | undefined {
 }
 
 function withRecordNames({ state }: VolumeDeps, volumes: readonly string[]): readonly string[] {
-  if (state.get().storage === undefined) return volumes;
   return [...new Set(volumes.flatMap((volume) => [volume, recordNameOf(state.get(), volume)]))];
 }

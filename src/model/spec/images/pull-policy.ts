@@ -12,7 +12,6 @@ const periods = new Map([
  */
 export function refreshAfterMs(policy = ""): number | undefined {
   const period = periods.get(policy) ?? policy;
-  // The policy is stored as text, and 0.2 nodes read only whole numbers of these units.
   const [, duration = ""] = /^every_((?:\d{1,12}[smhdw]){1,5})$/.exec(period) ?? [];
   return parseDuration(duration);
 }

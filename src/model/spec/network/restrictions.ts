@@ -19,7 +19,7 @@ export function limitsClients(allow: readonly string[] | undefined): boolean {
   return allow !== undefined && !allow.includes("0.0.0.0/0");
 }
 
-/** Whether a route has a restriction that release 0.3 does not know. */
+/** Whether a route has an allow-list or forwards authentication. */
 export function hasNewerRestriction({
   options,
 }: {

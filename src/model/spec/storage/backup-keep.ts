@@ -8,7 +8,7 @@ import { periods } from "./retention.ts";
 export type Keep = Pick<BackupSpec, "keepMs" | "thinning">;
 
 const dayMs = 86_400_000;
-/** `forever` is stored as a thousand years, which version 0.3 also obeys. */
+/** `forever` is stored as a thousand years. */
 const foreverMs = 365_000 * dayMs;
 
 export const foreverKeep: Keep = { keepMs: foreverMs };

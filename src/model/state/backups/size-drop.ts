@@ -2,8 +2,6 @@
 
 import { elapsedMs } from "../../../lib/index.ts";
 import { isSharpDrop } from "../../spec/storage/retention.ts";
-import type { ClusterState } from "../cluster-state.ts";
-import { clusterVersionOf, retentionMinVersion } from "../fsm/cluster-version.ts";
 import type { BackupStatus } from "./backup-status.ts";
 
 /** Outlasts a weekend. */
@@ -17,11 +15,9 @@ export function recentDrop(status: BackupStatus | undefined, nowMs: number): Bac
 
 /** The `drop` to record with a new backup. It ends when the data is back. */
 export function nextDrop(
-  state: Pick<ClusterState, "rules">,
   status: BackupStatus,
   backup: NonNullable<BackupStatus["success"]>,
 ): BackupStatus["drop"] {
-  if (clusterVersionOf(state) < retentionMinVersion) return undefined;
   const earlier = recentDrop(status, backup.atMs);
   if (earlier && isSharpDrop(earlier, backup)) return earlier;
   const before = status.success;

@@ -98,13 +98,9 @@ export function checkOrderRateLimit({ https }: ClusterState, nowMs: number): voi
 export function recordCertificateFailure(
   record: HostRecord,
   error: CertificateError,
-  options: {
-    readonly source: string;
-    readonly nowMs: number;
-    readonly storesDeadAddresses?: boolean;
-  },
+  options: { readonly source: string; readonly nowMs: number },
 ): HostRecord {
-  const { source, nowMs, storesDeadAddresses = false } = options;
+  const { source, nowMs } = options;
   const { code: kind, message: cause, remedy, waitMs, deadAddresses } = error;
   const { order: _order, ...withoutOrder } = record;
   const isOrderOver = kind === "refused" || orderAgeMs(record, nowMs) >= orderDeadlineMs;
@@ -119,13 +115,12 @@ export function recordCertificateFailure(
     limit: waitMs === undefined ? hourMs : minuteMs,
   }[kind];
   const retryAtMs = nowMs + Math.max(delayMs, Math.min(waitMs ?? 0, maxWaitMs));
-  const hasDeadAddresses = storesDeadAddresses && deadAddresses.length > 0;
   return {
     ...kept,
     problem: {
       ...problem,
       retryAtMs,
-      ...(hasDeadAddresses && { deadAddresses: [...deadAddresses] }),
+      ...(deadAddresses.length > 0 && { deadAddresses: [...deadAddresses] }),
     },
     ...(kind !== "limit" && { failures: { ...failures, [kind]: failures[kind] + 1 } }),
   };

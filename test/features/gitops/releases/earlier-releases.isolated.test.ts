@@ -3,8 +3,8 @@
 import t, { type Test } from "tap";
 import { checkFirstRevision } from "../../../../src/features/gitops/releases/io/adoption.ts";
 import { Helm } from "../../../../src/features/gitops/releases/io/helm.ts";
+import { convertTemplated } from "../../../../src/features/gitops/releases/io/legacy-templated-chart.ts";
 import { keepRotatedValues } from "../../../../src/features/gitops/releases/io/rotated-secrets.ts";
-import { convertTemplated } from "../../../../src/features/gitops/releases/io/templated-chart.ts";
 import { listRevisions } from "../../../../src/features/gitops/releases/revisions.ts";
 import { config, core, secret } from "../sync/manifests.ts";
 import { release, startScriptedRelease } from "./scripted-release.ts";

@@ -115,13 +115,6 @@ t.test("an upgrade that a suspension ends does not stay pending", needsHelm(), a
   t.equal(await image(), "web:2");
 });
 
-t.test("no chart is applied while a node of 0.3 can become the leader", needsHelm(), async (t) => {
-  const { push, kube, shop } = await startRelease(t, { db: keptSecret });
-  kube.cluster.state = { ...kube.cluster.state, rules: 7 };
-  t.match(await failureOf(push()), /^conflict: .*until every node runs Skein 0.4/);
-  t.strictSame(shop.objects, []);
-});
-
 t.test("the objects in an inventory of 0.3 become a release", needsHelm(), async (t) => {
   const { push, open, shop, history, password, listRuns } = await startRelease(t, {
     db: keptSecret,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { addSavedClasses } from "../../../../src/features/kubernetes/io/saved-classes.ts";
+import { addSavedClasses } from "../../../../src/features/kubernetes/io/legacy-saved-classes.ts";
 import { allowedSourcesOf } from "../../../../src/model/state/frontends/frontend.ts";
 import type { Command } from "../../../../src/model/state/index.ts";
 import {
@@ -293,22 +293,6 @@ t.test("restricting a class warns of a published port that bypasses it", async (
     outcome.kind === "accepted" && outcome.warnings?.join(),
     "bypasses the restrictions of shop.test/",
   );
-});
-
-t.test("while a node runs 0.3, no class is stored, and private ones are refused", async (t) => {
-  await using kube = await KubeHarness.start();
-  kube.cluster.state = { ...kube.cluster.state, rules: 7 };
-  // A dry run checks the version gates.
-  const statusOf = async (object: object) =>
-    (await kube.tryApply(object, { query: "dryRun=All" })).status;
-  for (const object of [site("nginx"), gateway("edge", "nginx"), httpRoute("app", "edge")])
-    t.equal(await statusOf(object), 201, object.kind);
-  for (const object of [
-    site("internal"),
-    gateway("edge", "internal"),
-    httpRoute("app", "internal"),
-  ])
-    t.equal(await statusOf(object), 422, object.kind);
 });
 
 t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {

@@ -183,17 +183,6 @@ t.test("a pod that deletes its own binding gets the response", async (t) => {
   t.equal(await client.status(path), 403);
 });
 
-t.test("with a node of 0.3, a pod reads, and its writes name the remedy", async (t) => {
-  const { api, client } = await setUp(t, rule("*", "*"));
-  api.cluster.state = { ...api.cluster.state, rules: 7 };
-  api.sync();
-  t.equal(await client.status(`${own}/configmaps`), 200);
-  t.match(
-    (await client.apply(configMap("a", {}))).body.message,
-    /newer version of Skein on every node/,
-  );
-});
-
 for (const end of ["a success", "the pod's deletion", "silence"] as const) {
   t.test(`repeated refusals raise a warning, which ends with ${end}`, async (t) => {
     const { api, client } = await setUp(t);

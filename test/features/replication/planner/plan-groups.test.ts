@@ -101,7 +101,9 @@ const blockers: Record<string, (cluster: PlannedCluster) => unknown> = {
     const services = new Map(cluster.state.services);
     for (const [key, service] of services)
       services.set(key, { ...service, spec: database({}, names) });
-    cluster.state = { ...cluster.state, services };
+    const storage = new Map(cluster.state.storage);
+    for (const [name, { protection: _manual, ...record }] of storage) storage.set(name, record);
+    cluster.state = { ...cluster.state, services, storage };
   },
 };
 for (const [problem, arrange] of Object.entries(blockers)) {

@@ -10,7 +10,6 @@ const hour = 3_600_000;
 /** The primary is n1, and the standby n2. */
 function protectedCluster(spec = database()): PlannedCluster {
   const cluster = new PlannedCluster(spec).protect();
-  cluster.commit({ kind: "raise_rules", rules: 8 });
   return cluster;
 }
 

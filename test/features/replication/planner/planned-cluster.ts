@@ -9,6 +9,7 @@ import {
   apply,
   type Command,
   type Member,
+  maxClusterVersion,
   type NodeReport,
 } from "../../../../src/model/state/index.ts";
 import {
@@ -56,7 +57,7 @@ export function database(copies: Partial<ReplicationSpec["copies"]> = {}, source
 
 /** The real planner and state machine. A test plays the nodes. */
 export class PlannedCluster {
-  state = applyAll([{ kind: "raise_rules", rules: 7 }], clusterOf(n1, n2, n3));
+  state = applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(n1, n2, n3));
   voters = 3;
   readonly observations = {
     members: new Map([n1, n2, n3].map((id) => [id, { status: "alive", sinceMs: 0 } as Member])),

@@ -10,7 +10,6 @@ function declareSize(cluster: TestCluster, sizeBytes: number): void {
   const replication = spec.volumes?.["data"]?.replication;
   assert(replication, "the database has copies");
   const volumes = { data: { replication: { ...replication, sizeBytes } } };
-  cluster.commit({ kind: "raise_rules", rules: 8 });
   cluster.require({ kind: "put_services", specs: [{ ...spec, volumes }], nowMs: 0 });
 }
 

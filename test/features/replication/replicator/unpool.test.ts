@@ -15,7 +15,6 @@ async function takeDown(t: Test) {
   const volumes = { data: { ...spec.volumes?.["data"], backup } };
   const value = { kind: "secret", name: "key" } as const;
   const body = { kind: "sealed", key: "", box: "" } as const;
-  cluster.commit({ kind: "raise_rules", rules: 8 });
   cluster.require({ kind: "put_value", value, version: 1, body, nowMs: 0 });
   cluster.require({ kind: "put_services", specs: [{ ...spec, volumes }], nowMs: 0 });
   cluster.require({ kind: "remove_services", services: [writer.service] });

@@ -8,7 +8,7 @@ import { logLevelsViewSchema } from "../../../../api/contract/observability/debu
 import { redactSettings } from "../../../../api/server/bundle-redaction.ts";
 import type { Abortable } from "../../../../lib/async.ts";
 import { formatIsoTime } from "../../../../lib/format-time.ts";
-import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { messageOf } from "../../../../lib/index.ts";
 import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
@@ -122,11 +122,7 @@ export class DebugService {
       const proxy = toLevelView(await this.#deps.proxy.logLevel(change, options));
       return { ...own, proxy, problem: null };
     } catch (error) {
-      const isOld = codeOf(error) === "proxy_refused";
-      const problem = isOld
-        ? "Its proxy still runs the version from before the upgrade. Try again once it has been replaced. See: skein status"
-        : messageOf(error);
-      return { ...own, proxy: null, problem };
+      return { ...own, proxy: null, problem: messageOf(error) };
     }
   }
 }

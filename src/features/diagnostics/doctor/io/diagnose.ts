@@ -31,12 +31,12 @@ export type NodeCheckResult = {
   readonly portProblems: readonly string[];
   /** Messages that include their own remedy. */
   readonly warnings: readonly string[];
-  readonly warningReasons?: readonly NodeWarning["reason"][] | undefined;
+  readonly warningReasons: readonly NodeWarning["reason"][];
   /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
-  readonly programs?: ProgramVersions | undefined;
-  readonly isDataHiddenFromEngine?: boolean | undefined;
-  readonly names?: ProbeReport | undefined;
+  readonly programs: ProgramVersions;
+  readonly isDataHiddenFromEngine: boolean;
+  readonly names: ProbeReport;
   readonly portProbe?: PortProbe | undefined;
   readonly links: readonly {
     readonly to: NodeId;
@@ -153,8 +153,8 @@ function toDoctorNode(each: NamedResult, clockAheadMs: number | undefined): Doct
   }
   const { version, engine, diskSyncMs, diskFreeBytes, diskCapacityBytes } = each.result;
   const disk = { diskSyncMs, diskFreeBytes, diskCapacityBytes };
-  const names = each.result.names && { names: toDiscoveryView(each.result.names) };
-  return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock, ...names };
+  const names = toDiscoveryView(each.result.names);
+  return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock, names };
 }
 
 /** The MTU of each path with a black hole, by the names of its ends in either order. */
@@ -345,12 +345,12 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   for (const [i, message] of result.warnings.entries()) {
     // A port may be closed on purpose, such as on nodes that take no outside traffic. A disk that
     // is nearly full still works.
-    const reason = result.warningReasons?.[i];
+    const reason = result.warningReasons[i];
     const severity = reason === "port_blocked" || reason === "disk_full" ? "warning" : "problem";
     findings.push({ severity, message: `${name}: ${message}`, remedy: "" });
   }
   if (result.portProbe !== undefined) findings.push(...findClosedPorts(name, result.portProbe));
-  if (result.names !== undefined) findings.push(...findDiscoveryProblems(name, result.names));
+  findings.push(...findDiscoveryProblems(name, result.names));
   if (result.forwardsPackets === false && engineName) {
     findings.push({
       severity: "warning",
@@ -359,7 +359,7 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     });
   }
   // A node's own warning names the file system and the cause.
-  if (diskSyncMs === null && !result.warningReasons?.includes("disk_unwritable")) {
+  if (diskSyncMs === null && !result.warningReasons.includes("disk_unwritable")) {
     findings.push(
       problem(
         `The data directory of ${name} is not writable.`,

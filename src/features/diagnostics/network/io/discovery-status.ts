@@ -13,39 +13,23 @@ import {
 import { isIsolated, resolveTaskPolicy } from "../../../../model/state/policies/task-policy.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
-import { formatStopProxyCommand } from "../../../../proxy/index.ts";
 
 export const nodeDiscoverySchema = discoveryStatusSchema.extend({
   /** The backend (`way`) was set explicitly with `--names`. */
   isChosen: z.boolean(),
-  /**
-   * The proxy predates service discovery. Unlike a newer one with discovery off, it rejects service
-   * connections from peers.
-   */
-  isProxyOld: z.boolean().optional(),
 });
 
 export type NodeDiscovery = z.infer<typeof nodeDiscoverySchema>;
 
 /** Returns the status that the proxy reports, or the reason why it reports none. */
-export function readLocalDiscovery(
-  context: Pick<NodeContext, "settings" | "state" | "paths" | "proxy">,
-): NodeDiscovery {
-  const { settings, state, paths, proxy } = context;
+export function readLocalDiscovery({
+  settings,
+  proxy,
+}: Pick<NodeContext, "settings" | "proxy">): NodeDiscovery {
   const status = proxy.discovery.get();
   if (status !== undefined) return { ...status, isChosen: status.way === settings.names };
-  const off = { way: "off", problems: [], isChosen: settings.names === "off" } as const;
-  if (state.get().addresses === undefined) {
-    return { ...off, reason: "not all nodes are upgraded" };
-  }
-  if (proxy.warnings().length === 0) return { ...off, reason: "its proxy has not set it up yet" };
-  const remedy = formatStopProxyCommand(paths.proxySocket);
-  return {
-    ...off,
-    reason: "its proxy still runs the version from before the upgrade",
-    remedy,
-    isProxyOld: true,
-  };
+  const reason = "its proxy has not set it up yet";
+  return { way: "off", problems: [], isChosen: settings.names === "off", reason };
 }
 
 /** Describes a node's discovery backend, why it is used, and how to get the preferred one. */

@@ -2,7 +2,6 @@
 // verdict.
 
 import type { NodeId } from "../../../../lib/index.ts";
-import { nodeName } from "../../../../model/state/index.ts";
 import {
   describeDiscoveryBackend,
   hasFirewall,
@@ -132,7 +131,7 @@ function findDestinationFault(
   query: ConnectionQuery,
   { expected, destinations }: ConnectionEvidence,
 ): ReachabilityVerdict | undefined {
-  const { state, target } = query;
+  const { target } = query;
   if (expected.cause === "not_listening" && destinations.some(({ isOnLoopback }) => isOnLoopback)) {
     return {
       cause: "localhost_only",
@@ -141,12 +140,7 @@ function findDestinationFault(
     };
   }
   // Connections fail over between nodes, so one working node is enough.
-  if (expected.cause !== null || destinations.some(({ names }) => names && !names.isProxyOld))
-    return undefined;
-  for (const { node, names } of destinations) {
-    if (names)
-      return { cause: "names_off", ...describeDiscoveryBackend(nodeName(state, node), names) };
-  }
+  if (expected.cause !== null || destinations.some(({ names }) => names)) return undefined;
   return unreachableNodesVerdict(
     query,
     destinations.map(({ node }) => node),

@@ -37,10 +37,7 @@ export async function loadAgeKeys(
   const { current, old } = findAgeKeyRecords(state.get());
   const { identity, digestKey } = current ? credentials.open(current) : {};
   if (current === undefined || identity === undefined)
-    throw new RenderError(
-      "unavailable",
-      "Cannot create the cluster's age key. Upgrade all nodes, and try again.",
-    );
+    throw new RenderError("unavailable", "Cannot create the cluster's age key. Try again.");
   const oldAgeKeys = old.flatMap((record) => credentials.open(record)["identity"] ?? []);
   return { ageKey: identity, oldAgeKeys, digestKey, serial: serialOf(current) };
 }

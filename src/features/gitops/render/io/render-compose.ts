@@ -102,7 +102,7 @@ function protectValues(
   manifest: Manifest,
   variables: Readonly<Record<string, string>>,
 ): Manifest {
-  const { decryptor, settings } = context;
+  const { decryptor } = context;
   if (decryptor.plaintexts.size === 0) return manifest;
   const contentOf = (config: FileSpec) => {
     const { source } = config;
@@ -110,9 +110,7 @@ function protectValues(
     return source.kind === "content" ? source.text : (readValue(config, variables) ?? "");
   };
   const isSecret = (config: FileSpec) => decryptor.mayReveal(contentOf(config));
-  const sealed = settings.canSeal
-    ? sealContainers(sealConfigs(manifest, isSecret), decryptor)
-    : manifest;
+  const sealed = sealContainers(sealConfigs(manifest, isSecret), decryptor);
   for (const spec of sealed.services) checkPlaintext(context, `service/${spec.name}`, spec);
   for (const config of sealed.configs)
     checkPlaintext(context, `config/${config.key}`, { content: contentOf(config) });

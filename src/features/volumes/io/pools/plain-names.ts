@@ -12,7 +12,7 @@ import type { PoolContext } from "./pool-context.ts";
 /** Covers all names on this node. One failure blocks no other. */
 export async function reconcileNames(context: PoolContext, options: Abortable): Promise<void> {
   const { state, self, engine } = context;
-  // Release 0.3 left the files of a superseded volume in place, also on a former primary.
+  // The files of a volume that was superseded long ago may still be in place, also on a former primary.
   const marked = (await engine.list(options)).filter(({ isSuperseded }) => isSuperseded);
   const names = new Set([...marked.map(({ name }) => name), ...volumesPooledOn(state.get(), self)]);
   const failures: unknown[] = [];
