@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { Command } from "commander";
 import t from "tap";
+import { ApiError } from "../../../src/api/contract/problem.ts";
 import { pendingFields } from "../../../src/api/views/service-views.ts";
 import { suggestDrainRemedy } from "../../../src/cli/commands/cluster/drain-remedy.ts";
 import { removeNamespace, showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
@@ -25,7 +26,6 @@ import { noteHaltedUpdates } from "../../../src/cli/rollout/halted-updates.ts";
 import { confirm } from "../../../src/cli/session/confirm.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { messageOf } from "../../../src/lib/index.ts";
-import { uncodedProblem } from "../../model/reasons/uncoded.ts";
 import {
   nodeDetail,
   nothingToTakeOver,
@@ -170,10 +170,13 @@ t.test("a port conflict with the same service in another namespace suggests -n",
   const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
   new DeploymentHistory(environment).remember(other, "");
   const run = async (holder: string, namespace?: string) => {
-    const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
+    const summary = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it`;
+    const remedy = "Publish another port";
+    const message = `${summary}. ${remedy}, or remove that service: skein rm ${holder}`;
+    const details = { service: "shop/web", owner: holder, summary, remedy };
     const call = async (route: string) => {
       if (route !== "whatIf") return readResponses[route as "status"];
-      throw uncodedProblem("port_taken", message);
+      throw new ApiError("port_taken", message, { reason: "address_taken", details });
     };
     const session = sessionWith({
       namespace,

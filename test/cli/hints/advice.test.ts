@@ -1,4 +1,5 @@
 import t from "tap";
+import { ApiError } from "../../../src/api/contract/problem.ts";
 import { pendingFields } from "../../../src/api/views/service-views.ts";
 import { drainNode, StuckDrainError } from "../../../src/cli/commands/cluster/node.ts";
 import { controlServices, remove, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
@@ -22,7 +23,6 @@ import { restartUnchanged } from "../../../src/features/services/io/deploy/deplo
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { uncodedProblem } from "../../model/reasons/uncoded.ts";
 import {
   nodeDetail,
   nothingToTakeOver,
@@ -107,8 +107,11 @@ t.test("stop reports completion only if it is confirmed", async (t) => {
 });
 
 t.test("promote does not suggest removing its source on a port conflict", async (t) => {
-  const message = "Service prod/web cannot have a.example/: service shop/web has it. Or: skein rm";
-  const promoteService = uncodedProblem("port_taken", message);
+  const summary = "Service prod/web cannot have a.example/: service shop/web has it";
+  const promoteService = new ApiError("port_taken", `${summary}. Or: skein rm`, {
+    reason: "address_taken",
+    details: { service: "prod/web", owner: "shop/web", summary },
+  });
   await t.rejects(promote(sessionWith({ promoteService }), "web", { to: "prod" }), {
     code: "conflict",
     message: /has it\. Deploy it in "prod" once .*: skein up -n prod$/,
@@ -253,13 +256,16 @@ t.test("ps distinguishes the tasks of two job runs", async (t) => {
 });
 
 t.test("an undo to the current revision succeeds, as in kubectl", async (t) => {
-  const refusing = (message: string) =>
-    sessionWith({ serviceHistory: [], rollBackService: uncodedProblem("conflict", message) });
-  const session = refusing("Revision 2 is what shop/web runs already.");
+  const refusing = (rollBackService: ApiError) =>
+    sessionWith({ serviceHistory: [], rollBackService });
+  const summary = "Revision 2 is what shop/web runs already.";
+  const session = refusing(
+    new ApiError("conflict", summary, { reason: "revision_current", details: { summary } }),
+  );
   await rollBack(session, "web", { unlessUndone: true, to: "2" });
   t.match(session.transcript.join(""), "runs already. Nothing is changed.");
   await t.rejects(rollBack(session, "web", { to: "2" }), { code: "conflict" });
-  const raced = refusing("shop/web was changed meanwhile.");
+  const raced = refusing(new ApiError("conflict", "shop/web was changed meanwhile."));
   await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
 });
 

@@ -19,11 +19,10 @@ import { tokenError } from "../../../src/api/server/access.ts";
 import { redactLogRecord } from "../../../src/api/server/bundle-redaction.ts";
 import { diffService } from "../../../src/api/views/changes.ts";
 import { describeChanges } from "../../../src/cli/output/format-changes.ts";
-import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import { nodeId } from "../../../src/lib/index.ts";
-import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";
 import type { FailureCode, TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
+import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
 import {
   apply,
   decodeReport,
@@ -36,7 +35,6 @@ import { template } from "../../builders.ts";
 import { AlertHarness } from "../../features/alerts/alert-harness.ts";
 import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
 import { reportEntry } from "../state/reports.ts";
-import { uncodedProblem } from "./uncoded.ts";
 
 function exited(state: object): TaskFailure {
   const defaults = {
@@ -184,7 +182,7 @@ t.test("an alert names the node of a reworded warning", async (t) => {
   t.equal(harness.alerts()[0]?.cause, "n1 is late.");
 });
 
-t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
+t.test("a reworded token refusal has its summary", async (t) => {
   const summary = "The token was revoked.";
   const problem = createProblem(
     "unauthorized",
@@ -192,29 +190,25 @@ t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
     tokenError({ summary, mayBeAdmin: true }),
   );
   t.strictSame(parseProblem(401, JSON.stringify(problem)).details, { summary });
-  t.strictSame(uncodedProblem("unauthorized", `${summary} ${legacyAdminRemedy}`).details, {
-    summary,
-  });
 });
 
-t.test("commands that 0.2 means for another node get no --host", async (t) => {
-  for (const text of [
-    legacyAdminRemedy,
-    "Log in on another one, and run: skein node rm n1",
-    "Recover there, so that less is lost: skein recover, on n2",
-  ])
-    t.notMatch(qualifyCommands(uncodedProblem("conflict", text).message, { host: "n1" }), "--host");
+t.test("a token that is refused only when its command is applied has its reason too", async (t) => {
+  const { state } = running().cluster;
+  const command = { kind: "roll_back_service", service: web, revision: 1, nowMs: 0 } as const;
+  const authority = { tokenId: "revoked", nowMs: 0 };
+  const { outcome } = applyAuthorized(authority, state, state.index + 1, command);
+  if (outcome.kind !== "rejected") throw new Error("The token was accepted.");
+  const { code, reason, details } = rejectionError(outcome);
+  t.equal(code, "unauthorized");
+  t.equal(reason, "token_refused");
+  t.match(details?.summary, /token/);
+  t.notMatch(details?.summary, "SKEIN_TOKEN");
 });
 
-t.test("an exec error has its reason, reworded or from 0.2", async (t) => {
+t.test("a reworded exec error has its reason", async (t) => {
   const reason = "unknown_field";
-  for (const fields of [
-    { message: "Reworded.", reason },
-    { message: "kind: Invalid input" },
-  ] as const) {
-    const bytes = encodeExecFrame({ kind: "error", code: "invalid", ...fields });
-    t.has(decodeExecFrame(bytes), { reason });
-  }
+  const bytes = encodeExecFrame({ kind: "error", code: "invalid", message: "Reworded.", reason });
+  t.has(decodeExecFrame(bytes), { reason });
 });
 
 t.test("a validation issue omits its path only if it is marked", async (t) => {

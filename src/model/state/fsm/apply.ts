@@ -256,7 +256,10 @@ export function applyAuthorized(
   }
   const { summary, mayBeAdmin } = refusal;
   const message = mayBeAdmin ? `${summary} ${tokenRemedy}` : summary;
-  return rejected({ ...before, index }, "token_invalid", message);
+  return rejected({ ...before, index }, "token_invalid", message, {
+    reason: "token_refused",
+    details: { summary },
+  });
 }
 
 /** Like {@link apply}, for an admitted command of a deploy token, pod or Git source. */
