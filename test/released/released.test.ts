@@ -127,19 +127,18 @@ t.test("the data of 0.2 loads completely", async (t) => {
 t.test("the audit log of 0.2 is read", async (t) => {
   const directory = unpack(t, releases["0.2"].commit);
   const before = readJson(join(directory, "audit.json"));
-  // Records expire after a year, so the daemon's clock is set to an hour after they were written.
+  // Records expire after a year, so the daemons' clock is set to an hour after they were written.
   const offset = join(directory, "clock");
   writeFileSync(offset, String(Date.parse(before[0].time) + 3_600_000 - Date.now()));
   const clock = import.meta.resolve("../features/certificates/moved-clock.mjs");
-  const [node] = nodesIn(directory, [
+  const nodes = nodesIn(directory, [
     "env",
     `NODE_OPTIONS=--import=${clock}`,
     `CLOCK_AHEAD_FILE=${offset}`,
     skein,
   ]);
-  if (node === undefined) throw new Error("no node");
-  await node.start(undefined);
-  t.has(await node.json("audit"), before);
+  await Promise.all(nodes.map((node) => node.start(undefined)));
+  t.has(await nodes[0]?.json("audit"), before);
 });
 
 t.test("a backup of 0.2 is restored into a new cluster", async (t) => {
