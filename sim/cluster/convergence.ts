@@ -4,6 +4,7 @@ import { isJobMode } from "../../src/model/spec/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import {
   type ClusterState,
+  maxClusterVersion,
   type Service,
   type Task,
   templateOf,
@@ -28,8 +29,19 @@ export function checkConvergence(cluster: SimCluster): string | undefined {
       .map(([key, service]) => checkService(view, key, service))
       .find((problem) => problem !== undefined) ??
     findStrayContainer(cluster) ??
+    checkClusterVersion(cluster) ??
     checkDiscoveryTables(cluster, (task) => view.isServing(task))
   );
+}
+
+function checkClusterVersion({ hosts, committed }: SimCluster): string | undefined {
+  const running = hosts.filter(({ state }) => state === "running");
+  // The cluster may never have learned that a dead node was upgraded.
+  const isDue =
+    running.length === committed.nodes.size &&
+    running.every((host) => host.maxClusterVersion === maxClusterVersion);
+  if (!isDue || committed.rules === maxClusterVersion) return undefined;
+  return `all nodes are upgraded, but the cluster version is ${committed.rules}`;
 }
 
 /** Counts the tasks that updates have yet to replace. */

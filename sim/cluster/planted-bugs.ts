@@ -258,7 +258,7 @@ const priorities: readonly Bug[] = [
     seeds: 300,
     file: "model/state/fsm/apply-services.ts",
     find: "clusterVersionOf(state) < 2 ? stoppedTask :",
-    replace: "clusterVersionOf(state) < 9 ? stoppedTask :",
+    replace: "true ? stoppedTask :",
   },
   {
     name: "preempts tasks of equal priority",

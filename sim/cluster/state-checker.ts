@@ -16,7 +16,6 @@ import { JobChecker } from "./job-checker.ts";
 import { isMovedWithoutUpdate, requiredMonitorMs } from "./monitor-period.ts";
 import { isFaultFree } from "./services.ts";
 import type { ServingTracker } from "./serving-tracker.ts";
-import { StopRecordChecker } from "./stop-records.ts";
 import { UpdateChecker } from "./update-checker.ts";
 
 /** The states of all nodes are compared byte by byte at multiples of this index. */
@@ -33,7 +32,6 @@ const maxDelayMs = 10_000;
 export class StateChecker {
   readonly jobs: JobChecker;
   readonly #updates: UpdateChecker;
-  readonly #stopRecords = new StopRecordChecker();
   /** Whether a wall clock was ever stepped, which makes all times in the state unreliable. */
   hasClockJumped = false;
   readonly #cluster: SimCluster;
@@ -62,7 +60,6 @@ export class StateChecker {
     this.#compare(state);
     if (state.index <= before.index) return;
     this.#cluster.committed = state;
-    this.#stopRecords.onState(state);
     this.#checkTasks(before, state);
     this.jobs.onState(before, state);
     this.#serving.poll();
@@ -95,7 +92,7 @@ export class StateChecker {
       const hasEnded = next === undefined || next.desired === "stopped" || next.result;
       if (hasEnded && !this.#endedAtMs.has(id)) this.#endedAtMs.set(id, nowMs);
       if (next === undefined) this.#forgotten.add(id);
-      else this.#checkTransition(state, task, next);
+      else this.#checkTransition(task, next);
       if (task.desired !== "running" || next?.desired === "running") continue;
       if (next !== undefined && wasPreempted(next)) this.#checkPreempted(state, next);
       else this.#checkStop(before, state, task);
@@ -118,10 +115,12 @@ export class StateChecker {
     }
   }
 
-  #checkTransition(state: ClusterState, task: Task, next: Task): void {
+  #checkTransition(task: Task, next: Task): void {
     const { id } = task;
-    const problem = this.#stopRecords.findProblem(state, next);
-    if (problem !== undefined) this.#fail(`${id} ${problem}`);
+    if (next.desired === "stopped" && next.stopRecord === undefined)
+      this.#fail(`${id} stopped without a code`);
+    if (next.result?.message && next.result.failure === undefined)
+      this.#fail(`${id} failed without a code`);
     if (task.result === undefined && next.result?.outcome === "succeeded") {
       const host = this.#cluster.hosts.find((each) => each.id === task.nodeId);
       const container = host?.engine.latestState(id);
