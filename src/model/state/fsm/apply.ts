@@ -5,18 +5,12 @@ import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts"
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { reconcilePublications } from "../frontends/frontend-rules.ts";
-import { checkStateSize } from "../limits/check-state-size.ts";
 import { changeLimits, limitsOf } from "../limits/limits.ts";
-import { checkMeteredQuotas } from "../objects/metered-quota.ts";
 import { setQuota } from "../quota.ts";
-import { checkProtection } from "../replication/protection-rules.ts";
-import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
-import { reconcileAddresses } from "./apply-addresses.ts";
-import { reconcileAlerts, recordAlerts } from "./apply-alerts.ts";
+import { recordAlerts } from "./apply-alerts.ts";
 import { putAutomation, removeAutomation } from "./apply-automations.ts";
-import { markVolume, reconcileClaims } from "./apply-claims.ts";
+import { markVolume } from "./apply-claims.ts";
 import { updateClusterBackup } from "./apply-cluster-backup.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
@@ -38,30 +32,23 @@ import {
   revokeToken,
   setEligibility,
 } from "./apply-nodes.ts";
-import {
-  deleteObject,
-  putObject,
-  reconcileObjects,
-  recordInspections,
-  toServiceCommand,
-} from "./apply-objects.ts";
-import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
-import { editPod, reconcilePodEdits } from "./apply-pod-edits.ts";
-import { reconcileProtection } from "./apply-protection.ts";
+import { deleteObject, putObject, recordInspections } from "./apply-objects.ts";
+import { releaseOwner, setOwners } from "./apply-owners.ts";
+import { editPod } from "./apply-pod-edits.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
 import { autoscaleService } from "./apply-scaling.ts";
 import { controlService } from "./apply-service-control.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
 import { stopTask } from "./apply-stop-task.ts";
-import { applyStorage, reconcileStorage } from "./apply-storage.ts";
-import { putValue, reconcileStoredValues, removeValue } from "./apply-stored-values.ts";
+import { applyStorage } from "./apply-storage.ts";
+import { putValue, removeValue } from "./apply-stored-values.ts";
 import { updateTasks } from "./apply-tasks.ts";
 import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import { clusterVersionOf, reservedPortsMinVersion, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-import { pruneTemplates } from "./prune-templates.ts";
+import { reconcile } from "./reconcile-passes.ts";
 
 /**
  * The Raft state machine: applies one command at one log index. Every node must reach the same
@@ -78,29 +65,7 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
     const message = "The cluster key was rotated while this change was on its way. Try again.";
     return rejected({ ...before, index }, "stale", message);
   }
-  const result = reconcileGroups(before, command, applyCommand({ ...before, index }, command));
-  const applied = reconcileAlerts(before, command, reconcileObjects(before, result));
-  const cause = toServiceCommand(command);
-  const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
-  const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
-  const bound = reconcilePodEdits(before, reconcileClaims(before, command, reconciled));
-  const owned = reconcileOwners(before, cause, reconcileProtection(before, cause, bound));
-  const refusal = checkMeteredQuotas(before, owned.state, command);
-  if (refusal !== undefined) return rejected({ ...before, index }, "quota_exceeded", refusal);
-  const violation = checkProtection(before, owned.state, command);
-  if (violation !== undefined) return rejected({ ...before, index }, "invalid", violation);
-  const excess = checkStateSize(before, owned.state, command);
-  if (excess !== undefined) return { state: { ...before, index }, outcome: excess };
-  // A port that was just released may pass to a frontend, which then owns it.
-  const published = reconcilePublications(before, owned);
-  return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);
-}
-
-/** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */
-function reconcileTemplates(applied: ApplyResult): ApplyResult {
-  const { state, outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(state) < storageMinVersion) return applied;
-  return { outcome, state: pruneTemplates(state) };
+  return reconcile(before, command, applyCommand({ ...before, index }, command));
 }
 
 function applyCommand(state: ClusterState, command: Command): ApplyResult {
