@@ -33,6 +33,7 @@ export {
   type ServiceExplanation,
 } from "./explain/why.ts";
 export { stopsBeforeMove } from "./fill-slots.ts";
+export { filterOrder } from "./placement/filters.ts";
 export {
   copyProblem,
   failoverCandidates,

@@ -11,9 +11,9 @@ import {
   reportedProbe,
 } from "../../model/state/index.ts";
 import {
+  filterOrder,
   findSmallestShortfall,
   type PlacementRefusal,
-  type RefusalCode,
 } from "../../scheduler/index.ts";
 import {
   doctorAction,
@@ -40,25 +40,13 @@ export type SchedulingBlocker = {
   readonly isTransient?: boolean;
 };
 
-/** The scheduler's filter order. A node rejected by one filter has passed all earlier ones. */
-const filterOrder: readonly RefusalCode[] = [
-  "volume_elsewhere",
-  "constraint",
-  "not_alive",
-  "draining",
-  "cordoned",
-  "priority_class",
-  "engine_silent",
-  "disk_unwritable",
-  "network_policy",
-  "max_replicas_per_node",
-  "pod_topology",
-  "equipment",
-  "insufficient_cpu",
-  "insufficient_memory",
-  "host_port_in_use",
-  "no_report",
-];
+/**
+ * A node rejected with one code has passed the filters of all earlier ones. `resolveRejection` also
+ * checks the constraints of unavailable nodes, which puts that filter before theirs.
+ */
+const rejectionOrder = filterOrder
+  .toSpliced(filterOrder.indexOf("constraint"), 1)
+  .toSpliced(filterOrder.indexOf("not_alive"), 0, "constraint");
 
 type NodeRejection = PlacementRefusal & { readonly node: ClusterNode };
 
@@ -74,8 +62,8 @@ export function findSchedulingBlocker(
   const all = refusals
     .flatMap((refusal) => resolveRejection(context, subject, refusal))
     .sort((a, b) => (a.nodeName < b.nodeName ? -1 : 1));
-  const furthest = Math.max(...all.map(({ code }) => filterOrder.indexOf(code)));
-  const nearest = all.filter(({ code }) => code === filterOrder[furthest]);
+  const furthest = Math.max(...all.map(({ code }) => rejectionOrder.indexOf(code)));
+  const nearest = all.filter(({ code }) => code === rejectionOrder[furthest]);
   const [first] = nearest;
   if (first === undefined) {
     return { cause: "the cluster has no nodes", remedy: "add one", isTransient: true };
@@ -83,7 +71,10 @@ export function findSchedulingBlocker(
   const volume = all.find(
     (each) => each.volume !== undefined && each.decision === undefined,
   )?.volume;
-  const blocker = describeBlocker(context, subject, { first, nearest, all, volume, tasks });
+  const described = describeBlocker(context, subject, { first, nearest, all, volume, tasks });
+  // A node that has yet to report may turn out to fit.
+  const awaitsReport = all.some(({ code }) => code === "no_report");
+  const blocker = awaitsReport ? { ...described, isTransient: true } : described;
   const unreachable = all.filter(({ code }) => code === "not_alive");
   if (unreachable.some(({ node }) => unreachableSinceMs(context, node) === undefined)) {
     return { ...blocker, isTransient: true };

@@ -9,7 +9,7 @@ import {
   tasksOf,
   templateResources,
 } from "../../model/state/index.ts";
-import { checkFeasibility } from "../placement/feasibility.ts";
+import { createFeasibilityCheck } from "../placement/feasibility.ts";
 import { NodeUsages } from "../placement/node-usage.ts";
 import { placeTask, ranksHigher } from "../placement/placement.ts";
 import type { PlacementRequest } from "../placement/placement-request.ts";
@@ -134,6 +134,6 @@ export function simulateNewNode(
   const [usages, candidate] = [new NodeUsages(view), view.node(id)];
   return (service, slot) =>
     candidate !== undefined &&
-    checkFeasibility(view, usages, createPlainRequest(view, service, slot), candidate) ===
+    createFeasibilityCheck(view, usages, createPlainRequest(view, service, slot))(candidate) ===
       undefined;
 }

@@ -6,11 +6,11 @@ import { editMap } from "../../lib/persistent-map.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import { tasksOf } from "../../model/state/index.ts";
 import {
-  checkFeasibility,
+  createFeasibilityCheck,
   fitsWhenEmpty,
-  type TaskRequirements,
   taskRequirements,
 } from "../placement/feasibility.ts";
+import type { TaskRequirements } from "../placement/filters.ts";
 import { NodeUsages } from "../placement/node-usage.ts";
 import { describeLoad } from "../placement/placement.ts";
 import type { PlacementRequest } from "../placement/placement-request.ts";
@@ -58,12 +58,13 @@ export function explainService(
   const request = createPlainRequest(view, service, Math.max(0, ...slots) + 1);
   const isPerNode = runsPerNode(service.spec.mode);
   const needs = permanentRequirements(view, draft.usages, request);
+  const checkNode = createFeasibilityCheck(view, draft.usages, request, needs);
   const nodes = view.nodesInOrder.map((node): NodeVerdict => {
     const { id, name } = node.node;
     if (isPerNode && request.siblings.has(id) && view.isAlive(id)) {
       return { nodeId: id, nodeName: name, fits: false, message: "it already runs its one task" };
     }
-    const refusal = checkFeasibility(view, draft.usages, request, node, needs);
+    const refusal = checkNode(node);
     const message = refusal?.message ?? describeLoad(draft.usages, request, node);
     return { nodeId: id, nodeName: name, fits: refusal === undefined, message };
   });
@@ -85,9 +86,8 @@ export function isSchedulable(
   if (priorityOf(service, input.state) > view.lowestPriority) return fitsWhenEmpty(view, request);
   const usages = new NodeUsages(view);
   const needs = permanentRequirements(view, usages, request);
-  return view.nodesInOrder.some(
-    (node) => checkFeasibility(view, usages, request, node, needs) === undefined,
-  );
+  const checkNode = createFeasibilityCheck(view, usages, request, needs);
+  return view.nodesInOrder.some((node) => checkNode(node) === undefined);
 }
 
 /** Ignores transient waits, since no node probes storage for a hypothetical task. */

@@ -6,7 +6,8 @@ import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
 import { getNodeAttribute, sameValue } from "../../model/state/index.ts";
 import type { PlacementRefusal } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
-import { checkFeasibility, type TaskRequirements, taskRequirements } from "./feasibility.ts";
+import { createFeasibilityCheck, taskRequirements } from "./feasibility.ts";
+import type { TaskRequirements } from "./filters.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { topologyRanker } from "./pod-topology.ts";
@@ -76,12 +77,13 @@ function chooseNode(
 ): Placement {
   const refusals: PlacementRefusal[] = [];
   const peers = findStorePeers(view, usages, request);
+  const checkNode = createFeasibilityCheck(view, usages, request, needs);
   const rankNode = createRanker(view, usages, request, peers);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
   let feasible = 0;
   for (const node of listCandidates(view, request.only)) {
-    const refusal = checkFeasibility(view, usages, request, node, needs);
+    const refusal = checkNode(node);
     if (refusal !== undefined) {
       refusals.push(refusal);
       continue;

@@ -31,7 +31,7 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "../scheduler-view.ts";
-import { checkFeasibility, taskRequirements } from "./feasibility.ts";
+import { createFeasibilityCheck, taskRequirements } from "./feasibility.ts";
 import { NodeUsages } from "./node-usage.ts";
 import { locateMounts } from "./storage-constraints.ts";
 
@@ -165,7 +165,7 @@ function findRefusal(
         wait === undefined && (volume === undefined || !state.storage?.has(volume)),
     );
     const needs = { ...taskRequirements(view, usages, request), volumes };
-    const refusal = checkFeasibility(view, usages, request, node, needs);
+    const refusal = createFeasibilityCheck(view, usages, request, needs)(node);
     if (refusal !== undefined)
       return { code: refusal.code, message: `${key} does not fit there (${refusal.message})` };
     const task = {

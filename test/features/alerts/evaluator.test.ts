@@ -83,6 +83,26 @@ t.test("pending tasks raise one alert, with the decisive cause", async (t) => {
   for (const [spec, ...texts] of cases) t.strictSame(deployService(spec).looking.texts(), [texts]);
 });
 
+t.test("a node without a report delays the alert, but does not hide the cause", async (t) => {
+  const world = new FakeCluster(["n1", "n2"]);
+  const harness = new AlertHarness(world);
+  const { members, reports } = world.observations;
+  const withoutN2 = new Map([...reports].filter(([id]) => id !== "n2"));
+  harness.inputOverrides = { observations: { members, reports: withoutN2 } };
+  world.put({ ...replicas(1), ...withReservations({ memoryBytes: 16 * GiB }) });
+  const causes = () =>
+    harness
+      .alerts()
+      .filter(({ reason }) => reason === "no_place")
+      .map(({ cause }) => cause);
+  harness.run(10_000);
+  t.strictSame(causes(), []);
+  harness.run(20_000);
+  t.strictSame(causes(), [
+    "Its task is pending: it reserves 16 GiB of memory, and the largest node eligible for it has 8 GiB.",
+  ]);
+});
+
 t.test("a missing label is suggested only for a node that would then fit", async (t) => {
   const constraints = [
     { key: "node.labels.disk", operator: "==", value: "fast ssd" },
