@@ -1,5 +1,3 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import t from "tap";
 import { z } from "zod";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
@@ -9,7 +7,6 @@ import {
 } from "../../src/api/contract/validation-errors.ts";
 import { readBackup } from "../../src/cli/backup/backup-file.ts";
 import { readToken } from "../../src/cli/session/connection.ts";
-import { readTextFile } from "../../src/cli/session/text-file.ts";
 import { loadPackage } from "../../src/cli/upgrade/packages.ts";
 import { findLimitViolation } from "../../src/compose/load/yaml-limits.ts";
 import { quietSession } from "./views.ts";
@@ -32,15 +29,6 @@ t.test("an endless file is rejected at the size limit", async (t) => {
   t.throws(() => readToken("/dev/zero", {}), /larger than/);
   await t.rejects(readBackup(session, "/dev/zero"), /larger than/);
   await t.rejects(loadPackage(session, "/dev/zero", []), /larger than/);
-});
-
-t.test("a bad byte is located at the end of a very long line", async (t) => {
-  const file = join(t.testdir(), "c.yaml");
-  const text = Buffer.from(`a\né\uFFFD${"a".repeat(900_000)}`);
-  for (const bad of [[0xff], [0xef, 0xbf]]) {
-    writeFileSync(file, Buffer.concat([text, Buffer.from(bad)]));
-    t.match(readTextFile(file, "c.yaml"), { problem: { position: { line: 2, column: 900_003 } } });
-  }
 });
 
 t.test(

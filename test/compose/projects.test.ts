@@ -36,9 +36,9 @@ const validEncodings: Readonly<Record<string, Encoding>> = {
 };
 
 const invalidEncodings: readonly (readonly [Encoding, RegExp])[] = [
-  [(text) => Buffer.from(`\ufeff${text}`, "utf16le"), /save the file as UTF-8/],
-  [(text) => Buffer.from(text, "utf16le"), /save the file as UTF-8/],
-  [(text) => Buffer.from(`# Größe\n${text}`, "latin1"), /:1:5: this is not UTF-8/],
+  [(text) => Buffer.from(`\ufeff${text}`, "utf16le"), /not UTF-8 text; save it as UTF-8/],
+  [(text) => Buffer.from(text, "utf16le"), /save it as UTF-8/],
+  [(text) => Buffer.from(`# Größe\n${text}`, "latin1"), /c.yaml:1:1: the file is not UTF-8/],
   [(text) => text.replaceAll("  ", "\t"), /\btab/i],
   [(text) => text.replaceAll("  ", "\u00a0 "), /no-break space/],
   [(text) => text.replace(/(image|build): /, "$1:\u00a0"), /no-break space/],

@@ -1,22 +1,28 @@
 import { isUtf8 } from "node:buffer";
 import { readSecretFile } from "../../features/secrets/io/deploy/read-secret-file.ts";
 import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
+import { decodeText } from "../../lib/text.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
+import { decodeLegacyPassphrase } from "./legacy-passphrase.ts";
 
 export type PassphraseFlags = { readonly passphraseFile?: string };
 
+const fileOptions = { what: "the passphrase", maxBytes: 4_096 };
+
 /** What editors add unseen. It stays in the passphrase, because existing backups depend on it. */
 const invisibleParts = [
-  { pattern: /^\ufeff/, description: "starts with a byte-order mark" },
-  { pattern: /^\ufeff?[^\S\r\n\ufeff]/, description: "starts with a space" },
+  { pattern: /^[^\S\r\n\ufeff]/, description: "starts with a space" },
   { pattern: /[\r\n]/, description: "contains a line break" },
   { pattern: /[^\S\r\n][\r\n]*$/, description: "ends with a space" },
-  { pattern: /\S[^\P{Zs} ]+\S|[\u200b\u2060\0]/u, description: "contains an invisible character" },
+  {
+    pattern: /\S[^\P{Zs} ]+\S|[\u200b\u2060\ufeff\0]/u,
+    description: "contains an invisible character",
+  },
 ];
 
 export async function createLock(session: Session, flags: PassphraseFlags) {
-  const passphrase = await readPassphrase(session, flags);
+  const passphrase = await readPassphraseToWrite(session, flags);
   if (passphrase === undefined) return undefined;
   const found = invisibleParts.filter(({ pattern }) => pattern.test(passphrase));
   if (found.length > 0) {
@@ -29,18 +35,44 @@ export async function createLock(session: Session, flags: PassphraseFlags) {
   return derivePassphraseKeys(passphrase).lock;
 }
 
-export async function readPassphrase(
+/** The passphrases to try on a backup, which does not record the release that read its file. */
+export async function readPassphrasesToOpen(
+  session: Session,
+  { passphraseFile: file }: PassphraseFlags,
+): Promise<readonly string[]> {
+  if (file === undefined) {
+    const passphrase = readVariable(session);
+    return passphrase === undefined ? [] : [passphrase];
+  }
+  const bytes = await readSecretFile(session, file, fileOptions);
+  const legacy = requireNonEmpty(decodeLegacyPassphrase(bytes), file);
+  return isUtf8(bytes) ? [...new Set([decodePassphrase(bytes, file), legacy])] : [legacy];
+}
+
+async function readPassphraseToWrite(
   session: Session,
   { passphraseFile: file }: PassphraseFlags,
 ): Promise<string | undefined> {
-  if (file === undefined) return session.environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
-  const bytes = await readSecretFile(session, file, { what: "the passphrase", maxBytes: 4_096 });
-  if (bytes[0] === 0xff && bytes[1] === 0xfe)
-    session.note(
-      `warning: ${file} looks like UTF-16, so its bytes are the passphrase, and not its text. Keep an exact copy, or save it as UTF-8 for new backups.\n`,
+  if (file === undefined) return readVariable(session);
+  const bytes = await readSecretFile(session, file, fileOptions);
+  return requireNonEmpty(decodePassphrase(bytes, file), file);
+}
+
+function readVariable({ environment }: Session): string | undefined {
+  return environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
+}
+
+function decodePassphrase(bytes: Buffer, file: string): string {
+  // Converting the file in place would destroy the passphrase of earlier backups.
+  const toError = () =>
+    new CliError(
+      "usage",
+      `The passphrase file ${file} is not UTF-8 text. Put a passphrase in a new UTF-8 file. Keep this one unchanged, to open any backup that was made with it.`,
     );
-  // Invalid UTF-8 bytes would all decode to U+FFFD, so use hex for binary files.
-  const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
+  return decodeText(bytes, file, { toError }).replace(/\r?\n$/, "");
+}
+
+function requireNonEmpty(passphrase: string, file: string): string {
   if (passphrase !== "") return passphrase;
   throw new CliError(
     "usage",

@@ -1,5 +1,5 @@
 import { requiredKeys } from "../../features/backups/credentials.ts";
-import { readSecretFile } from "../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../features/secrets/io/deploy/read-secret-file.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { askHidden } from "../session/ask-hidden.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -9,7 +9,7 @@ export type RepositoryFlags = { readonly from: string; readonly secretFile?: str
 
 /** Reads the `--secret-file` of a backup repository. */
 export async function readRepositorySecret(session: Session, file: string): Promise<string> {
-  return String(await readSecretFile(session, file, { what: "the secret", maxBytes: 65_536 }));
+  return await readSecretText(session, file, { what: "the secret", maxBytes: 65_536 });
 }
 
 /** The repository of `--from`, which this process reads itself. `given` lets the nodes read it too. */

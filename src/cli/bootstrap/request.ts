@@ -5,6 +5,7 @@ import type { SshTarget } from "../../api/client/io/ssh-transport.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
+import { decodeText } from "../../lib/text.ts";
 import { configuredAddress } from "../../node/identity/advertise-address.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
 import { validateContextName } from "../commands/cluster/context.ts";
@@ -109,8 +110,9 @@ function splitPerHost(
 
 function readPassword(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
+  let bytes: Buffer;
   try {
-    return readFileBounded(file).toString().split(/\r?\n/).at(0);
+    bytes = readFileBounded(file);
   } catch (cause) {
     throw new CliError(
       "usage",
@@ -118,4 +120,5 @@ function readPassword(file: string | undefined): string | undefined {
       { cause },
     );
   }
+  return decodeText(bytes, `The password file ${file}`).split(/\r?\n/).at(0);
 }

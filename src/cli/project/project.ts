@@ -4,6 +4,7 @@ import { checkTargetCluster } from "../../api/client/check-cluster.ts";
 import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
+import { decodeText } from "../../lib/text.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
@@ -76,7 +77,9 @@ const notAProjectComment = /^# skein: not-a-project\s*$/m;
 
 function isMarkedNotAProject(path: string): boolean {
   try {
-    return statSync(path).isFile() && notAProjectComment.test(readFileBounded(path).toString());
+    return (
+      statSync(path).isFile() && notAProjectComment.test(decodeText(readFileBounded(path), path))
+    );
   } catch {
     // Leave unreadable files to the parser.
     return false;
@@ -133,7 +136,7 @@ function sniffProjectName(session: Session, flags: ManifestFlags): string | unde
     const path = names.map((name) => join(workingDirectory, name)).find(existsSync);
     if (path === undefined) return "";
     if (!statSync(path).isFile()) throw new Error("Not a regular file.");
-    return readFileBounded(path).toString();
+    return decodeText(readFileBounded(path), path);
   };
   try {
     if (isExplicit(session, flags) || readFirst([".env"]).includes("COMPOSE_")) return undefined;

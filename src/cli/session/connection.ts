@@ -13,6 +13,7 @@ import type { SshTarget } from "../../api/client/io/ssh-transport.ts";
 import { messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled, systemDataDirectory } from "../../lib/io/service-unit.ts";
+import { decodeText } from "../../lib/text.ts";
 import { CliError } from "./cli-error.ts";
 import type { NamedContext } from "./contexts/select-context.ts";
 
@@ -170,14 +171,16 @@ export function readToken(
   if (tokenFile === undefined && environment["SKEIN_TOKEN"]) return environment["SKEIN_TOKEN"];
   const file = tokenFile ?? environment["SKEIN_TOKEN_FILE"];
   if (file === undefined || file === "") return undefined;
+  let bytes: Buffer;
   try {
-    return readFileBounded(file).toString().trim();
+    bytes = readFileBounded(file);
   } catch (error) {
     throw new CliError(
       "usage",
       `Cannot read the token file ${file}: ${messageOf(error)}. Check the path and its permissions.`,
     );
   }
+  return decodeText(bytes, `The token file ${file}`).trim();
 }
 
 export function parseHostAddress(text: string): { readonly host: string; readonly port: number } {

@@ -8,6 +8,7 @@ import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { maxFileLength } from "../../compose/load/yaml-tree.ts";
 import { messageOf } from "../../lib/index.ts";
 import { openPipe, readPipe } from "../../lib/io/pipe.ts";
+import { decodeText } from "../../lib/text.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
@@ -47,7 +48,7 @@ export function readTextFile(path: string, name: string): ReadText {
     if (stats.isFIFO()) {
       return { kind: "unreadable", reason: "it is a pipe; only `-f` and `--env-file` take one" };
     }
-    return decodeText(readBounded(path), name);
+    return toText(readBounded(path), name);
   } catch (error) {
     return { kind: "unreadable", reason: messageOf(error) };
   }
@@ -65,7 +66,7 @@ async function readGivenFile(
   try {
     const pipe = openPipe(path, name);
     if (pipe !== undefined) {
-      return decodeText(await readPipe(pipe, { signal, maxBytes: maxFileLength }), name);
+      return toText(await readPipe(pipe, { signal, maxBytes: maxFileLength }), name);
     }
   } catch (error) {
     return { kind: "unreadable", reason: messageOf(error) };
@@ -73,24 +74,17 @@ async function readGivenFile(
   return readTextFile(path, name);
 }
 
-function decodeText(bytes: Buffer, name: string): string | UnreadableFile {
-  if (bytes.length > maxFileLength) {
-    const position = { file: name, line: 1, column: 1 };
-    return {
-      kind: "no_text",
-      problem: {
-        position,
-        message: "the file is larger than 1 MiB",
-        hint: "split it into smaller files",
-      },
-    };
-  }
+function toText(bytes: Buffer, name: string): string | UnreadableFile {
+  const refuse = (message: string, hint: string): UnreadableFile => ({
+    kind: "no_text",
+    problem: { position: { file: name, line: 1, column: 1 }, message, hint },
+  });
+  if (bytes.length > maxFileLength)
+    return refuse("the file is larger than 1 MiB", "split it into smaller files");
   try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return decodeText(bytes, name);
   } catch {
-    const position = { file: name, ...locateInvalidByte(bytes) };
-    const problem = { position, message: "this is not UTF-8", hint: "save the file as UTF-8" };
-    return { kind: "no_text", problem };
+    return refuse("the file is not UTF-8 text", "save it as UTF-8");
   }
 }
 
@@ -109,15 +103,4 @@ function readBounded(path: string): Buffer {
   } finally {
     closeSync(descriptor);
   }
-}
-
-/** Returns the position of the first invalid UTF-8 byte. */
-function locateInvalidByte(bytes: Buffer): { readonly line: number; readonly column: number } {
-  // Decoding replaces bad bytes, so the first difference lies in the first bad character.
-  const replaced = Buffer.from(bytes.toString());
-  const at = replaced.findIndex((byte, index) => byte !== bytes[index]);
-  const before = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes.subarray(0, at), {
-    stream: true,
-  });
-  return { line: before.split("\n").length, column: before.length - before.lastIndexOf("\n") };
 }

@@ -4,6 +4,7 @@ import type { Position } from "../../model/spec/service-spec.ts";
 import { containsNul } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { describeMissingVariable, interpolate } from "./interpolate.ts";
+import { withLineFeeds } from "./line-breaks.ts";
 import type { ProjectBudget } from "./project-budget.ts";
 
 const maxEnvFileLength = 2 ** 20;
@@ -62,8 +63,7 @@ export function readEnvFile(
     Object.fromEntries(values),
     environment,
   );
-  const lineEnd = file.text.includes("\n") ? /\r?\n/ : "\r";
-  const lines = file.text.replace(/^\uFEFF/, "").split(lineEnd);
+  const lines = withLineFeeds(file.text).split(/\r?\n/);
   const start = { file: file.name, line: 1, column: 1 };
   budget.spend({ values: Object.keys(known).length + lines.length }, start);
   for (let index = 0; index < lines.length; index += 1) {

@@ -34,9 +34,8 @@ export function isKubernetesManifest({ text }: { readonly text: string }): boole
   if (/^\s*\{\s*"/.test(text))
     return /"apiVersion"\s*:/.test(text) && !/"services"\s*:\s*\{/.test(text);
   // A document that was pasted from a page may be indented as a whole.
-  const yaml = text.replace(/^\ufeff/, "");
-  const [, indent = ""] = /^( *)[\w"'{]/m.exec(yaml) ?? [];
+  const [, indent = ""] = /^( *)[\w"'{]/m.exec(text) ?? [];
   const hasKey = (key: string) =>
-    new RegExp(`^(?:${indent})?(?:\\{ *)?["']?${key}["']? *:`, "m").test(yaml);
+    new RegExp(`^(?:${indent})?(?:\\{ *)?["']?${key}["']? *:`, "m").test(text);
   return hasKey("apiVersion") && !hasKey("services") && !hasKey("include");
 }

@@ -1,7 +1,8 @@
-import { LineCounter, parseDocument } from "yaml";
+import { isMap, LineCounter, parseDocument } from "yaml";
 import type { Position } from "../../model/spec/service-spec.ts";
 import type { MapTree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { withLineFeeds } from "./line-breaks.ts";
 import type { ProjectBudget } from "./project-budget.ts";
 import { findSyntaxProblems } from "./syntax-problems.ts";
 import { type ManifestFile, TreeBuilder } from "./tree-builder.ts";
@@ -20,16 +21,10 @@ export function readYaml(
 ): MapTree | undefined {
   const { diagnostics } = options;
   // YAML also allows a bare carriage return as a line break, but the parser does not.
-  const file = original.text.includes("\n")
-    ? original
-    : { ...original, text: original.text.replaceAll("\r", "\n") };
+  const file = { ...original, text: withLineFeeds(original.text) };
   const start: Position = { file: file.name, line: 1, column: 1 };
   if (file.text.length > maxFileLength) {
     diagnostics.problem(start, "the file is larger than 1 MiB", "split it into several files");
-    return undefined;
-  }
-  if (file.text.slice(0, 2).includes("\0")) {
-    diagnostics.problem(start, "this looks like UTF-16", "save the file as UTF-8");
     return undefined;
   }
   const violation = findLimitViolation(file);
@@ -46,6 +41,10 @@ export function readYaml(
     resolveKnownTags: false,
     logLevel: "error",
   });
+  if (!isMap(document.contents) && file.text.includes("\0")) {
+    diagnostics.problem(start, "the file contains a NUL byte", "save it as UTF-8 text");
+    return undefined;
+  }
   const problems = findSyntaxProblems(file, { document, lines });
   for (const { position, message, hint } of problems) diagnostics.problem(position, message, hint);
   if (problems.length > 0) return undefined;

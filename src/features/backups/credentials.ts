@@ -28,7 +28,7 @@ export function parseCredentials(secret: string, address: string): Credentials {
   const invalid = (problem: string) =>
     new BackupError("invalid", `The secret for ${address} ${problem}.`);
   const text = secret.replace(/\r\n?/g, "\n").trim();
-  if (/[\0\uFFFD]/.test(text)) throw invalid("is not text. Save it as UTF-8");
+  if (text.includes("\0")) throw invalid("contains a NUL byte. Save it as UTF-8 text");
   const isBare = !text.includes("\n") && !assignment.test(text);
   const credentials = isBare ? { RESTIC_PASSWORD: text } : parseLines(text, invalid);
   if (credentials.CA_CERTIFICATE && !credentials.CA_CERTIFICATE.includes("-----BEGIN "))

@@ -2,6 +2,7 @@
 
 import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
+import { decodeText } from "../../lib/text.ts";
 import {
   expandTemplate,
   resolveValueTarget,
@@ -62,7 +63,7 @@ function renderTemplate(
     const other = uses.find(
       (each) => each.kind === kind && each.target === resolveValueTarget(kind, target),
     );
-    if (other !== undefined) return decodeText(other);
+    if (other !== undefined) return readText(other);
     // The argument is not quoted, since it may be derived from a secret.
     const known = uses.filter((each) => each.kind === kind).map((each) => each.target);
     const message = `\`${kind}\` refers to none of this container's targets (${known.join(", ") || "it has none"})`;
@@ -74,7 +75,7 @@ function renderTemplate(
     config: embed("config"),
   };
   try {
-    return new TextEncoder().encode(expandTemplate(decodeText(use), facts, functions, budget));
+    return new TextEncoder().encode(expandTemplate(readText(use), facts, functions, budget));
   } catch (error) {
     // Template errors quote unknown tokens, which would leak part of a secret.
     const mayLeak = use.kind === "secret" && codeOf(error) === "bad_template";
@@ -88,11 +89,9 @@ function renderTemplate(
   }
 }
 
-function decodeText(use: OpenedUse): string {
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(use.bytes);
-  } catch {
-    const message = `${storedValueKey(use)} is not valid UTF-8`;
-    throw new SecretsError("invalid", message);
-  }
+function readText(use: OpenedUse): string {
+  return decodeText(use.bytes, storedValueKey(use), {
+    isVerbatim: true,
+    toError: () => new SecretsError("invalid", `${storedValueKey(use)} is not valid UTF-8`),
+  });
 }

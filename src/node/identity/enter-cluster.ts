@@ -16,6 +16,7 @@ import {
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
 import { rejoinCommand } from "../../lib/rejoin-command.ts";
+import { decodeText } from "../../lib/text.ts";
 import { type ClusterState, maxClusterVersion } from "../../model/state/index.ts";
 import { readAllRoutes } from "../../proxy/discovery/io/local-range.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
@@ -119,7 +120,7 @@ export async function enterAsNewMember(
 function readToken({ token, tokenFile }: Settings): string | undefined {
   if (tokenFile === undefined) return token;
   try {
-    return readFileBounded(tokenFile).toString().trim();
+    return decodeText(readFileBounded(tokenFile), tokenFile).trim();
   } catch (error) {
     throw new SettingsError("usage", `--token-file: ${messageOf(error)}`, { cause: error });
   }

@@ -245,6 +245,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "other.json": "{}",
     "list.json": "[1, 2]",
     "text.json": "not JSON",
+    "utf16.json": Buffer.from(`\ufeff${whole}`, "utf16le"),
     "newer.json": JSON.stringify({ ...newer, checksum: `sha256:${hash}` }),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
@@ -255,6 +256,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "other.json": /it is not a backup/,
     "list.json": /it is not a backup/,
     "text.json": /or not a backup file/,
+    "utf16.json": /it is not UTF-8 text. If a program has .* converted it, undo that/,
     "newer.json": /newer version of Skein \(format 7; this version reads up to 6\)/,
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,

@@ -217,7 +217,7 @@ t.test("an invalid file exits with 2 and a position", async (t) => {
         Buffer.of(0xfc),
         Buffer.from("r}\n"),
       ]),
-      /^skein: c\.yaml:2:26: this is not UTF-8; save the file as UTF-8$/m,
+      /^skein: c\.yaml:1:1: the file is not UTF-8 text; save it as UTF-8$/m,
     ],
     [
       "10 MB",
@@ -277,7 +277,7 @@ t.test("an invalid file exits with 2 and a position", async (t) => {
     t.strictSame((await skein(project, ["config", "-f", "c.yaml"])).stderr.split("\n"), [
       "skein: c.yaml:2:27: `sub` cannot be read: it is a directory [EISDIR, read]; check the path and its permissions",
       "c.yaml:3:38: unknown key `prts` in service `b`; did you mean `ports`?",
-      "latin.env:1:3: this is not UTF-8; save the file as UTF-8",
+      "latin.env:1:1: the file is not UTF-8 text; save it as UTF-8",
       "",
     ]);
     const { stderr } = await skein(project, ["config", "-f", "i.yaml"]);

@@ -189,7 +189,7 @@ const composeFiles = {
   shop: "services: {web: {image: web}}",
   broken: "services: [",
   plain: undefined,
-  development: "# skein: not-a-project\nservices: {db: {image: db}}",
+  development: "\ufeff# skein: not-a-project\nservices: {db: {image: db}}",
 };
 for (const [name, content] of Object.entries(composeFiles)) {
   mkdirSync(join(root, name));

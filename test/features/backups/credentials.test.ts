@@ -40,7 +40,7 @@ t.test("parseCredentials names what is wrong, and quotes no value", async (t) =>
     ["# RESTIC_PASSWORD=hidden", "lacks RESTIC_PASSWORD"],
     ["RESTIC_PASSWORD=hidden # checked", "may begin a comment"],
     ["RESTIC_PASSWORD=a\nCA_CERTIFICATE=./hidden.pem", "the PEM text itself"],
-    ["hidden\0", "not text"],
+    ["hidden\0", "contains a NUL byte"],
   ] as const)
     t.throws(() => parseCredentials(text, address), new RegExp(`^(?!.*hidden).*${problem}`));
 });

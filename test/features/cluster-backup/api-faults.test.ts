@@ -150,7 +150,7 @@ t.test("a restore ends if the owners cannot be read or written, and replaces non
 });
 
 t.test("without the right passphrase, nothing that needs it is restored", async (t) => {
-  t.throws(() => deriveSeed({ lock }, "wrong"), /Wrong passphrase/);
+  t.throws(() => deriveSeed({ lock }, ["wrong"]), /Wrong passphrase/);
   const api = scriptApi({});
   await (await prepareObjectRestore(api, { objects: [secret] }, undefined)).store();
   const credentials = { key: "", box: "" };

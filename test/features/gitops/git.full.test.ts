@@ -1,7 +1,8 @@
+import { Checkout } from "../../../src/features/gitops/render/io/checkout.ts";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, statSync, symlinkSync, unlinkSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import t from "tap";
@@ -51,6 +52,16 @@ t.test("an annotated tag behind the branch is fetched with protocol 0", options,
   await repository.commit({ file: "later" });
   t.equal((await fetch(ssh, tagged)).subject, "Tagged");
   t.match(await failureOf(fetch(ssh, first)), /^fetch_failed: .*has just moved/);
+});
+
+t.test("a link whose name is not UTF-8 does not block the rest of a commit", options, async (t) => {
+  const directory = await repository.git("rev-parse", "--show-toplevel");
+  const odd = Buffer.concat([Buffer.from(join(directory, "caf")), Buffer.of(0xe9)]);
+  symlinkSync("file", odd);
+  const commit = await repository.commit({ file: "1", "caf\u00e9": { link: "file" } });
+  const { root, entries } = await fetch(https, commit);
+  t.equal(new Checkout(root, entries).read("caf\u00e9").toString(), "1");
+  unlinkSync(odd);
 });
 
 t.test("keys and passwords may be saved with a BOM and CRLF", options, async (t) => {

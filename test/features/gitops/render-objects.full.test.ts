@@ -133,6 +133,11 @@ t.test("a manifest that is not UTF-8 is neither garbled nor skipped", needs("git
   const { render } = await startRendering(t);
   const files = { "app/a.yaml": Buffer.from(configMap("a", "café"), "latin1") };
   t.match(await failureOf(render(files)), /^render_failed: app\/a.yaml is not UTF-8/);
+  const kustomization = Buffer.from("\ufeffresources: []", "utf16le");
+  t.match(
+    await failureOf(render({ app: null, "app/kustomization.yaml": kustomization })),
+    /^render_failed: app\/kustomization.yaml is not UTF-8 text. Save it as UTF-8.$/,
+  );
 });
 
 t.test("a program that is killed is no fault of the commit", needs("bwrap"), async (t) => {

@@ -10,7 +10,11 @@ import { deriveSeed } from "../../../features/cluster-backup/io/state/restore-se
 import { escapeControls } from "../../../lib/escape-controls.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { readBackup, writeBackup } from "../../backup/backup-file.ts";
-import { createLock, type PassphraseFlags, readPassphrase } from "../../backup/passphrase.ts";
+import {
+  createLock,
+  type PassphraseFlags,
+  readPassphrasesToOpen,
+} from "../../backup/passphrase.ts";
 import { prepareRestore } from "../../backup/restore-state.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import type { Session } from "../../session/session.ts";
@@ -50,7 +54,7 @@ export async function restore(
   { detach, ...flags }: PassphraseFlags & { readonly detach?: boolean },
 ): Promise<void> {
   const content = await readBackup(session, file);
-  const seed = deriveSeed(content, await readPassphrase(session, flags));
+  const seed = deriveSeed(content, await readPassphrasesToOpen(session, flags));
   if (content.services.length === 0 && !content.objects && session.output !== "json")
     session.print(`${file} contains no services.\n`);
   const changes = await (await prepareRestore(session, content, seed)).store();

@@ -3,6 +3,7 @@
 import { readFile } from "node:fs/promises";
 import type { SettingView } from "../../../api/contract/cluster/settings.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { decodeText } from "../../../lib/text.ts";
 import {
   flagOf,
   type SettingName,
@@ -64,10 +65,11 @@ async function confirmDroppedEntries(session: Session, flags: YesFlag, values: S
 }
 
 async function readProxyFile(path: string): Promise<string> {
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
+  const bytes = await readFile(path).catch((error: unknown) => {
     throw new CliError("usage", `--outbound-proxy-file: ${messageOf(error)}. Check the path.`);
   });
-  if (text.trim() !== "") return text.trim();
+  const url = decodeText(bytes, `--outbound-proxy-file: ${path}`).trim();
+  if (url !== "") return url;
   throw new CliError("usage", `--outbound-proxy-file: ${path} is empty. Put the URL into it.`);
 }
 

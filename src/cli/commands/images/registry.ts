@@ -2,7 +2,7 @@
 
 import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
-import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
 import {
   loginName,
   normalizeRegistry,
@@ -77,9 +77,9 @@ async function readLogin(
     throw new CliError("usage", `A login needs a name and a password: ${fullCommand}`);
   const limit = { what: "the password", maxBytes: maxValueBytes.login };
   const typed = passwordStdin
-    ? await readSecretFile(session, "-", limit)
+    ? await readSecretText(session, "-", limit)
     : await askHidden(session, "Password: ", "Login cancelled. Nothing is stored.");
-  const password = typed.toString().replace(/\r?\n$/, "");
+  const password = typed.replace(/\r?\n$/, "");
   if (password === "")
     throw new CliError(
       "usage",

@@ -1,6 +1,6 @@
 // Implements `skein notify`. No message repeats a URL, because it may be a credential.
 
-import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
 import { durationLiteral, invalidDuration, parseDuration } from "../../../lib/units.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
@@ -119,7 +119,7 @@ async function readUrl(session: Session, { url, urlFile }: UrlOptions): Promise<
     throw new CliError("usage", "Give the URL either as an argument or with --url-file FILE");
   const text = urlFile
     ? await readText(session, urlFile, "the URL")
-    : (url ?? String(await askHidden(session, "URL: ", cancelled)));
+    : (url ?? (await askHidden(session, "URL: ", cancelled)));
   // The parser would join several lines.
   const parsed = /\s/.test(text.trim()) ? null : URL.parse(text);
   if (parsed) return parsed;
@@ -130,12 +130,12 @@ async function readPassword(session: Session, url: URL, file: string | undefined
   if (url.username === "" || (file === undefined && !process.stdin.isTTY))
     throw new CliError("usage", "A login needs both --username NAME and --password-file FILE");
   if (file !== undefined) return await readText(session, file, "the password");
-  return String(await askHidden(session, "Password: ", cancelled));
+  return await askHidden(session, "Password: ", cancelled);
 }
 
 async function readText(session: Session, file: string, what: string): Promise<string> {
-  const bytes = await readSecretFile(session, file, { what, maxBytes: 2 ** 19 });
-  const text = bytes.toString().replace(/\r?\n$/, "");
+  const content = await readSecretText(session, file, { what, maxBytes: 2 ** 19 });
+  const text = content.replace(/\r?\n$/, "");
   if (text !== "") return text;
   const source = file === "-" ? "Standard input" : file;
   throw new CliError("usage", `${source} is empty. Write ${what} to it.`);

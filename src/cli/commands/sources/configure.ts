@@ -1,7 +1,7 @@
 // Implements `skein source add` and `skein source set`.
 
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
-import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
 import { describeRef } from "../../../lib/git-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -62,8 +62,8 @@ export async function setSource(
   flags: Flags & { readonly url?: string },
 ): Promise<void> {
   const { client, signal } = session;
-  const read = async (file: string | undefined, what: string) =>
-    file && (await readSecretFile(session, file, { what, maxBytes: 64 * 1024 })).toString();
+  const read = async (file: string | undefined, what: string, { isVerbatim = false } = {}) =>
+    file && (await readSecretText(session, file, { what, maxBytes: 64 * 1024, isVerbatim }));
   const settings = {
     url: flags.url,
     ref: flags.tag ? `refs/tags/${flags.tag}` : flags.branch && `refs/heads/${flags.branch}`,
@@ -71,7 +71,8 @@ export async function setSource(
     files: flags.manifest,
     profiles: flags.profile,
     variables: flags.env && parseEnvFlags(flags.env, session),
-    helmValues: await read(flags.values, "the Helm values"),
+    // The release's digest covers this text, so dropping its byte order mark would upgrade it.
+    helmValues: await read(flags.values, "the Helm values", { isVerbatim: true }),
     knownHosts: await read(flags.knownHosts, "the host key"),
     caCertificate: await read(flags.caFile, "the certificate authority"),
     intervalMs: flags.interval === undefined ? undefined : parseInterval(flags.interval),

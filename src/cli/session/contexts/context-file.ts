@@ -9,6 +9,7 @@ import {
   writeFileAtomicSync,
 } from "../../../lib/io/atomic-file.ts";
 import { readFileBounded } from "../../../lib/io/bounded-file.ts";
+import { decodeText } from "../../../lib/text.ts";
 import { CliError } from "../cli-error.ts";
 
 /** A saved connection to a cluster. */
@@ -39,10 +40,11 @@ export function contextsPath(environment: NodeJS.ProcessEnv): string | undefined
 /** @throws CliError `usage` if the file is invalid or accessible to other users */
 export function readContexts(environment: NodeJS.ProcessEnv): Contexts {
   const path = contextsPath(environment);
-  const text = path === undefined ? undefined : readPrivateFile(path);
-  if (text === undefined || text.trim() === "") return emptyContexts;
+  const bytes = path === undefined ? undefined : readPrivateFile(path);
+  const text = bytes === undefined ? "" : decodeText(bytes, `The contexts file ${path}`);
+  if (text.trim() === "") return emptyContexts;
   try {
-    return validateContexts(JSON.parse(text.replace(/^\uFEFF/, "")));
+    return validateContexts(JSON.parse(text));
   } catch (error) {
     // The parser's message could quote a token.
     const reason = error instanceof SyntaxError ? "it is not JSON" : messageOf(error);
@@ -93,7 +95,7 @@ function takeLock(lock: string): void {
 }
 
 /** Undefined if the file is missing or inaccessible, as in another user's home after `su`. */
-function readPrivateFile(path: string): string | undefined {
+function readPrivateFile(path: string): Buffer | undefined {
   let descriptor: number;
   try {
     descriptor = openSync(path, "r");
@@ -112,7 +114,7 @@ function readPrivateFile(path: string): string | undefined {
       const problem = `${path} contains tokens, and is accessible to other users.`;
       throw new CliError("usage", `${problem} Restrict it: chmod 600 ${shellQuoteIfNeeded(path)}`);
     }
-    return readFileBounded(descriptor).toString();
+    return readFileBounded(descriptor);
   } catch (error) {
     throw error instanceof CliError ? error : unreadableError(path, error);
   } finally {

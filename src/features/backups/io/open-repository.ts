@@ -1,5 +1,7 @@
 import { join } from "node:path";
 import type { Abortable } from "../../../lib/index.ts";
+import { decodeText } from "../../../lib/text.ts";
+import { BackupError } from "../errors.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { waitForMaintenance } from "./lock-repository.ts";
 import { Repository } from "./repository.ts";
@@ -18,7 +20,9 @@ export async function openRepository(
   const { readSecret, dataDirectory, clock } = deps;
   const secret =
     "secret" in access
-      ? new TextDecoder().decode(await readSecret(access.secret, options))
+      ? decodeText(await readSecret(access.secret, options), `The secret ${access.secret}`, {
+          toError: (message) => new BackupError("invalid", message),
+        })
       : access.credentials;
   const cacheDirectory = join(dataDirectory, "restic-cache");
   const address = access.repository;

@@ -3,6 +3,7 @@
 import acme from "acme-client";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { readFileBounded } from "../../../lib/io/bounded-file.ts";
+import { decodeText } from "../../../lib/text.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Settings } from "../../../node/settings.ts";
 import type { AccountKeys, IssuingDeps } from "../types.ts";
@@ -92,12 +93,13 @@ function readBindingKey(path: string): string {
       cause: `The leader's --issuer-eab-key-file ${path} ${why}`,
       remedy: "On every node, store only the issuer's HMAC key in that file.",
     });
-  let key: string;
+  let bytes: Buffer;
   try {
-    key = readFileBounded(path).toString().trim();
+    bytes = readFileBounded(path);
   } catch (error) {
     throw unusable(`cannot be read (${codeOf(error) ?? messageOf(error)})`);
   }
+  const key = decodeText(bytes, path, { toError: () => unusable("is not UTF-8 text") }).trim();
   if (!/^[\w+/-]+={0,2}$/.test(key)) throw unusable("does not hold a base64url key");
   return key;
 }

@@ -56,6 +56,7 @@ export function* readValidDocuments(file: ManifestFile): Generator<Document> {
 }
 
 function* splitSections(file: ManifestFile): Generator<Section> {
+  // In YAML, each document may begin with a byte order mark, as after joining files.
   const plain = file.text.replaceAll(/\r\n?/g, "\n").replaceAll(/^\ufeff?(?:%YAML .*)?/gm, "");
   let firstLine = 1;
   for (const text of plain.split(/^(?=---(?:\s|$))/m)) {

@@ -3,6 +3,7 @@
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import {
+  decodeBodyText,
   mediaTypeOf,
   parseBody,
   undecodable,
@@ -52,7 +53,7 @@ export function mutate(mutation: Mutation): KubeObject {
 }
 
 function readConfiguration(mutation: Mutation): unknown {
-  const configuration = asObject(parseYaml(new TextDecoder().decode(mutation.body)));
+  const configuration = asObject(parseYaml(decodeBodyText(mutation.body)));
   if (!configuration["apiVersion"] || !configuration["kind"])
     throw invalidBody(mutation, "an applied configuration needs apiVersion and kind");
   if (getOwn(configuration["metadata"], "managedFields"))
@@ -61,7 +62,7 @@ function readConfiguration(mutation: Mutation): unknown {
 }
 
 function applyPatch({ type, contentType, body, live }: Mutation): unknown {
-  const readPatch = () => parseJson(new TextDecoder().decode(body));
+  const readPatch = () => parseJson(decodeBodyText(body));
   switch (mediaTypeOf(contentType)) {
     case patchTypes.json:
       return applyJsonPatch(live ?? {}, readPatch());

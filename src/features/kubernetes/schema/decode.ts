@@ -1,5 +1,6 @@
 // Request bodies to objects.
 
+import { decodeText } from "../../../lib/text.ts";
 import { apiVersionOf, type GroupVersionKind, type KubeObject } from "../object.ts";
 import { StatusError } from "../status.ts";
 import { isObject, type JsonObject, parseJson } from "./json.ts";
@@ -27,14 +28,20 @@ export function decodeBody(
 export function parseBody(type: GroupVersionKind, contentType: string, bytes: Uint8Array): unknown {
   const shape = shapeOf(type);
   const mediaType = mediaTypeOf(contentType) || "application/json";
-  if (mediaType === "application/json") return parseJson(new TextDecoder().decode(bytes));
-  if (mediaType === "application/yaml") return parseYaml(new TextDecoder().decode(bytes));
+  if (mediaType === "application/json") return parseJson(decodeBodyText(bytes));
+  if (mediaType === "application/yaml") return parseYaml(decodeBodyText(bytes));
   if (
     mediaType === "application/vnd.kubernetes.protobuf" &&
     shape.fields.values().some(({ proto }) => proto)
   )
     return parseProtobuf(shape, bytes);
   throw unsupportedMediaType(mediaType, ["application/json", "application/yaml"]);
+}
+
+export function decodeBodyText(bytes: Uint8Array): string {
+  return decodeText(bytes, "the body", {
+    toError: (message) => new StatusError("BadRequest", message),
+  });
 }
 
 /** Checks `apiVersion` and `kind`, and fills them in where they are absent. */

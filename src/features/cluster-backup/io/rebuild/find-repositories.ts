@@ -1,5 +1,7 @@
 // Finds the repository of each storage record in a saved state, and the credentials for it.
 
+import { isUtf8 } from "node:buffer";
+import { decodeText } from "../../../../lib/text.ts";
 import type { BackupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { openEnvelope } from "../../../secrets/io/envelope.ts";
 import type { SavedRecord } from "../../plan-volumes.ts";
@@ -53,5 +55,7 @@ function findCredentials(document: StateDocument, record: string, repository: st
     ({ kind, name, isCurrent }) => kind === "secret" && name === secret && isCurrent,
   );
   if (typeof value?.body !== "object") return undefined;
-  return openEnvelope(value, value.body, document.seed).toString();
+  const bytes = openEnvelope(value, value.body, document.seed);
+  // No backup was made with a version that is not text, and another state may have the right one.
+  return isUtf8(bytes) ? decodeText(bytes, value.name) : undefined;
 }

@@ -56,15 +56,20 @@ export async function prepareStoredValueRestore(
   };
 }
 
-export function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
-  const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
-  if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
-    throw new CodedError(
-      "usage",
-      "Wrong passphrase for this backup. Give the one that it was taken with. Nothing was changed.",
-    );
+/** Returns the seed of the first passphrase that fits. @throws CodedError if all are wrong */
+export function deriveSeed(
+  { lock }: SavedValues,
+  passphrases: readonly string[],
+): Uint8Array | undefined {
+  if (!lock || passphrases.length === 0) return undefined;
+  for (const passphrase of passphrases) {
+    const keys = derivePassphraseKeys(passphrase, lock.salt);
+    if (keys.lock.publicKey === lock.publicKey) return keys.seed;
   }
-  return keys?.seed;
+  throw new CodedError(
+    "usage",
+    "Wrong passphrase for this backup. Give the one that it was taken with. Nothing was changed.",
+  );
 }
 
 function decryptValues({ values = [] }: SavedValues, seed?: Uint8Array): DecryptedValue[] {

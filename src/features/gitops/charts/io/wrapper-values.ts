@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { readValidDocuments } from "../../../kubernetes/client/documents.ts";
 import { asObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
+import { decodeFile } from "../../render/decode-file.ts";
 import type { RenderContext } from "../../render/io/render-context.ts";
 import { readMapping } from "../../render/io/render-objects.ts";
 import { RenderError } from "../../render/rendered.ts";
@@ -43,6 +44,6 @@ async function readValuesFiles(context: RenderContext) {
   const defaults = checkout.findFile(directory, ["values.yaml"]);
   const texts = [{ name: "The source's values", text: settings.helmValues ?? "" }];
   for (const name of defaults ? [defaults, ...files] : files)
-    texts.push({ name, text: (await decryptor.read(name, context)).toString() });
+    texts.push({ name, text: decodeFile(name, await decryptor.read(name, context)) });
   return texts;
 }

@@ -44,8 +44,8 @@ export class Checkout {
     this.#links = new Map(
       entries
         .filter(
-          ({ mode, size, path }) =>
-            mode === modes.link && size <= maxLinkLength && !path.includes("\ufffd"),
+          ({ mode, size, isPathLossy }) =>
+            mode === modes.link && size <= maxLinkLength && !isPathLossy,
         )
         .map(({ path }) => [path, readFileSync(join(root, path), "utf8")]),
     );

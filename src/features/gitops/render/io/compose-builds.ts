@@ -104,6 +104,7 @@ export function digestBuilds(
         `the context ${path} is not a directory in this commit. Correct the path.`,
       );
     const file = hasOwnIgnoreFile ? undefined : checkout.findFile(path, [".dockerignore"]);
+    // Docker takes any bytes here, and the rules must be decoded like the names that they match.
     const rules = file === undefined ? "" : checkout.read(file).toString();
     return checkout.digest(path, createIgnore({ ignorecase: false }).add(rules).createFilter());
   };

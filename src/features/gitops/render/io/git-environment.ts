@@ -69,7 +69,7 @@ function createOutboundConfig({ url }: Remote) {
 }
 
 export function encodeBasicCredential({ username = "git", password }: Remote): string | undefined {
-  // The password comes from a file, which may start with a byte order mark.
+  // Releases up to 0.5 stored the byte order mark of the password's file.
   return (
     password && Buffer.from(`${username}:${password.replace(/^\ufeff/, "")}`).toString("base64")
   );
@@ -97,7 +97,7 @@ async function createSshCommand(
     UpdateHostKeys: "no",
     CheckHostIP: "no",
     GlobalKnownHostsFile: "/dev/null",
-    // A byte order mark would become part of the first host name.
+    // A byte order mark that was stored with the file would become part of the first host name.
     UserKnownHostsFile: createMemoryFile(knownHosts.trimStart(), resources),
     // It would take most of the CPU time of a poll. ML-KEM stays, where `ssh` has it.
     KexAlgorithms: "'-sntrup*'",

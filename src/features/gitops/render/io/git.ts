@@ -1,5 +1,6 @@
 // Lists the refs of a repository, and checks out one commit, with `git`.
 
+import { isUtf8 } from "node:buffer";
 import { mkdir, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { deadline } from "../../../../lib/async.ts";
@@ -22,6 +23,8 @@ import { requireProgram, runLimited } from "./run-limited.ts";
 
 export type TreeEntry = {
   readonly path: string;
+  /** The name in Git is not UTF-8, so `path` does not name the file on disk. */
+  readonly isPathLossy?: boolean;
   /** In octal, as Git writes it. */
   readonly mode: string;
   readonly objectId: string;
@@ -59,7 +62,7 @@ export async function listRefs(remote: Remote, { signal }: Abortable): Promise<R
   if (refs) return refs;
   using resources = new DisposableStack();
   const git = await openGit(remote, resources, { timeoutMs: listTimeoutMs, signal });
-  const output = await git(
+  const bytes = await git(
     "ls-remote",
     "--symref",
     "--",
@@ -68,6 +71,7 @@ export async function listRefs(remote: Remote, { signal }: Abortable): Promise<R
     "refs/heads/*",
     "refs/tags/*",
   );
+  const output = bytes.toString();
   // The commit of an annotated tag follows the tag, and so replaces it.
   const lines = output.matchAll(/^([\da-f]{40}|[\da-f]{64})\t(refs\/[^^\n]+)/gm);
   return {
@@ -112,7 +116,7 @@ export async function fetchCommit(
     throw tooLarge(remote, `${maxRepositoryEntries} files`);
   if (entries.reduce((sum, { size }) => sum + size, 0) > maxRepositoryBytes) throw tooLarge(remote);
   await git("read-tree", "--reset", "-u", commit);
-  const subject = await git("log", "-1", "--format=%s", commit);
+  const subject = String(await git("log", "-1", "--format=%s", commit));
   return { root, entries, subject: subject.slice(0, 200).trim().toWellFormed() };
 }
 
@@ -121,7 +125,7 @@ class UnadvertisedError extends RenderError {}
 
 /** Protocol 0 serves only what a ref names directly, which excludes the commit of an annotated tag. */
 async function fetchObjects(
-  git: (...args: string[]) => Promise<string>,
+  git: (...args: string[]) => Promise<Buffer>,
   { url }: Remote,
   commit: string,
 ): Promise<void> {
@@ -142,7 +146,7 @@ async function fetchObjects(
     if (!(error instanceof UnadvertisedError)) throw error;
     // By id, since the name may move meanwhile. A tag's line precedes that of its commit.
     const tagOfCommit = new RegExp(String.raw`^([\da-f]+)\t(\S+)\n${commit}\t\2\^\{\}$`, "m");
-    const tag = tagOfCommit.exec(await git("ls-remote", "--tags", "--", url))?.[1];
+    const tag = tagOfCommit.exec(String(await git("ls-remote", "--tags", "--", url)))?.[1];
     if (tag === undefined) throw error;
     await fetch(tag);
   }
@@ -161,9 +165,9 @@ async function openGit(
     `timed out after ${formatSeconds(options.timeoutMs)}. Check that the leader can reach the server.`,
   );
   const { signal } = resources.use(deadline(systemClock, { ...options, reason }));
-  return async (...args: string[]): Promise<string> => {
+  return async (...args: string[]): Promise<Buffer> => {
     const outcome = await runLimited([program, ...args], { env, signal });
-    if (outcome.kind === "done") return outcome.stdout.toString();
+    if (outcome.kind === "done") return outcome.stdout;
     if (outcome.kind === "overflow")
       throw tooLarge(remote, `${formatBytes(maxOutputBytes)} of file and ref names`);
     const { stderr } = outcome;
@@ -184,15 +188,21 @@ async function openGit(
   };
 }
 
-function parseTree(output: string): readonly TreeEntry[] {
+/** A commit may have names that are not UTF-8, in folders that the source does not use. */
+function parseTree(output: Buffer): readonly TreeEntry[] {
   return output
+    .toString("latin1")
     .matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/g)
-    .map(([, mode = "", objectId = "", size, path = ""]) => ({
-      path,
-      mode,
-      objectId,
-      size: Number(size) || 0,
-    }))
+    .map(([, mode = "", objectId = "", size, path = ""]) => {
+      const name = Buffer.from(path, "latin1");
+      return {
+        path: name.toString(),
+        isPathLossy: !isUtf8(name),
+        mode,
+        objectId,
+        size: Number(size) || 0,
+      };
+    })
     .toArray();
 }
 

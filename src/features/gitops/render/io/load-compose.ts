@@ -1,6 +1,5 @@
 // Parses a Compose project from a checkout.
 
-import { isUtf8 } from "node:buffer";
 import { basename, dirname } from "node:path";
 import {
   isSwitchOn,
@@ -15,6 +14,7 @@ import { maxFileLength } from "../../../../compose/load/yaml-tree.ts";
 import { type ParseManifestOptions, parseManifest } from "../../../../compose/parse-manifest.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import type { ManifestProblem } from "../../../../model/spec/index.ts";
+import { decodeFile } from "../decode-file.ts";
 import { RenderError } from "../rendered.ts";
 import type { RenderContext } from "./render-context.ts";
 
@@ -119,11 +119,8 @@ function createReader({ checkout, decryptor }: RenderContext, encrypted: Set<str
 }
 
 function decode(name: string, bytes: Buffer): string {
-  if (bytes.length <= maxFileLength && isUtf8(bytes)) return bytes.toString();
-  throw new RenderError(
-    "render_failed",
-    `${name} is not UTF-8 text of at most 1 MiB. Convert or split it.`,
-  );
+  if (bytes.length <= maxFileLength) return decodeFile(name, bytes);
+  throw new RenderError("render_failed", `${name} is larger than 1 MiB. Split it.`);
 }
 
 function invalid(problems: readonly ManifestProblem[]): RenderError {

@@ -6,6 +6,7 @@ import { DeployError } from "../../../../api/client/deploy-context.ts";
 import { readDocuments } from "../../../kubernetes/client/documents.ts";
 import { warnOfRepeatedKeys } from "../../../kubernetes/client/repeated-keys.ts";
 import { resolveDependencies } from "../../charts/io/dependencies.ts";
+import { decodeFile } from "../decode-file.ts";
 import { maxRepositoryBytes } from "../limits.ts";
 import type { ChartText, RenderedChart } from "../rendered.ts";
 import type { RenderContext } from "./render-context.ts";
@@ -29,7 +30,7 @@ export async function renderChart(context: RenderContext): Promise<RenderedChart
   const defaults = charts.flatMap((chart) => checkout.findFile(chart, ["values.yaml"]) ?? []);
   const values = new Map<string, unknown>();
   for (const name of [...defaults, ...files]) {
-    const text = (await decryptor.read(name, context)).toString();
+    const text = decodeFile(name, await decryptor.read(name, context));
     values.set(name, parseValues(context, name, text));
   }
   const inputs = listInputs(context, charts, remote.length > 0).map((path) => [

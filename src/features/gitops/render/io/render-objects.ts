@@ -1,6 +1,5 @@
 // Renders plain manifests and kustomizations.
 
-import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
 import { kustomizationNames, selectDocuments } from "../../../../compose/load/file-kinds.ts";
 import { formatBytes } from "../../../../lib/units.ts";
@@ -16,6 +15,7 @@ import {
   warnOfRepeatedKeys,
 } from "../../../kubernetes/client/repeated-keys.ts";
 import { asObject, isObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
+import { decodeFile } from "../decode-file.ts";
 import { maxOutputBytes } from "../limits.ts";
 import { RenderError } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
@@ -39,9 +39,7 @@ export async function renderManifests(context: RenderContext): Promise<readonly 
   let size = 0;
   for (const name of files.length > 0 ? files : listManifests(context)) {
     const bytes = await decryptor.read(name, context);
-    if (!isUtf8(bytes))
-      throw new RenderError("render_failed", `${name} is not UTF-8 text. Convert it.`);
-    const text = bytes.toString();
+    const text = decodeFile(name, bytes);
     if (/^\s*#\s*\+argocd:skip-file-rendering/m.test(text)) continue;
     if (
       name.endsWith(".json") &&
@@ -122,7 +120,7 @@ async function prepareReferences(
     if (kind !== "file") continue;
     const content = await decryptor.read(path, context);
     if (!manifests.has(reference)) continue;
-    for (const document of readValidDocuments({ name: path, text: content.toString() })) {
+    for (const document of readValidDocuments({ name: path, text: decodeFile(path, content) })) {
       refuseMergedObjects(document);
       warnOfRepeatedKeys(document, context.warn);
     }
@@ -156,7 +154,7 @@ export async function readMapping(
   name: string,
   lists: readonly string[],
 ): Promise<JsonObject> {
-  const text = (await context.decryptor.read(name, context)).toString();
+  const text = decodeFile(name, await context.decryptor.read(name, context));
   const [document, second] = readDocuments({ name, text }).filter(({ value }) => value !== null);
   if (document === undefined) return {};
   if (second)

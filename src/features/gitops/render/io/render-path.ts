@@ -8,6 +8,7 @@ import {
 } from "../../../../compose/load/file-kinds.ts";
 import type { ManifestObject } from "../../../kubernetes/client/manifests.ts";
 import { nameOf } from "../../../kubernetes/object.ts";
+import { decodeFile } from "../decode-file.ts";
 import {
   RenderError,
   type RenderedChart,
@@ -62,7 +63,9 @@ function detectFormat(
   if (main === undefined) return "manifests";
   if (main === found.chart) return "Helm";
   if (main === found.kustomization) return "Kustomize";
-  return isKubernetesManifest({ text: checkout.read(main).toString() }) ? "manifests" : "Compose";
+  return isKubernetesManifest({ text: decodeFile(main, checkout.read(main)) })
+    ? "manifests"
+    : "Compose";
 }
 
 /** These files would fail as manifests. The usual cause is a path that was left out. */
@@ -70,7 +73,7 @@ function refuseNestedProjects(context: RenderContext): void {
   const { checkout } = context;
   const nested = listManifests(context).find((file) =>
     defaultFiles.includes(basename(file))
-      ? !isKubernetesManifest({ text: checkout.read(file).toString() })
+      ? !isKubernetesManifest({ text: decodeFile(file, checkout.read(file)) })
       : ["Chart.yaml", ...kustomizationNames].includes(basename(file)),
   );
   if (nested === undefined) return;

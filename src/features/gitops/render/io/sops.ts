@@ -6,6 +6,7 @@ import { parseAllDocuments, visit } from "yaml";
 import type { Abortable } from "../../../../lib/index.ts";
 import { readValidDocuments } from "../../../kubernetes/client/documents.ts";
 import { refuseMergedObjects } from "../../../kubernetes/client/repeated-keys.ts";
+import { decodeFile } from "../decode-file.ts";
 import { maxEncryptedFiles } from "../limits.ts";
 import { redactValues } from "../redact.ts";
 import { RenderError, type RenderSettings } from "../rendered.ts";
@@ -66,12 +67,13 @@ export class Decryptor {
     const known = this.#plaintexts.get(real);
     if (format === undefined || known) return known ?? stored;
     this.#checkDecryptable(path, stored);
+    const text = decodeFile(path, stored);
     const plain = await runSandboxed(
       ["sops", "--decrypt", `--input-type=${format}`, `--output-type=${format}`, "/input"],
       {
         subject: path,
         files: new Map([
-          ["/input", restoreEncoding(stored)],
+          ["/input", restoreLineFeeds(text)],
           ["/keys", `${listIdentities(this.#keys).join("\n")}\n`],
         ]),
         env: { SOPS_AGE_KEY_FILE: "/keys" },
@@ -80,7 +82,7 @@ export class Decryptor {
     ).catch((error: unknown) => {
       if (!(error instanceof RenderError) || error.code !== "render_failed") throw error;
       // Keys are not encrypted, so manifests that were joined without `---` can be recognized.
-      for (const document of readValidDocuments({ name: path, text: stored.toString() }))
+      for (const document of readValidDocuments({ name: path, text }))
         refuseMergedObjects(document);
       // The errors of sops can quote a decrypted value, or an unkeyed hash of all values.
       throw new RenderError(
@@ -205,10 +207,11 @@ export function detectSopsFormat(path: string, content: Buffer): Format | undefi
   return isWrapped && !path.endsWith(".json") ? "binary" : "json";
 }
 
-/** Removes the byte order mark and CRLF that Windows tools add to the output of sops. */
-function restoreEncoding(stored: Buffer): string {
-  const text = new TextDecoder().decode(stored);
-  // Otherwise a CR belongs to an unencrypted value, which the MAC covers.
+/**
+ * Undoes a conversion of the file to CRLF. sops writes the last line itself, and ends it with LF.
+ * In a file that was not converted, a CR belongs to an unencrypted value, which the MAC covers.
+ */
+function restoreLineFeeds(text: string): string {
   return text.endsWith("\r\n") ? text.replaceAll("\r\n", "\n") : text;
 }
 

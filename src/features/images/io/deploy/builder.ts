@@ -8,6 +8,7 @@ import { stripVTControlCharacters } from "node:util";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { NodeView } from "../../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
+import { decodeText } from "../../../../lib/text.ts";
 import { normalizePlatform } from "../../../../model/spec/images/platform.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
 import { toDockerBuildCommand } from "./build-command.ts";
@@ -165,10 +166,13 @@ export class ImageBuilder {
   #resolveSecret(key: string): { readonly path: string } | { readonly value: string } {
     const { environment } = this.#files;
     const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
-    if (source?.kind === "file")
-      return source.read
-        ? { value: Buffer.from(source.read()).toString() }
-        : { path: this.#resolvePath(source.path) };
+    if (source?.kind === "file") {
+      if (!source.read) return { path: this.#resolvePath(source.path) };
+      // It reaches the build in a variable, which cannot hold arbitrary bytes.
+      const name = `The build secret ${source.path}`;
+      const toError = (message: string) => new DeployError("usage", message);
+      return { value: decodeText(source.read(), name, { isVerbatim: true, toError }) };
+    }
     const { variable, read } = source?.kind === "environment" ? source : { variable: key };
     const value = read?.() ?? environment[variable];
     if (value !== undefined) return { value };

@@ -3,7 +3,8 @@
 import { readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import { codeOf } from "../../../../lib/index.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { decodeText } from "../../../../lib/text.ts";
 import {
   normalizeRegistry,
   type RegistryLogin,
@@ -46,9 +47,10 @@ async function readConfig({ environment, workingDirectory }: Context): Promise<F
   if (!folder) return {};
   const file = resolve(workingDirectory, folder, "config.json");
   try {
-    return asRecord(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
+    return asRecord(JSON.parse(decodeText(await readFile(file), file).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
+    if (codeOf(error) === "usage") throw new DeployError("usage", messageOf(error));
     throw new DeployError(
       "usage",
       `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}). Fix the file, or deploy with --no-registry-auth.`,

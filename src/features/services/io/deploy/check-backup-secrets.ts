@@ -2,6 +2,7 @@
 
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { messageOf } from "../../../../lib/index.ts";
+import { decodeText } from "../../../../lib/text.ts";
 import type { ServiceSpec } from "../../../../model/spec/index.ts";
 
 /** `local` has the secrets of the file by name. Any other must exist in the cluster. */
@@ -19,7 +20,7 @@ export async function checkBackupSecrets(
     }
     const { parseCredentials } = await import("../../../backups/credentials.ts");
     try {
-      parseCredentials(content.toString(), backup.repository);
+      parseCredentials(decodeText(content, "Its content"), backup.repository);
     } catch (error) {
       throw new DeployError(
         "usage",
