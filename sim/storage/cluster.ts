@@ -124,7 +124,7 @@ export class StorageCluster {
   }
 
   /** Forms a new cluster of all hosts. Only their volumes and paths remain of an earlier one. */
-  bootstrap(): void {
+  bootstrap(clusterVersion = maxClusterVersion): void {
     for (const host of this.hosts) this.stop(host, { losesPower: true });
     this.#log = [];
     this.#store = new ClusterStore();
@@ -140,7 +140,7 @@ export class StorageCluster {
       kind: "bootstrap",
       clusterId,
       node: this.#reinstall(first),
-      rules: maxClusterVersion,
+      rules: clusterVersion,
     });
     const times = { createdAtMs: 0, expiresAtMs: Number.MAX_SAFE_INTEGER };
     this.commit({

@@ -1,7 +1,7 @@
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isUnboundVolume } from "../../src/model/state/index.ts";
+import { isUnboundVolume, maxClusterVersion } from "../../src/model/state/index.ts";
 import {
   type Action,
   changes,
@@ -33,12 +33,18 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   const hasClaims = options.seed % 4 === 0;
   const scenario = new Scenario(context, directory.path, hasClaims);
   const { cluster, projects } = scenario;
-  cluster.bootstrap();
+  const isUpgraded = context.chance(0.2);
+  cluster.bootstrap(isUpgraded ? maxClusterVersion - 1 : maxClusterVersion);
   for (const project of projects) {
     if (project.shape === "single" && context.chance(0.4)) seedExistingData(scenario, project);
     scenario.up(project);
   }
   tick(scenario);
+  if (isUpgraded) {
+    await act(scenario, Object.entries({ update: changes.update, copy: volumeCommands.copy }), 2);
+    cluster.commit({ kind: "raise_rules", rules: maxClusterVersion });
+    context.count("upgrade");
+  }
   // Swarm testing: omitting some actions makes the others interact more often.
   const all = Object.entries({
     ...changes,

@@ -38,6 +38,7 @@ const rareEvents = [
   ...Object.keys(volumeCommands).map((name) => `volume ${name}`),
   ...waits.map((name) => `wait: ${name}`),
   ...protectionSteps.map((name) => `protection: ${name}`),
+  "upgrade",
   "claim deletion",
   "volume reclaimed",
   "data from before the cluster",
