@@ -135,7 +135,7 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     name: "puts every unnumbered backup before the numbered ones",
     section: "invariant 7",
     seeds: 100,
-    file: "features/backups/order.ts",
+    file: "features/backups/legacy-unnumbered.ts",
     find: "sequence: unaware?.sequence ?? 0,",
     replace: "sequence: 0,",
   },
