@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { discoveryMinVersion } from "../../src/model/state/index.ts";
+import { maxClusterVersion } from "../../src/model/state/index.ts";
 import { describeServices, findPolicyDenial } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { parseValid } from "../compose/parse.ts";
@@ -24,7 +24,7 @@ t.test("the network policy example allows the connections that its guide lists",
   const { services: specs } = parseValid(read("examples/network-policy.yaml"));
   const state = applyAll(
     [
-      { kind: "raise_rules", rules: discoveryMinVersion },
+      { kind: "raise_rules", rules: maxClusterVersion },
       { kind: "put_services", specs, nowMs: 0 },
     ],
     clusterOf("n1"),

@@ -38,7 +38,10 @@ const patterns = [
   },
   { pattern: String.raw`"(?:skein/)?0\.${oldMinor}(?:\.\d*)"`, example: 'v.startsWith("0.3.")' },
   { pattern: String.raw`(?:=== |\(|skein/)"?0\.${oldMinor}"`, example: 'name === "0.1"' },
-  { pattern: String.raw`[\^/]0\\\.(?:\[|${oldMinor})`, example: String.raw`/^0\.[0-4]\./.test(v)` },
+  {
+    pattern: String.raw`[\^/]0\\\.(?:\[|(?!0)${oldMinor})`,
+    example: String.raw`/^0\.[0-4]\./.test(v)`,
+  },
   {
     pattern: String.raw`(?:Skein|[Rr]elease|[Vv]ersion) 0\.${oldMinor}\b`,
     example: '"needs Skein 0.4"',

@@ -3,7 +3,7 @@ import type { AutoscaleSpec, ServiceSpec } from "../../../src/model/spec/index.t
 import {
   type ClusterState,
   type Command,
-  discoveryMinVersion,
+  maxClusterVersion,
   type Service,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
@@ -26,7 +26,7 @@ export function up(
 
 export function clusterWith(...commands: readonly Command[]): ClusterState {
   return applyAll(
-    [{ kind: "raise_rules", rules: discoveryMinVersion }, ...commands],
+    [{ kind: "raise_rules", rules: maxClusterVersion }, ...commands],
     clusterOf("n1", "n2"),
   );
 }

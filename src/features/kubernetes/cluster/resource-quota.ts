@@ -134,7 +134,7 @@ function compile(
     for (const { spec } of listUncounted(view, namespaceOf(quota), resource))
       findings.warn(
         "spec.hard",
-        `the ${resource.name} of ${spec.name} is not counted, because its pod template predates Skein 0.4. Restart or recreate that workload`,
+        `the ${resource.name} of ${spec.name} is not counted, because an earlier release stored its pod template. Restart or recreate that workload`,
       );
   return { type: "quota", limits, metered };
 }
