@@ -10,6 +10,7 @@ import { root } from "./run.ts";
 const start = ["cli/program.ts", "cli/daemon-commands.ts"];
 const client = [...start, "cli/session/connection.ts"];
 const schemas = [
+  "api/client/response-decoder.ts",
   "api/contract/workloads/services.ts",
   "api/contract/network/firewall.ts",
   "api/contract/network/connectivity.ts",

@@ -87,7 +87,8 @@ export class DemoNode {
   /** Sends a GET to the API, which is cheaper than running the CLI. Undefined on any failure. */
   get<T>(path: string): Promise<T | undefined> {
     const { promise, resolve } = Promise.withResolvers<T | undefined>();
-    const options = { socketPath: this.socketPath, path, agent: false, timeout: 5_000 };
+    const headers = { "user-agent": "skein-demo" };
+    const options = { socketPath: this.socketPath, path, headers, agent: false, timeout: 5_000 };
     const outgoing = http.get(options, (response) => {
       let body = "";
       response.on("data", (chunk) => {

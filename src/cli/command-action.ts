@@ -95,6 +95,9 @@ export function withSession(
             context,
             error,
           );
+        const { explainOldDaemon } = await import("./session/daemon-version.ts");
+        const tooOld = await explainOldDaemon(session, error);
+        if (tooOld !== undefined) return tooOld;
         if (codeOf(error) !== "not_found") return error;
         const { withNameSuggestions } = await import("./hints/did-you-mean.ts");
         return await withNameSuggestions(session, command, error);

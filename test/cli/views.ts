@@ -1,4 +1,5 @@
 import type { NodeDetail, ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import { currentRelease } from "../../src/api/contract/releases.ts";
 import type { TakeoverPlan } from "../../src/api/contract/storage/takeover.ts";
 import type { Session } from "../../src/cli/session/session.ts";
 import { serviceSpec } from "../builders.ts";
@@ -17,6 +18,7 @@ export function serviceView(overrides: Partial<ServiceView> = {}): ServiceView {
     revision: 1,
     version: 1,
     standby: 0,
+    conditions: [],
     pauseCause: null,
     rollout: "normal",
     image: "web:1",
@@ -102,7 +104,13 @@ export function statusWith({
   readonly votersAlive?: number;
 }) {
   return {
-    ...{ version: "1", clusterId: "c", node: { id: "n1", name: "n1" }, leader: null, term: 1 },
+    ...{
+      version: `${currentRelease}.0`,
+      clusterId: "c",
+      node: { id: "n1", name: "n1" },
+      leader: null,
+      term: 1,
+    },
     ...{ commitIndex: 1, appliedIndex: 1, services: 1, tasks: { desired: 1, running: 1 } },
     ...{ nodes: { total: 3, alive: votersAlive }, quorum: { hasQuorum, votersAlive, voters: 3 } },
   };
@@ -129,5 +137,6 @@ export const nothingToTakeOver: TakeoverPlan = {
   steps: { isFromCompose: false, adoptions: [], aliases: [], containers: [] },
   directories: [],
   takenOver: [],
+  behaviors: {},
   warnings: [],
 };

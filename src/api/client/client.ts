@@ -64,7 +64,10 @@ type CallOptions<Name extends RouteName> = Partial<RouteInput<Name>> &
 /** Response length, in characters, from which compiling the schema makes validation faster. */
 const jitThresholdLength = 100_000;
 
-type ResponseParser = {
+/** A response does not match its schema. */
+export class ResponseError extends ApiError {}
+
+export type ResponseParser = {
   parse(document: unknown, options?: { readonly jitless: boolean }): unknown;
 };
 

@@ -1,5 +1,7 @@
 // Paths, headers and size limits of the HTTP API that are not part of a route contract.
 
+import { currentRelease } from "./releases.ts";
+
 /** Maximum size of a request body. A manifest with a thousand services is far smaller. */
 export const maxRequestBytes = 4 * 1024 * 1024;
 
@@ -26,4 +28,4 @@ export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
 }
 
-export const userAgent = "skein/0.6";
+export const userAgent = `skein/${currentRelease}`;

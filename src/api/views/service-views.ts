@@ -128,6 +128,8 @@ export function serviceView(
     updatedAt: formatIsoTime(service.updatedAtMs),
     job: jobView(facts.state, service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
+    // They are derived from the rest of the view.
+    conditions: [],
   };
   const { nowMs = 0 } = facts;
   const viewTask = (task: Task) => taskView(facts, task);

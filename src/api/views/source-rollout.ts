@@ -25,7 +25,7 @@ export function sourceRolloutView(
   const incomplete = (inventory?.resources ?? []).flatMap((entry) => {
     const service = findLive(facts.state, namespace, entry)?.service;
     if (service === undefined || entry.isRemoved) return [];
-    const { conditions = [] } = serviceView(facts, serviceKeyOf(service.spec), service);
+    const { conditions } = serviceView(facts, serviceKeyOf(service.spec), service);
     return conditions
       .filter(({ type, reason }) => type === "Progressing" && reason !== "Complete")
       .map(({ type: _type, ...condition }) => ({ resource: formatResource(entry), ...condition }));
@@ -44,7 +44,7 @@ export function findRolloutOutcome(
   if (completedRevision === revision || spec.isStopped || spec.batch?.isSuspended)
     return "succeeded";
   const key = serviceKeyOf(spec);
-  const condition = serviceView(facts, key, service).conditions?.find(
+  const condition = serviceView(facts, key, service).conditions.find(
     ({ type }) => type === "Progressing",
   );
   if (condition?.status === "False") return "failed";

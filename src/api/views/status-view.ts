@@ -35,7 +35,10 @@ import {
 } from "./service-views.ts";
 
 /** With an `audience`, messages are built from redacted failures and warnings. */
-export function statusView(facts: ClusterFacts, audience?: Audience): StatusView {
+export function statusView(
+  facts: ClusterFacts,
+  audience?: Audience,
+): Omit<StatusView, "attention"> {
   const closed = closedPorts(facts, audience);
   const { state, observations, log, self } = facts;
   const nodes = [...state.nodes.keys()];

@@ -62,7 +62,7 @@ export async function planRestore(session: Session, request: Request, flags: Res
   const future = describeFutureDates(saved.series);
   if (future) note(`warning: ${future}\n`);
   const nodes = await client.call("listNodes", { signal });
-  const { storage = [] } = await client.call("backup", { signal });
+  const { storage } = await client.call("backup", { signal });
   const target = { storage, nodes, disks: await inspectDisks(session, content, storage) };
   const volumes = await prepareVolumes(saved, { ...request, target }, session);
   for (const data of volumes.data) note(describePlan(data));

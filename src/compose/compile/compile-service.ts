@@ -155,7 +155,7 @@ export function reportSecretReferences(
   environment: TaskTemplate["environment"],
   { declaredFiles, isRemoval }: ServiceContext,
 ): void {
-  // Releases before 0.5 deployed such a file, so `down` must still take it.
+  // Services of such a file may be running, so `down` must still take it.
   if (isRemoval) return;
   for (const [name, value] of Object.entries(environment)) {
     if (!value.startsWith("secret://")) continue;

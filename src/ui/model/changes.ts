@@ -48,7 +48,7 @@ export function mayChange({ role }: Pick<Whoami, "role">, change: UiChange): boo
 
 /** Returns the changes that apply to a service now. Scaling starts from the current count. */
 export function listServiceChanges(live: LiveService): readonly UiChange[] {
-  const { id: service, mode, isStopped, rollout, revision, desired, completed } = live;
+  const { id: service, mode, isStopped, rollout, desired, completed } = live;
   const isJob = mode.endsWith("-job");
   const offered: readonly (UiChange | false)[] = [
     rollout === "paused" && { kind: "resume_rollout", service },
@@ -56,7 +56,7 @@ export function listServiceChanges(live: LiveService): readonly UiChange[] {
       live.kind !== "Pod" &&
       !isStopped && { kind: "scale", service, replicas: desired + completed },
     !isJob && !isStopped && { kind: "restart", service },
-    (live.canRollBack ?? revision > 1) && { kind: "rollback", service },
+    live.canRollBack && { kind: "rollback", service },
     !isJob && { kind: isStopped ? "start" : "stop", service },
     { kind: "remove", service },
   ];

@@ -48,7 +48,7 @@ import {
   noObservations,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
-import { quietSession } from "../../cli/views.ts";
+import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
 import { createDeployGate } from "../../features/services/deploy-gate.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { fakeHandlers } from "../handlers.ts";
@@ -173,6 +173,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
       listIntents: async () => [],
       blockedPorts: async () => [],
       nameless: async () => [],
+      planTakeover: async () => nothingToTakeOver,
     }),
     ...bindHandlers(eventHandlers, {
       events: async (query) => ({ ...someEvents, unreachable: [JSON.stringify(query)] }),
@@ -540,9 +541,6 @@ t.test("a renamed service keeps a secret that would be removed with its last use
   t.strictSame(keys(), ["blog/web", "shop/front"]);
   await limit({ services: 1 });
   await replace("front", "web");
-  state.set({ ...state.get(), rules: 6 });
-  await t.rejects(replace("web", "front"), { code: "quota_exceeded" });
-  t.strictSame(keys(), ["blog/web", "shop/web"]);
 });
 
 t.test("tokens are listed without their secrets, and revoked", async (t) => {

@@ -47,7 +47,11 @@ t.test("requests on a keep-alive connection are authenticated independently", as
   const connections = new Set<unknown>();
   const send = async (bearer: string, { path = "/v1/tokens", body = "" } = {}) => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const headers = { authorization: `Bearer ${bearer}`, "content-type": "application/json" };
+    const headers = {
+      authorization: `Bearer ${bearer}`,
+      "content-type": "application/json",
+      "user-agent": "test",
+    };
     const method = body === "" ? "GET" : "POST";
     const outgoing = request({ socketPath, agent, path, method, headers }, (response) => {
       response
@@ -78,7 +82,11 @@ t.test("a body at the size limit is accepted, and one more byte gets 413", async
     [1, 413],
   ] as const) {
     const body = frame.padEnd(maxRequestBytes + extra);
-    const headers = { authorization: "Bearer a1.secret", "content-type": "application/json" };
+    const headers = {
+      authorization: "Bearer a1.secret",
+      "content-type": "application/json",
+      "user-agent": "test",
+    };
     const { promise, resolve } = Promise.withResolvers<number | undefined>();
     const path = "/v1/services/remove";
     const outgoing = request({ socketPath, path, method: "POST", headers }, ({ statusCode }) =>

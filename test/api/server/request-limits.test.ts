@@ -189,7 +189,9 @@ t.test("a closed connection frees its streams, also pipelined ones", async (t) =
   const { path } = endpoints.watchEvents;
   const socket = connect(socketPath).resume();
   socket.write(
-    `GET ${path} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer a.secret\r\n\r\n`.repeat(2),
+    `GET ${path} HTTP/1.1\r\nHost: a\r\nUser-Agent: test\r\nAuthorization: Bearer a.secret\r\n\r\n`.repeat(
+      2,
+    ),
   );
   await whenCell(watches, (count) => count === 2, { signal });
   t.has(await send(path), { status: 429 });

@@ -12,14 +12,21 @@ import { blobHandlers } from "../../../src/node/blob-handlers.ts";
 import { fakeHandlers } from "../../api/handlers.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";
-import { quietSession } from "../views.ts";
+import { quietSession, statusWith } from "../views.ts";
 
 async function cluster(t: Test) {
   const members = await threeMembers(t);
   const { content } = members.a;
   const services: ServiceSpec[] = [];
-  const header = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
+  const header = {
+    clusterId: "c",
+    index: 7,
+    takenAt: "2026-01-01T00:00:00Z",
+    isConfirmed: true,
+    storage: [],
+  };
   const handlers = fakeHandlers({
+    status: async () => statusWith({ hasQuorum: true }),
     listValues: async () => [],
     backupHttps: async () => ({}),
     backup: async () => ({ ...header, services }),

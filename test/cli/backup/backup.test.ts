@@ -22,6 +22,7 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { statusWith } from "../views.ts";
 
 type Call = { readonly method: string; readonly path: string; readonly body: unknown };
 
@@ -30,7 +31,12 @@ const quotas = { team: { tasks: 20, memoryBytes: 2 ** 33 } };
 
 /** Creates a session whose real client gets the canned responses in `given`. */
 function clusterWith(directory: string, given: Readonly<Record<string, unknown>>) {
-  const responses: typeof given = { "/v1/values": [], "/v1/certificates/backup": {}, ...given };
+  const responses: typeof given = {
+    "/v1/status": statusWith({ hasQuorum: true }),
+    "/v1/values": [],
+    "/v1/certificates/backup": {},
+    ...given,
+  };
   const calls: Call[] = [];
   const printed: string[] = [];
   const noted: string[] = [];
@@ -68,7 +74,13 @@ function isChange({ method, body }: Call): boolean {
   return method !== "GET" && (body as { dryRun?: boolean } | undefined)?.dryRun !== true;
 }
 
-const header = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
+const header = {
+  clusterId: "c",
+  index: 7,
+  takenAt: "2026-01-01T00:00:00Z",
+  isConfirmed: true,
+  storage: [],
+};
 const unchanged = { "/v1/services": { index: 8, changes: [] } };
 const team = { namespace: "team", services: 0, tasks: 0, cpuMillis: 0, memoryBytes: 0 };
 

@@ -8,7 +8,7 @@ import {
 import { quietSession } from "../views.ts";
 
 const backup = {
-  ...{ clusterId: "c1", index: 1, takenAt: "2027-01-01T00:00:00Z", isConfirmed: true },
+  ...{ clusterId: "c1", index: 1, takenAt: "2027-01-01T00:00:00Z", isConfirmed: true, storage: [] },
   ...{ services: [], maxVoters: null, quotas: {} },
 };
 const withRange = serializeBackup({ ...backup, privateRange: "10.56.0.0/15" });

@@ -12,9 +12,16 @@ function session(services: readonly ServiceSpec[]) {
   const printed: string[] = [];
   const transport: ApiTransport = {
     async send({ path }) {
-      const backup = { clusterId: "c", index: 1, takenAt: "", isConfirmed: true, services };
+      const backup = {
+        clusterId: "c",
+        index: 1,
+        takenAt: "",
+        isConfirmed: true,
+        storage: [],
+        services,
+      };
       const status = {
-        ...{ version: "1", clusterId: "c", node: { id: "n", name: "n" }, leader: "n" },
+        ...{ version: "0.5.0", clusterId: "c", node: { id: "n", name: "n" }, leader: "n" },
         ...{ term: 1, commitIndex: 1, appliedIndex: 1, services: 1 },
         quorum: { hasQuorum: true, votersAlive: 1, voters: 1 },
         nodes: { total: 1, alive: 1 },

@@ -28,7 +28,7 @@ t.test("status does not warn about a short-lived node certificate", async (t) =>
   t.notMatch(text, "warning");
 });
 
-const older = {
+const unsettled = {
   warnings: ["n2: Port 80 is taken."],
   unsettled: ["shop/big", "shop/web"].map((service) => ({
     service,
@@ -46,7 +46,7 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
     remedy: "Add a node.",
     actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
   };
-  const [facts, ...rest] = (await runStatus({ ...older, attention: [item] })).split("\n\n");
+  const [facts, ...rest] = (await runStatus({ ...unsettled, attention: [item] })).split("\n\n");
   t.match(facts, "shop/web 0/1", "a service without an alert is listed above");
   t.notMatch(facts, /shop\/big|Port 80/);
   t.strictSame(rest, [
@@ -69,7 +69,7 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
 
 t.test("status counts replicas without a task, like the dashboard", async (t) => {
   t.match(
-    await runStatus({ ...older, tasks: { running: 3, desired: 3 } }),
+    await runStatus({ ...unsettled, tasks: { running: 3, desired: 3 } }),
     /^tasks +3 of 5 running$/m,
   );
 });
@@ -88,8 +88,6 @@ t.test("status reports failing requests like the dashboard", async (t) => {
   t.match(text, /\n\nRequests are failing, .*: skein logs shop\/web\n$/);
 });
 
-t.test("status shows an older daemon's warnings, and no alert summary", async (t) => {
-  const text = await runStatus(older);
-  t.match(text, /shop\/big\.1 is pending.*^warning +n2: Port 80 is taken\.$/ms);
-  t.notMatch(text, "alert");
+t.test("status refuses a daemon from before the previous release", async (t) => {
+  await t.rejects(runStatus({ version: "0.4.0" }), { message: /^n1 runs Skein 0\.4\.0, .* old/ });
 });

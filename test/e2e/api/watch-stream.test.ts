@@ -22,7 +22,13 @@ const { signal } = new AbortController();
 
 /** Opens a watch without reading its response. */
 async function openWatch(socketPath: string): Promise<IncomingMessage> {
-  const [response] = await once(get({ socketPath, path: "/v1/watch", agent: false }), "response");
+  const options = {
+    socketPath,
+    path: "/v1/watch",
+    headers: { "user-agent": "test" },
+    agent: false,
+  };
+  const [response] = await once(get(options), "response");
   return (response as IncomingMessage).on("error", () => undefined);
 }
 

@@ -35,7 +35,13 @@ t.test(
           options,
         );
         const write = (cluster: string, atMs: number, length?: number) => {
-          const header = { clusterId: cluster, index: 1, takenAt: "", isConfirmed: true };
+          const header = {
+            clusterId: cluster,
+            index: 1,
+            takenAt: "",
+            isConfirmed: true,
+            storage: [],
+          };
           const bytes = Buffer.from(
             serializeBackup({
               ...header,

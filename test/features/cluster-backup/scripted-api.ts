@@ -10,6 +10,7 @@ export const emptyBackup = {
   takenAt: "",
   isConfirmed: true,
   services: [],
+  storage: [],
   quotas: {},
   maxVoters: null,
 };

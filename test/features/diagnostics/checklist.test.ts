@@ -99,5 +99,4 @@ t.test("doctor prints advice, exits with 0, and does not call the cluster sound"
   t.match(output, /\nadvice: A\.\n {4}B\n\n.*the production checklist has 1 open item\n$/);
   t.equal(exitCode, 0);
   t.match((await runDoctor([])).output, /\nno problems found\n$/);
-  t.match((await runDoctor(undefined)).output, /too old to run the production checklist\n$/);
 });

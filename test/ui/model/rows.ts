@@ -21,6 +21,7 @@ export function service(name: string, more: Partial<LiveService> = {}): LiveServ
     ...{ id: `${namespace}/${name}`, namespace, name, mode: "replicated", image: `${name}:1` },
     ...{ desired, running: desired, updated: desired, completed: 0, stopping: 0, unplaced: 0 },
     ...{ revision: 1, version: 7, rollout: "normal", pauseCause: null, isStopped: false },
+    canRollBack: (more.revision ?? 1) > 1,
     ...{ endpoints: [], updatedAt: ago(7_200), nextDueAt: null },
     ...more,
   };

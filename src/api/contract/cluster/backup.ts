@@ -29,11 +29,11 @@ export const backupSchema = z.object({
   limits: limitsSchema.optional(),
   /** By namespace. */
   quotas: z.record(z.string(), quotaSchema).default({}),
-  /** The locations of data. Absent before version 0.3. */
-  storage: z.array(storageRecordSchema).optional(),
+  /** The locations of data. */
+  storage: z.array(storageRecordSchema),
   /** The pools that hold some of that data. Absent if there are none. */
   groups: z.array(volumeGroupSchema).optional(),
-  /** Absent below cluster version 7. */
+  /** The namespaces that own names and ports. */
   owners: z.array(ownershipSchema).optional(),
   /** Where deploy tokens or Git sources have published ports. Absent if nowhere. */
   restrictedNamespaces: z.array(z.string()).optional(),

@@ -23,8 +23,8 @@ export const stateUploadSchema = z.object({
 
 const view = clusterBackupSchema.omit({ requestedIndex: true }).extend({
   warnings: z.array(z.string()),
-  /** All application data. Absent before version 0.4. */
-  coverage: z.array(coverageRowSchema).optional(),
+  /** All application data. */
+  coverage: z.array(coverageRowSchema),
   upload: stateUploadSchema.optional(),
 });
 const spec = backupSpec.omit({ stops: true, before: true, acceptsLive: true });

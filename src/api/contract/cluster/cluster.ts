@@ -20,6 +20,7 @@ export const quorumViewSchema = z.object({
   maxVoters: z.number().default(5),
 });
 
+/** With its defaults, `skein upgrade` can read the status of any release, and refuse it by name. */
 export const statusViewSchema = z.object({
   version: z.string(),
   clusterId: z.string(),
@@ -29,8 +30,8 @@ export const statusViewSchema = z.object({
   leader: z.string().nullable(),
   /** The replication source of a log follower. */
   feeder: z.string().nullable().default(null),
-  /** Alerts, most severe first. Absent from older daemons. */
-  attention: z.array(alertViewSchema).optional(),
+  /** Alerts, most severe first. */
+  attention: z.array(alertViewSchema).default([]),
   /** Warnings for the operator. */
   warnings: z.array(z.string()).default([]),
   /** Ports that a node cannot serve, for example because another process has bound them. */
@@ -85,7 +86,7 @@ export const statusViewSchema = z.object({
   hasPools: z.literal(true).optional(),
   /** Set if a namespace follows a Git repository. See `listSources`. */
   hasSources: z.literal(true).optional(),
-  /** The range of service addresses. Absent from daemons before 0.5. */
+  /** The range of service addresses. Absent until the first address is assigned. */
   addressRange: z.string().optional(),
   /** Replaced proxies that still serve connections. Absent if there are none. */
   oldProxies: z.array(oldProxyViewSchema).optional(),

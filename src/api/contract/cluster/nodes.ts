@@ -89,7 +89,7 @@ export const neededVolumeSchema = z.object({
   services: z.array(z.string()).readonly(),
 });
 
-/** Recorded data on nodes that leave. Absent before cluster version 7. */
+/** Recorded data on nodes that leave. */
 export const abandonedStorageSchema = z
   .array(
     z.object({

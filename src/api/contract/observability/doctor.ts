@@ -60,8 +60,7 @@ export const doctorViewSchema = z.object({
   nodes: z.array(doctorNodeSchema),
   links: z.array(doctorLinkSchema),
   findings: z.array(findingSchema),
-  /** Absent if the daemon is older than 0.5. */
-  advice: z.array(adviceSchema).optional(),
+  advice: z.array(adviceSchema),
 });
 
 export type DoctorNode = z.infer<typeof doctorNodeSchema>;

@@ -13,9 +13,9 @@ export const actorViewSchema = z.object({
   tokenName: z.string().nullable(),
   /** The Git source that made the change, and the commit that it synced. */
   source: z.object({ name: z.string(), commit: z.string() }).optional(),
-  /** The client's IP address; null on the local socket, and behind a proxy of version 0.1. */
+  /** The client's IP address; null on the local socket, and if the record lacks it. */
   from: z.string().nullable(),
-  /** The node that received the request. Null if its daemon was too old to record that. */
+  /** The node that received the request. Null if the record lacks it. */
   node: z.string().nullable(),
 });
 

@@ -43,7 +43,7 @@ export const metricsViewSchema = z.object({
   ),
   /** Nodes that did not respond, and whose metrics are therefore missing. */
   unreachable: z.array(z.string()),
-  /** Nodes without request metrics, because their proxy is unresponsive or too old. */
+  /** Nodes without request metrics, because their proxy is unresponsive. */
   uncounted: z.array(z.string()).optional(),
 });
 

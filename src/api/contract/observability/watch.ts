@@ -57,8 +57,8 @@ export const liveServiceSchema = serviceViewSchema
     unplaced: z.number(),
     /** Set for a scheduled job. */
     nextDueAt: time.nullable(),
-    /** Whether there is a default revision to roll back to. Absent from older daemons. */
-    canRollBack: z.boolean().optional(),
+    /** Whether there is a default revision to roll back to. */
+    canRollBack: z.boolean(),
   });
 
 export const liveTaskSchema = taskViewSchema.pick({

@@ -24,12 +24,12 @@ export const syncFindingsSchema = z.object({
   conflicts: pathSampleSchema,
   /** Should be deleted, but the node's daemon cannot delete them. */
   stuck: pathSampleSchema,
-  /** Possibly the only copy: deleted or replaced only with `overwrite`. Version 0.2 omits these three. */
-  withheld: pathSampleSchema.optional(),
+  /** Possibly the only copy: deleted or replaced only with `overwrite`. */
+  withheld: pathSampleSchema,
   /** Deleted without approval, since a rollback restores them. */
-  deleted: pathSampleSchema.optional(),
+  deleted: pathSampleSchema,
   /** Replaced by a local edit, in a volume that has no revision to roll back to. */
-  replaced: pathSampleSchema.optional(),
+  replaced: pathSampleSchema,
 });
 
 export const syncCheckResultSchema = z.object({

@@ -26,8 +26,8 @@ const recordViewSchema = z.object({
       services: z.array(z.string()),
     }),
   ),
-  /** The backups of its data on each node. Absent before version 0.4. */
-  coverage: z.array(coverageRowSchema.omit({ repository: true })).optional(),
+  /** The backups of its data on each node. */
+  coverage: z.array(coverageRowSchema.omit({ repository: true })),
 });
 
 export type StorageRecordView = z.infer<typeof recordViewSchema>;

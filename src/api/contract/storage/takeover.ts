@@ -82,8 +82,8 @@ const planSchema = z.object({
   ),
   /** The services that come from Compose. */
   takenOver: z.array(name),
-  /** Their behavior, unless the files select one. Before 0.5, all got `on-failure`. */
-  behaviors: z.record(name, z.enum(["skein", "compose", "on-failure"])).optional(),
+  /** Their behavior, unless the files select one. */
+  behaviors: z.record(name, z.enum(["skein", "compose", "on-failure"])),
   warnings: z.array(z.string()),
 });
 

@@ -19,9 +19,9 @@ export const backupViewSchema = z.object({
   id: z.string(),
   /** The time of the data. */
   atMs: z.number(),
-  /** Counts the backups of the volume in its repository. Absent before version 0.5. */
+  /** Counts the backups of the volume in its repository. Absent in backups of 0.3 and 0.4. */
   sequence: z.number().optional(),
-  /** The index of its cluster's Raft log at that time. Absent before version 0.5. */
+  /** The index of its cluster's Raft log at that time. Absent in backups of 0.3 and 0.4. */
   logIndex: z.number().optional(),
   /** Its node's clock had just been stepped, or differed from the others. */
   isDateSuspect: z.boolean().optional(),

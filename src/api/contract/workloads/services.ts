@@ -103,8 +103,7 @@ export const serviceViewSchema = z.object({
       }),
     )
     .optional(),
-  /** Absent from daemons before 0.3. */
-  conditions: z.array(conditionSchema).optional(),
+  conditions: z.array(conditionSchema),
   createdAt: time,
   updatedAt: time,
   /** Null for a long-running service. */

@@ -12,8 +12,7 @@ const time = z.string();
 const syncView = z.object({ commit: z.string(), subject: z.string(), at: time });
 
 const sourceView = z.object({
-  /** Daemons before 0.4 send no optional field, and name a source after its namespace. */
-  name: z.string().optional(),
+  name: z.string(),
   namespace: z.string(),
   allowedNamespaces: z.array(z.string()).optional(),
   allowsCluster: z.boolean().optional(),

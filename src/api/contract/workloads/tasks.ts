@@ -42,7 +42,7 @@ export const taskViewSchema = z.object({
     "failed",
     "unknown",
   ]),
-  /** A `stopping` task has finished stopping. Not a status, since older clients would reject it. */
+  /** A `stopping` task has finished stopping. */
   hasStopped: z.literal(true).optional(),
   phase: z.enum(["Pending", "Running", "Succeeded", "Failed", "Unknown"]).default("Pending"),
   /** The run of the job that it belongs to. */

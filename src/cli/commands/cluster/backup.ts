@@ -17,6 +17,7 @@ import {
 } from "../../backup/passphrase.ts";
 import { prepareRestore } from "../../backup/restore-state.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
+import { requireKnownSettings } from "../../session/daemon-version.ts";
 import type { Session } from "../../session/session.ts";
 
 /** File names that mean stdout. */
@@ -28,6 +29,7 @@ export async function backup(
   file: string,
   flags: PassphraseFlags = {},
 ): Promise<void> {
+  await requireKnownSettings(session);
   const state = await collectBackup(session, await createLock(session, flags));
   const content = { ...state, ...(await saveBlobs(session, state.services)) };
   if (!content.isConfirmed) {

@@ -294,7 +294,7 @@ async function dismissExpiredJob(session: Session, names: readonly string[]): Pr
   const { client, signal } = session;
   const [namespace, name] = names[0]?.split("/") ?? [];
   if (names.length > 1 || !namespace || !name || session.workloadKind) return false;
-  const { attention = [] } = await client.call("status", { signal });
+  const { attention } = await client.call("status", { signal });
   const hasAlert = attention.some(
     ({ object, reason }) => object === `service/${names[0]}` && reason === "job_failed",
   );

@@ -16,6 +16,7 @@ import {
   readManifest,
 } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { requireKnownSettings } from "../../session/daemon-version.ts";
 import { qualifyCommands, toProjectArguments } from "../../session/qualify-commands.ts";
 import { type Session, warnWithoutQuorum } from "../../session/session.ts";
 
@@ -80,6 +81,7 @@ export async function exportManifest(
   flags: { readonly format?: string },
 ): Promise<void> {
   const isJson = parseFormat(session, flags.format) === "json";
+  await requireKnownSettings(session);
   const { services, hasObjects } = await session.client.call("backup", { signal: session.signal });
   if (hasObjects)
     session.note(

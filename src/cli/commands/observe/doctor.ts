@@ -19,7 +19,7 @@ export async function doctor(session: Session): Promise<void> {
 
 /** The findings come last, so that a long checklist does not scroll them away. */
 function formatReport(view: DoctorView): string {
-  const { findings, advice = [] } = view;
+  const { findings, advice } = view;
   const checklist = advice.map((item) => formatItem("advice", item)).join("");
   const problems = findings.map((finding) => formatItem(finding.severity, finding)).join("");
   const sections = [formatNodes(view), formatLinks(view), checklist, problems || summarize(view)];
@@ -32,8 +32,6 @@ function formatItem(label: string, { message, remedy }: Omit<Finding, "severity"
 
 /** The last line of a report without findings. */
 function summarize({ advice }: DoctorView): string {
-  if (advice === undefined)
-    return "the nodes and links work; this daemon is too old to run the production checklist\n";
   if (advice.length === 0) return "no problems found\n";
   return `the nodes and links work, but the production checklist has ${pluralize(advice.length, "open item")}\n`;
 }

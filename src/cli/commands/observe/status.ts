@@ -8,6 +8,7 @@ import { defaultAddressRange } from "../../../model/state/network/address-range.
 import { formatOldProxy } from "../../output/old-proxies.ts";
 import { type DetailRows, formatAge, formatDetails } from "../../output/table.ts";
 import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
+import { requireSupportedDaemon } from "../../session/daemon-version.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** Metrics come from all nodes, and an unreachable one must not delay the status. */
@@ -16,6 +17,7 @@ const metricsTimeoutMs = 1_000;
 /** `skein status` */
 export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
+  requireSupportedDaemon(view);
   const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
   const isText = session.output === "table";
   const [transfers, failing, volumes, sources] = await Promise.all([
@@ -60,12 +62,10 @@ function formatStatus(
   nowMs: number,
 ): string {
   const { attention: alerts } = view;
-  const alerted = new Set(alerts?.map(({ object }) => object));
-  // Services without an alert are still converging. An older daemon sends no alerts, only these and
-  // warnings.
+  const alerted = new Set(alerts.map(({ object }) => object));
+  // Services without an alert are still converging.
   const unsettled = view.unsettled.filter(({ service }) => !alerted.has(`service/${service}`));
   const below = view.unsettled.length - unsettled.length;
-  const warnings = alerts === undefined ? view.warnings : [];
   // A replica that is pending or backing off has no task.
   const desired = Math.max(view.tasks.desired, view.tasks.running + countMissingReplicas(view));
   const staleNote = view.nodes.suspect > 0 ? " at last report" : "";
@@ -87,11 +87,9 @@ function formatStatus(
     ...features,
     ...oldProxyRows(view, nowMs),
     ...certificateRows(view, nowMs),
-    ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],
   ];
   const facts = formatDetails(rows, 12);
-  if (alerts === undefined) return facts;
   // A lost quorum or a slow start raises an alert only after a delay.
   const isConverging = !view.quorum.hasQuorum || view.tasks.running < desired;
   if (alerts.length === 0 && isConverging)

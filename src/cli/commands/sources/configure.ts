@@ -9,7 +9,6 @@ import { parseEnvFlags } from "../../session/env-flags.ts";
 import type { Session } from "../../session/session.ts";
 import { findUsedAddress } from "../../session/used-address.ts";
 import { followSync, type WaitFlags } from "./follow-sync.ts";
-import { nameOfSource } from "./inspect.ts";
 
 type Flags = WaitFlags & {
   /** Only `-n` counts, since SKEIN_NAMESPACE is not visible on the command line. */
@@ -47,7 +46,7 @@ export async function addSource(
   flags: Flags & { readonly replace?: boolean },
 ): Promise<void> {
   const sources = await session.client.call("listSources", { signal: session.signal });
-  const old = sources.find((each) => nameOfSource(each) === name);
+  const old = sources.find((each) => each.name === name);
   if (old?.synced && !flags.replace && (old.url !== url || old.path !== (flags.path ?? ".")))
     throw new CliError(
       "conflict",
@@ -112,7 +111,7 @@ function parseInterval(text: string): number {
 
 async function noteWebhookUrl(session: Session, source: SourceView): Promise<void> {
   const { note } = session;
-  const path = `/v1/sources/${nameOfSource(source)}/webhook`;
+  const path = `/v1/sources/${source.name}/webhook`;
   if (source.webhookHost) return note(`webhook URL: https://${source.webhookHost}${path}\n`);
   const endpoints = await session.client.call("apiEndpoints", { signal: session.signal });
   const address = (await findUsedAddress(session, endpoints))?.used ?? endpoints.nodes[0]?.address;

@@ -9,7 +9,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { withWaitTimeout } from "../../session/wait-timeout.ts";
-import { formatCommit, nameOfSource } from "./inspect.ts";
+import { formatCommit } from "./inspect.ts";
 
 export type WaitFlags = { readonly detach?: boolean; readonly waitTimeout?: string };
 
@@ -23,7 +23,7 @@ export async function followSync(
   const timeoutMs = parseDurationFlag("--wait-timeout", waitTimeout);
   const before = await request();
   const { phase } = before;
-  const name = nameOfSource(before);
+  const name = before.name;
   if (detach || phase === "suspended")
     return show(session, before, () => `The source ${name} is ${phase}.\n`);
   await withWaitTimeout(session, timeoutMs, async (limited) => {
@@ -70,7 +70,7 @@ async function waitForSync(
 ): Promise<SourceView> {
   const { client, signal } = session;
   const quorum = new QuorumWatch(session);
-  const name = nameOfSource(initial);
+  const name = initial.name;
   let source = initial;
   while (source.phase === "syncing" || isBusy?.(source)) {
     await quorum.check();

@@ -128,10 +128,6 @@ function formatHistory({ history }: SourceView, nowMs: number): string {
   return `\n${formatTable(["AGE", "COMMIT", "TRIGGER", "CHANGES"], rows)}`;
 }
 
-export function nameOfSource({ name, namespace }: SourceView): string {
-  return name ?? namespace;
-}
-
 export function formatCommit(sync: SourceView["synced"]): string {
   return sync ? `${shortCommit(sync.commit)} ${sync.subject}` : "none";
 }

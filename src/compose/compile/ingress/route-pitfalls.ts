@@ -20,7 +20,7 @@ export function checkRoutePitfalls(
     const message = `the \`*\` in \`${excerpt(path)}\` is not a wildcard`;
     const prefix = trimTrailingSlash(path.slice(0, path.indexOf("*"))) || "/";
     const hint = `write \`${excerpt(prefix)}\`, which matches all paths below it`;
-    // Basic auth on such a rule would protect nothing. Without options, version 0.1 accepted it.
+    // Basic auth on such a rule would protect nothing. Without options, it is only useless.
     if (options === undefined) diagnostics.notice(position, message, hint);
     else diagnostics.problem(position, message, hint);
   }

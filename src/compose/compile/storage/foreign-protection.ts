@@ -1,4 +1,4 @@
-// Recognizes another tool's `x-copies`, `x-snapshots` and `x-backup`, which version 0.2 ignored.
+// Recognizes another tool's `x-copies`, `x-snapshots` and `x-backup`, so that its files still deploy.
 
 import { findClosestMatch } from "../../../lib/did-you-mean.ts";
 import { readBoolean } from "../../../model/spec/scalars.ts";

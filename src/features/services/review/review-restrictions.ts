@@ -168,7 +168,7 @@ function reviewPorts(
     const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
     const isProxyPort =
       isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http"));
-    // Releases up to 0.4 accepted this with basic authentication, and their backups must restore.
+    // A backup may hold this with basic authentication alone, and must still restore.
     if (isProxyPort && hasNewerRestriction(rule))
       return [{ kind: "error", code: "conflict", message }];
     return isProxyPort || isSameTarget ? [{ kind: "warning", message }] : [];

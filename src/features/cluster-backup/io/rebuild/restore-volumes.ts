@@ -74,7 +74,7 @@ async function loadAll(context: Context, plan: Plan, load: readonly PlannedData[
 }
 
 async function fetchLocations({ client, signal }: Context) {
-  const { storage = [] } = await client.call("backup", { signal });
+  const { storage } = await client.call("backup", { signal });
   const byName = new Map(storage.map(({ name, locations }) => [name, locations]));
   return (name: string) => byName.get(name) ?? [];
 }

@@ -69,7 +69,10 @@ const slowLinkMs = 500;
 type NamedResult = CheckedNode & { readonly name: string };
 
 /** Derives the findings from the nodes' results. Pure. */
-export function diagnose(checked: readonly CheckedNode[], self: NodeId): DoctorView {
+export function diagnose(
+  checked: readonly CheckedNode[],
+  self: NodeId,
+): Omit<DoctorView, "advice"> {
   const results: readonly NamedResult[] = checked.map((each) => ({
     ...each,
     name: each.node.name,

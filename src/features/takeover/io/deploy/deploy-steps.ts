@@ -57,16 +57,14 @@ export async function prepareTakeover(
 /** Marks the services that come from Compose, and gives them the behavior that the plan names. */
 function withComposeBehavior(
   services: Manifest["services"],
-  { takenOver, behaviors = {} }: TakeoverPlan,
+  { takenOver, behaviors }: TakeoverPlan,
   files: TakeoverOptions["files"],
 ): Manifest["services"] {
   if (takenOver.length === 0) return services;
   const marked = services.map((spec) =>
     takenOver.includes(spec.name) ? markTakenOver(spec) : spec,
   );
-  return applyFallbackBehavior(files, marked, ({ name }) =>
-    takenOver.includes(name) ? (behaviors[name] ?? "on-failure") : "skein",
-  );
+  return applyFallbackBehavior(files, marked, ({ name }) => behaviors[name] ?? "skein");
 }
 
 /**
