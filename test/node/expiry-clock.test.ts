@@ -3,11 +3,13 @@ import t from "tap";
 import { ClockGuard } from "../../src/lib/expiry-clock.ts";
 import { silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
+import { nodeWarning } from "../../src/model/reasons/warning.ts";
 import { noObservations, type Token } from "../../src/model/state/index.ts";
 import { judgeClocks, openExpiryClock } from "../../src/node/expiry-clock.ts";
 import { resolveNodePaths } from "../../src/node/paths.ts";
 import { refuseEarlyPruning } from "../../src/node/pki/issue-token.ts";
 import { shortDirectory } from "../e2e/directory.ts";
+import { reportEntry } from "../model/state/reports.ts";
 import { until } from "../until.ts";
 
 const dayMs = 86_400_000;
@@ -17,6 +19,19 @@ t.test("a clock is the wrong one only if no peer agrees with it", async (t) => {
   t.equal(judgeClocks([200, -900], noObservations), "agreed");
   t.equal(judgeClocks([200, -dayMs], noObservations), "other_differs");
   t.equal(judgeClocks([dayMs, dayMs], noObservations), "own_differs");
+});
+
+t.test("a live peer that reports a wrong clock raises a doubt before it is measured", async (t) => {
+  const warnings = [nodeWarning("clock_wrong", () => "the clock is a day ahead")];
+  const [id, report] = reportEntry("n2", { warnings });
+  const judge = (status: "alive" | "failed") =>
+    judgeClocks([200], {
+      ...noObservations,
+      reports: new Map([[id, report]]),
+      members: new Map([[id, { status, sinceMs: 0 }]]),
+    });
+  t.equal(judge("alive"), "other_differs");
+  t.equal(judge("failed"), "agreed");
 });
 
 t.test("a daemon notices that the clock was set while it was down", async (t) => {

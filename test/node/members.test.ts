@@ -21,3 +21,9 @@ t.test("a new node keeps its seeds until it has replayed its own admission", asy
   state.set(createState("ac", "bd"));
   t.strictSame(changes, ["acd", "ac"], "removals apply, also its own");
 });
+
+t.test("a seed is no member once the node is admitted and the state lacks it", async (t) => {
+  const state = new Cell(createState("ad"));
+  const members = watchMembers({ self: nodeId("d"), seeds: [..."abd"].map(nodeId), state });
+  t.strictSame([...members.get()], ["a", "d"]);
+});

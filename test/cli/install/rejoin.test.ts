@@ -1,32 +1,42 @@
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
 import t, { type Test } from "tap";
+import { containerLabels } from "../../../src/agent/runtime/index.ts";
+import { chooseRuntime } from "../../../src/agent/runtime/io/choose-runtime.ts";
 import { rejoin } from "../../../src/cli/install/rejoin.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { standBack } from "../../../src/daemon/stand-back.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { apply } from "../../../src/model/state/index.ts";
+import { addressFileName } from "../../../src/node/identity/duplicate-guard.ts";
 import { finishRejoin, prepareRejoin } from "../../../src/node/identity/rejoin.ts";
 import { isMarkedStale, markStale } from "../../../src/node/identity/stale-disk/stale-marker.ts";
+import { resolveNodePaths } from "../../../src/node/paths.ts";
 import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { readSettings } from "../../../src/node/settings.ts";
+import { lockDirectory } from "../../../src/raft/io/directory-lock.ts";
 import { encodeToken } from "../../../src/transport/index.ts";
 import { startLibp2pNetwork } from "../../../src/transport/io/libp2p-network.ts";
 import {
   caFingerprint,
   createClusterCredentials,
 } from "../../../src/transport/io/pki/credentials.ts";
-import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
+import { type Identity, loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
+import { containerRequest, taskTemplate } from "../../agent/runtime/container-runtime.contract.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { newIdentity, startJoinService } from "../../transport/real-nodes.ts";
-import { quietSession } from "../views.ts";
+import { quietSession, statusWith } from "../views.ts";
 
 const secret = "the-secret-of-the-token";
 const expiresAtMs = 4e12;
 
 /** Starts a voter on loopback that admits nodes, and takes every other node for down. */
-async function startSeed(t: Test) {
-  const identity = await newIdentity(t);
+async function startSeed(t: Test, identity: Identity) {
   const self = identity.nodeId;
   const credentials = await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() });
   const network = await startLibp2pNetwork({
@@ -68,7 +78,7 @@ async function startSeed(t: Test) {
 
 /** A host that stands back with the key of n2, while the cluster gets no response from n2. */
 async function createClone(t: Test) {
-  const { state, token, address } = await startSeed(t);
+  const { state, token, address } = await startSeed(t, await newIdentity(t));
   const dataDir = shortDirectory(t);
   const host = { dataDir, listen: "127.0.0.1:7946", names: "off", runtime: "process" };
   const flags = { ...host, name: "n2", join: address, token };
@@ -78,9 +88,10 @@ async function createClone(t: Test) {
   const { nodeId } = await loadOrCreateIdentity(dataDir);
   return {
     dataDir,
+    settings: readSettings(flags, {}),
     hasOriginal: () => state.get().nodes.has(nodeId),
     listNames: () => [...state.get().nodes.values()].map(({ name }) => name).sort(),
-    run: (more: { yes?: boolean; name?: string }, terminal: Partial<Session> = {}) => {
+    run: (more: Parameters<typeof rejoin>[1], terminal: Partial<Session> = {}) => {
       const session = quietSession({} as Session["client"], terminal);
       return rejoin(session, { ...flags, ...more }, { root: "", options: [] });
     },
@@ -115,3 +126,78 @@ t.test("a clone with another name needs no confirmation, and removes nothing", a
   await run({ name: "n3" });
   t.strictSame(listNames(), ["n1", "n2", "n3"]);
 });
+
+t.test("a rejoin changes nothing in a directory that is not its to change", async (t) => {
+  const { dataDir, hasOriginal, run } = await createClone(t);
+  const { log, apiSocket } = resolveNodePaths(dataDir);
+  await t.rejects(run({ yes: true, dataDir: shortDirectory(t) }), /has no data of a node/);
+  mkdirSync(log, { recursive: true });
+  {
+    using _daemon = lockDirectory(log);
+    await t.rejects(run({ yes: true }), /The daemon is running/);
+  }
+  {
+    await using daemon = createServer((_, response) =>
+      response.end(JSON.stringify(statusWith({ hasQuorum: true }))),
+    );
+    await once(daemon.listen(apiSocket), "listening");
+    await t.rejects(run({ yes: true }), /The daemon is running/, "it responds");
+  }
+  t.capture(process as Required<typeof process>, "getuid", () => 4711);
+  await t.rejects(run({ yes: true }), /belongs to user \d+. Run this command as that user/);
+  t.ok(hasOriginal());
+});
+
+/** A clone with a running container, on a host where its original may run too. */
+async function createCloneWithContainer(
+  t: Test,
+  { isOriginalRunning }: { isOriginalRunning: boolean },
+) {
+  const clone = await createClone(t);
+  const { data, containers } = resolveNodePaths(clone.dataDir);
+  const identity = await loadOrCreateIdentity(data);
+  if (isOriginalRunning)
+    writeFileSync(join(data, addressFileName), (await startSeed(t, identity)).address);
+  const { signal } = new AbortController();
+  const owner = { nodeId: identity.nodeId, clusterId: "c1", dataDir: containers };
+  const open = async () => {
+    const options = { ...owner, logger: silentLogger, clock: systemClock, signal };
+    return (await chooseRuntime("process", options)).runtime;
+  };
+  const runtime = await open();
+  const request = containerRequest(taskTemplate({ image: "/bin/sleep", command: ["600"] }));
+  const labels = {
+    ...request.labels,
+    [containerLabels.nodeId]: owner.nodeId,
+    [containerLabels.clusterId]: "c1",
+  };
+  const id = await runtime.run({ ...request, labels }, { signal });
+  await runtime[Symbol.asyncDispose]();
+  /** Returns whether the container was still running. */
+  const stopContainer = async () => {
+    await using reopened = await open();
+    const found = await reopened.list({ signal });
+    const isRunning = found.some(({ state }) => state.kind === "running");
+    if (isRunning) await reopened.stop(id, { graceMs: 0, signal });
+    return isRunning;
+  };
+  return { ...clone, stopContainer };
+}
+
+for (const isOriginalRunning of [true, false]) {
+  const outcome = isOriginalRunning
+    ? "leaves the containers of its original on this host"
+    : "stops its own containers";
+
+  t.test(`a clone that stands back ${outcome}`, async (t) => {
+    const { settings, stopContainer } = await createCloneWithContainer(t, { isOriginalRunning });
+    await standBack(settings, silentLogger);
+    t.equal(await stopContainer(), isOriginalRunning);
+  });
+
+  t.test(`a clone that rejoins ${outcome}`, async (t) => {
+    const { run, stopContainer } = await createCloneWithContainer(t, { isOriginalRunning });
+    await run({ name: "n3" });
+    t.equal(await stopContainer(), isOriginalRunning);
+  });
+}

@@ -7,9 +7,12 @@ import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
 import { backUpAllData } from "../../../src/features/backups/io/back-up-all.ts";
 import { findDatabase, watchForDatabases } from "../../../src/features/backups/io/find-database.ts";
-import { assert } from "../../../src/lib/index.ts";
+import { runBackupCommand } from "../../../src/features/backups/io/run-backup-command.ts";
+import { assert, Cell } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { hasUnloadedDump } from "../../../src/model/state/backups/restored-dump.ts";
+import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { update } from "../cluster-backup/fixtures.ts";
@@ -118,6 +121,32 @@ t.test("a command that does not deliver a new dump fails the backup", async (t) 
   t.strictSame(restic.callsOf("backup"), []);
 });
 
+t.test("a command does not run in a task that is left from a privileged revision", async (t) => {
+  const { deps, engine, world } = await arrange(t);
+  const [service] = world.state.services.values();
+  assert(service, "the service is deployed");
+  // The running task mounts a host path. Its successor does not, but has not started yet.
+  const mounts = service.spec.template.mounts.filter(({ kind }) => kind === "volume");
+  const template = { ...service.spec.template, mounts };
+  world.put({ ...service.spec, template, volumes: { data: { coverage: { before } } } });
+  const member = volumeBackups(world.state).find(({ name }) => name === "data");
+  assert(member, "the volume is backed up");
+  const running = runBackupCommand(
+    { ...deps, state: new Cell(world.state) },
+    member,
+    before,
+    options,
+  );
+  await t.rejects(running, /cannot run. An earlier revision.*has access outside/);
+  t.strictSame(engine.commands, []);
+});
+
+t.test("a command does not run anywhere else if its container lacks the volume", async (t) => {
+  const { backups, engine } = await arrange(t, { before: { ...before, container: "other" } });
+  await t.rejects(backups.backUp("data", options), /cannot run. other does not mount the volume/);
+  t.strictSame(engine.commands, []);
+});
+
 t.test("a stopped service is backed up as it is, without its outdated dump", async (t) => {
   const { backups, restic, engine, deploy, row } = await arrange(t, { before });
   deploy({ isStopped: true });
@@ -163,6 +192,17 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
   t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");
   await restore();
   t.equal(await countCommandsAfter(dayMs), 1, "so does a day");
+});
+
+t.test("a restored dump holds no backup of a volume that has no command", async (t) => {
+  const { world, time } = await arrange(t, { before });
+  const member = volumeBackups(world.state).find(({ name }) => name === "data");
+  assert(member, "the volume is backed up");
+  const restored = { ...member, status: { dumpRestoredAtMs: time.nowMs } } as typeof member;
+  t.ok(hasUnloadedDump(restored, time.nowMs));
+  t.notOk(
+    hasUnloadedDump({ ...restored, spec: { ...member.spec, before: undefined } }, time.nowMs),
+  );
 });
 
 t.test("a scheduled backup waits two minutes for the pool that its volume asks for", async (t) => {
@@ -236,6 +276,12 @@ t.test("a database is recognized by its files, in a directory and in an archive"
     assert(found.length <= 1, "the archive has one file");
     t.strictSame(found[0], expected, `${file} in an archive`);
   }
+});
+
+t.test("a database is recognized in a mount of a single file", async (t) => {
+  const file = `${shortDirectory(t)}/app.db`;
+  writeFileSync(file, sqliteFile);
+  t.strictSame(await findDatabase(file, options), { type: "sqlite", file: "app.db" });
 });
 
 t.test("the search for a database follows no link", async (t) => {

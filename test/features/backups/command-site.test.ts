@@ -1,10 +1,12 @@
 import t from "tap";
 import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { assert, serviceKey } from "../../../src/lib/index.ts";
+import { commandIn } from "../../../src/model/spec/storage/inherited-commands.ts";
 import {
   backupCommandOf,
   findCommandSite,
   findPrivilegeProblem,
+  listMountingContainers,
 } from "../../../src/model/state/backups/backup-command.ts";
 import { sharedLocation } from "../../../src/model/state/backups/shared-volumes.ts";
 import { backupSpecOf } from "../../../src/model/state/backups/volume-backups.ts";
@@ -54,6 +56,25 @@ t.test("the command runs in the only writer, or in the service that is named", a
   t.match(choose({ db: writer }, "bd"), /bd does not mount the volume.*one of: db/);
 });
 
+t.test("only lasting containers that mount a volume are candidates for its command", async (t) => {
+  const { state } = deploy(
+    {
+      db: {
+        ...writer,
+        "x-pod": "db",
+        depends_on: { seed: { condition: "service_completed_successfully" } },
+      },
+      seed: { ...writer, "x-pod": "db", restart: "no" },
+      exporter: { image: "exporter:1", "x-pod": "db" },
+    },
+    { "x-backup": { before: "d" } },
+  );
+  t.strictSame(
+    listMountingContainers(state, "shop_data").map(({ name }) => name),
+    ["db"],
+  );
+});
+
 t.test("a command never runs in another project that mounts the volume", async (t) => {
   const cluster = deploy({ db: writer }, { "x-backup": { before: "d", service: "agent" } });
   deploy({ agent: writer }, { name: "shop_data", external: true }, cluster, "ops");
@@ -78,6 +99,13 @@ function serviceOf({ state }: FakeCluster, key = db) {
   assert(service, "the service is deployed");
   return service;
 }
+
+t.test("a rollback between confined revisions keeps the command", async (t) => {
+  const cluster = deploy({ db: writer }, {});
+  deploy({ db: { ...writer, image: "db:2" } }, withCommand, cluster);
+  cluster.submit({ kind: "roll_back_service", service: db, nowMs: cluster.now });
+  t.equal(commandIn(serviceOf(cluster).spec.volumes?.["shop_data"])?.command, "d");
+});
 
 t.test("a rollback to a privileged revision drops the command of a confined one", async (t) => {
   const rollBack = (current: object) => {

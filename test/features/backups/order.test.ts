@@ -2,6 +2,7 @@ import t from "tap";
 import { orderUnnumberedStates } from "../../../src/features/backups/legacy-unnumbered.ts";
 import {
   describeFutureDates,
+  isMadeAfter,
   orderSnapshots,
   selectUntil,
   toOrderTags,
@@ -52,6 +53,11 @@ const histories: Record<string, readonly Write[]> = {
     { id: "corrected", hour: 502, isOld: true, parent: "ahead" },
     { id: "last", hour: 503, isOld: true, parent: "ahead" },
   ],
+  "backups of 0.4 without a parent, between a parent and its child": [
+    { id: "first", hour: 500, isOld: true },
+    { id: "unrelated", hour: 501, isOld: true },
+    { id: "child", hour: 502, isOld: true, parent: "first" },
+  ],
   "a daemon of 0.4 that writes between upgraded ones": [
     { id: "first", hour: 500, isOld: true },
     { id: "ahead", hour: future, isOld: true },
@@ -72,6 +78,18 @@ for (const [name, writes] of Object.entries(histories)) {
       t.strictSame(idsOf(orderSnapshots(write(writes), listedAtMs)), idsOf(writes));
   });
 }
+
+t.test("log indexes order the backups of one cluster, and dates those of two", async (t) => {
+  const early = { cluster: "lost", logIndex: 900, atMs: 1 };
+  const late = { logIndex: 5, atMs: 2 };
+  t.ok(isMadeAfter(early, { ...late, cluster: "lost" }));
+  t.ok(isMadeAfter({ ...late, cluster: "restored" }, early));
+});
+
+t.test("a backup that has seen no unnumbered one has no tag for them", async (t) => {
+  const tags = toOrderTags([], { atMs: 1, logIndex: 7, isDateSuspect: false });
+  t.strictSame(tags, { sequence: "1", index: "7" });
+});
 
 t.test("a date in the future is reported", async (t) => {
   const all = write([

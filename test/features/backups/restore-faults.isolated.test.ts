@@ -4,12 +4,14 @@ import type { StorageState } from "../../../src/agent/runtime/index.ts";
 import { serveBackups } from "../../../src/features/backups/io/backup-peers.ts";
 import { listBackups, restoreBackup } from "../../../src/features/backups/io/backup-requests.ts";
 import type { RestoreRequest } from "../../../src/features/backups/io/download.ts";
-import { inspectData } from "../../../src/features/backups/io/inspect-data.ts";
+import { inspectData, inspectOwnData } from "../../../src/features/backups/io/inspect-data.ts";
 import { manifestName } from "../../../src/features/backups/io/snapshot-layout.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
-import { assert } from "../../../src/lib/index.ts";
+import { assert, Cell } from "../../../src/lib/index.ts";
+import type { ClusterState } from "../../../src/model/state/index.ts";
 import { volume } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
+import { withPool } from "../services/pool.ts";
 import { createBackedUpNode, options } from "./backed-up-node.ts";
 import { fail, print } from "./scripted-restic.ts";
 
@@ -154,7 +156,17 @@ t.test("a node says what is on its disk, whatever the record says", async (t) =>
   t.equal(await inspect({ identity: hostPath }), "present");
   t.equal(await inspect(undefined), "missing");
   t.equal(await inspect({ identity: hostPath, isEmpty: true }), "present", "a task has emptied it");
+  t.equal(await inspect({ identity: hostPath, isSuperseded: true }), "other", "it has other files");
   t.equal(await inspect(new Error("the engine is down")), undefined);
   await a.local.markIncomplete("data");
   t.equal(await inspect({ identity: "data" }, "data"), "missing", "a restore was interrupted");
+});
+
+t.test("a pooled volume never counts as missing, since a standby may be newer", async (t) => {
+  const { a, deps, world } = await arrange(t);
+  a.store.probe = async () => undefined;
+  const inspect = (state: ClusterState) =>
+    inspectOwnData({ ...deps, state: new Cell(state) }, "data", options);
+  t.equal(await inspect(world.state), "missing");
+  t.equal(await inspect(withPool(world.state, "shop", "data")), "other");
 });

@@ -31,7 +31,7 @@ async function startProxy(t: Test, secure: RequestListener) {
     location = to;
     return probeHttp({ address, httpPort, httpsPort, resolve }, challenge, { signal });
   };
-  return { probe, httpPort };
+  return { probe, plain, httpPort };
 }
 
 t.test("a redirect to HTTPS is followed, whatever the certificate", async (t) => {
@@ -72,6 +72,19 @@ t.test("a redirect cannot send the node to another address, port or path", async
   for (const [what, location] of Object.entries(locations))
     t.strictSame(await probe(location, async (name) => [name]), notFollowed, what);
   t.equal(requests, 0);
+});
+
+t.test("a redirect to another port or scheme ends the probe at once", async (t) => {
+  const { probe, plain } = await startProxy(t, (_, response) => response.end("answer"));
+  let requests = 0;
+  plain.on("request", () => {
+    requests += 1;
+  });
+  for (const location of [`http://a.test:1${path}`, `ftp://a.test${path}`]) {
+    requests = 0;
+    t.strictSame(await probe(location), notFollowed, location);
+    t.equal(requests, 1, location);
+  }
 });
 
 t.test("a failure after a redirect is not taken for a closed port", async (t) => {

@@ -55,6 +55,13 @@ t.test("building an earlier image again, as after a revert, makes it the newest"
   t.equal(await up(built(2), secondAtMs), built(1));
 });
 
+t.test("a newer build in another namespace is never deployed in place of one's own", async (t) => {
+  const { clock, submit, up } = await twoNodes(t);
+  const specs = [serviceSpec({ namespace: "blog", template: template({ image: built(2) }) })];
+  await submit({ kind: "put_services", specs, nowMs: clock.now() });
+  t.equal(await up(built(1), clock.now() - minuteMs), built(1));
+});
+
 t.test("an image whose build is unknown counts from its first deploy", async (t) => {
   const { clock, put, up, submit } = await twoNodes(t);
   const beforeMs = clock.now() - minuteMs;

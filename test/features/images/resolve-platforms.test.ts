@@ -63,6 +63,12 @@ t.test("an unchanged image keeps its template, whatever a lookup would say", asy
   );
 });
 
+t.test("the platforms that another namespace has recorded are not taken over", async (t) => {
+  const theirs = web({ image: served, platformImages: { [amd]: served } }, { namespace: "blog" });
+  const own = web({ image: served });
+  t.strictSame(await resolve(own, { state: deploy(theirs) }), own.template);
+});
+
 t.test("the variants of a build stay together", async (t) => {
   const both = web({ image: built("a"), platformImages: variants });
   t.strictSame(await resolve(both), both.template);

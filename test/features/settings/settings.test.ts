@@ -88,6 +88,8 @@ t.test("an adopted setting follows the flags that it came from", async (t) => {
   t.strictSame(adopt([...joined, { n1: off, n2: {} }]), lan, "one node's off is its own");
   t.strictSame(adopt([...joined, { n1: undefined, n2: {} }]), lan, "it outlasts an outage");
   t.strictSame(adopt([...joined, { n2: {} }, { n2: {} }]), lan, "it outlasts the node");
+  const replaced = [{ n1: email }, { n1: email, n2: {} }, { n2: {} }];
+  t.strictSame(adopt(replaced), email, "so do other settings");
 });
 
 t.test("only a difference that matters is reported", async (t) => {

@@ -7,6 +7,7 @@ import {
   withNextGeneration,
 } from "../../../src/node/identity/stale-disk/generation.ts";
 import {
+  GenerationStore,
   noGenerations,
   type StoredGenerations,
 } from "../../../src/node/identity/stale-disk/generation-store.ts";
@@ -139,6 +140,8 @@ t.test("of Raft's failures, only lost entries make a node stand back", async (t)
   t.strictSame(a.evidence, []);
   t.ok(a.check.explainsRaftFailure(new CodedError("entries_lost", "a short log")));
   t.equal(a.evidence.length, 1);
+  a.check.explainsRaftFailure(new CodedError("entries_lost", "a short log"));
+  t.equal(a.evidence.length, 1, "it stands back only once");
 });
 
 for (const [diskName, isStale] of [
@@ -154,8 +157,43 @@ for (const [diskName, isStale] of [
     await t.rejects(ask(), { code: "unreachable" }, "silence confirms nothing");
     cluster.hub.heal(nodeId("a"), nodeId("c"));
     t.equal(await ask(), isStale);
+    t.equal(await check.wasEverStale({ signal }), isStale);
   });
 }
+
+t.test(
+  "a disk that was marked as stale before its rejoin stays so, whatever peers know",
+  async (t) => {
+    const { start } = createCluster(t, "a", "c");
+    start("a");
+    const former = { nodeId: nodeId("b"), history: emptyHistory, isStale: true };
+    const { check } = start("c", { content: { ...noGenerations, former: [former] } });
+    t.equal(await check.wasFormerDiskStale(former.nodeId, { signal }), true);
+    t.equal(
+      await check.wasFormerDiskStale(nodeId("a"), { signal }),
+      false,
+      "it never was that node",
+    );
+  },
+);
+
+t.test("a copy cannot replace the generation that a peer has recorded", async (t) => {
+  const store = new GenerationStore({ load: () => noGenerations, save: async () => undefined });
+  const [peer, original] = [nodeId("b"), { run: "original", count: 5 }];
+  store.recordPeer(peer, original);
+  store.markPeerStale(peer);
+  store.recordPeer(peer, { run: "copy", count: 4 });
+  t.strictSame(store.generationOf(peer), original, "not with a lower count");
+  t.strictSame(store.stalePeers, [peer]);
+  store.recordPeer(peer, { run: "copy", count: 5 });
+  t.strictSame(store.generationOf(peer), original, "nor with the same");
+});
+
+t.test("a long run does not push earlier runs out of a history", async (t) => {
+  const runs = ["r1", ...Array.from({ length: 200 }, () => "r2")];
+  const history = runs.reduce(withNextGeneration, emptyHistory);
+  t.ok(lacksGeneration(history, { run: "r1", count: 2 }));
+});
 
 t.test("a history lacks the generations of another copy, and only those", async (t) => {
   const history = ["r1", "r1", "r2"].reduce(withNextGeneration, emptyHistory);

@@ -1,9 +1,9 @@
 // Migrations from their Compose file to their runs: the real compiler, state machine and scheduler.
 
 import t from "tap";
-import { nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import { assert, nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
-import { findSpecToSave } from "../../../src/model/state/migrations.ts";
+import { findSpecToSave, runsAtMostOnce } from "../../../src/model/state/migrations.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { perTier } from "../../tier.ts";
@@ -296,6 +296,22 @@ t.test("a backup pairs a service with its own migration", async (t) => {
     (each) => findSpecToSave(services, each).template.image,
   );
   t.strictSame(images.sort(), ["tool:2", "web:1"], "a migration that has succeeded stays");
+});
+
+t.test("an awaited job may be repeated only if it has retries", async (t) => {
+  const shop = createCluster();
+  submit(shop, withJob("web:1", "tool:1"));
+  const spec = shop.state.services.get(migrate)?.spec;
+  assert(spec?.mode.kind === "replicated-job", "it is a job");
+  t.ok(runsAtMostOnce(spec, shop));
+  t.notOk(runsAtMostOnce({ ...spec, mode: { ...spec.mode, retries: 1 } }, shop));
+  const ofKubernetes = (backoffLimit: number) => ({
+    ...spec,
+    name: "job",
+    batch: { backoffLimit },
+  });
+  t.ok(runsAtMostOnce(ofKubernetes(0), shop), "nor may a Kubernetes Job that nothing awaits");
+  t.notOk(runsAtMostOnce(ofKubernetes(1), shop));
 });
 
 t.test("`x-pre_deploy` fails when it exceeds its timeout", async (t) => {
