@@ -34,7 +34,6 @@ export class DelayHistory {
     const sample = { atMs: nowMs, slowdown: Math.min(maxSlowdown, 1 + multiples) };
     const confirmed = Math.min(sample.slowdown, largestSlowdown(this.#samples, nowMs));
     this.#samples = [...this.#samples, sample].slice(-maxSamples);
-    if (confirmed === 1) return;
     const larger = this.#findings.filter(({ slowdown }) => slowdown > confirmed);
     this.#findings = [...larger, { atMs: nowMs, slowdown: confirmed }];
   }
