@@ -2,6 +2,7 @@
 
 import type { AccountName } from "../../model/state/accounts/account-name.ts";
 import type { AccessRequest } from "../../model/state/accounts/accounts.ts";
+import { describeTokenRefusal } from "../../model/state/authority.ts";
 import type { Grant, TokenRefusal } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 
@@ -31,11 +32,7 @@ export interface PodCaller {
   begin(request: AccessRequest): Grant | undefined;
 }
 
-const adminRemedy =
-  "Set SKEIN_TOKEN to a token with the lowest ROLE that you need (viewer, deploy or admin), created on a member with: `skein token create --role ROLE`";
-
-/** Clients that do not use SKEIN_TOKEN show `details.summary` with a remedy of their own. */
-export function tokenError({ summary, mayBeAdmin }: TokenRefusal): ApiError {
-  const message = mayBeAdmin ? `${summary} ${adminRemedy}` : summary;
-  return new ApiError("unauthorized", message, { reason: "token_refused", details: { summary } });
+export function tokenError(refusal: TokenRefusal): ApiError {
+  const { message, ...fields } = describeTokenRefusal(refusal);
+  return new ApiError("unauthorized", message, fields);
 }

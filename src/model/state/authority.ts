@@ -159,3 +159,12 @@ export function checkTokenValidity(
     ? { summary: "The token has expired. Ask an admin for a new one." }
     : { summary: "The token has expired.", mayBeAdmin: true };
 }
+
+const tokenRemedy =
+  "Set SKEIN_TOKEN to a token with the lowest ROLE that you need (viewer, deploy or admin), created on a member with: `skein token create --role ROLE`";
+
+/** Clients that do not use SKEIN_TOKEN show `details.summary` with a remedy of their own. */
+export function describeTokenRefusal({ summary, mayBeAdmin }: TokenRefusal) {
+  const message = mayBeAdmin ? `${summary} ${tokenRemedy}` : summary;
+  return { message, reason: "token_refused", details: { summary } } as const;
+}

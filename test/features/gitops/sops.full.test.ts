@@ -93,8 +93,9 @@ t.test(
       "app/a.env": file,
       ...compose("env_file: a.env"),
     });
-    t.match(JSON.stringify(services), password);
-    t.match(warnings.join(), "stored unencrypted");
+    t.match(services[0]?.spec.template.environment, { PASSWORD: "[sealed" });
+    t.notMatch(JSON.stringify(services), password);
+    t.strictSame(warnings, []);
     const message = await failureOf(render({ "app/.env": file, ...compose("restart: $PASSWORD") }));
     t.match(message, /compose.yaml:1:.*\[redacted\]/);
     t.notMatch(message, password);
@@ -163,14 +164,14 @@ t.test(
       configs: ["inline", "file"],
     };
     const configs = { inline: { content: "key $PASSWORD" }, file: { file: "file" } };
-    const unsealed = await render({
+    const first = await render({
       app: null,
       "app/.env": encrypt(cluster, "a.env", `USER=postgres\nPIN=42\nPASSWORD=${password} # old`),
       "app/file": encrypt(cluster, "file", "another secret"),
       "app/compose.yaml": JSON.stringify({ services: { web }, configs }),
     });
     const { services, digests, warnings } = await render({}, sealing);
-    t.strictSame([digests, warnings], [unsealed.digests, []]);
+    t.strictSame([digests, warnings], [first.digests, []]);
     t.notMatch(JSON.stringify(services), password);
     matchWhole(t, services[0]?.spec.template, {
       environment: { URL: "[sealed", PIN: "[sealed", MODE: "plain" },

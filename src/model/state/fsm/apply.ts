@@ -3,7 +3,7 @@ import { admitToken } from "../admission/admit.ts";
 import { checkReservedPorts, listPortRequests } from "../admission/reserved-ports.ts";
 import { withRestrictedNamespaces } from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
-import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
+import { checkTokenValidity, describeTokenRefusal, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { changeLimits, limitsOf } from "../limits/limits.ts";
 import { setQuota } from "../quota.ts";
@@ -194,9 +194,6 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
   }
 }
 
-const tokenRemedy =
-  "Set SKEIN_TOKEN to one of the least ROLE that you need (viewer, deploy or admin), made on a member with: skein token create --role ROLE";
-
 /**
  * Like {@link apply}, but first checks the command's token and admission as of its position in the
  * log, however long it was in flight.
@@ -219,12 +216,8 @@ export function applyAuthorized(
     const isRestricted = authority && before.tokens.get(authority.tokenId)?.role === "deploy";
     return isRestricted ? applyRestricted(before, index, command) : apply(before, index, command);
   }
-  const { summary, mayBeAdmin } = refusal;
-  const message = mayBeAdmin ? `${summary} ${tokenRemedy}` : summary;
-  return rejected({ ...before, index }, "token_invalid", message, {
-    reason: "token_refused",
-    details: { summary },
-  });
+  const { message, ...fields } = describeTokenRefusal(refusal);
+  return rejected({ ...before, index }, "token_invalid", message, fields);
 }
 
 /** Like {@link apply}, for an admitted command of a deploy token, pod or Git source. */
