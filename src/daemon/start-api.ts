@@ -21,7 +21,10 @@ import { startOfflineQueue } from "../features/offline-queue/io/start-offline-qu
 import { startPodApi } from "../features/pod-api/io/start-pod-api.ts";
 import { startPolicies } from "../features/policy/io/start-policies.ts";
 import { startReplicationApi } from "../features/replication/io/start-replication-api.ts";
+import { backupHandlers } from "../features/services/backup-handlers.ts";
+import { ingressHandlers } from "../features/services/ingress-handlers.ts";
 import { startServices } from "../features/services/io/start-services.ts";
+import { routeClassHandlers } from "../features/services/route-class-handlers.ts";
 import { startWatch } from "../features/watch/io/start-watch.ts";
 import type { NodeContext } from "../node/context.ts";
 import { createFacts } from "../node/facts.ts";
@@ -109,6 +112,9 @@ function startApiFeatures(context: NodeContext, started: Started) {
     }),
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,
+    { handlers: bindHandlers(ingressHandlers, { facts }) },
+    { handlers: bindHandlers(routeClassHandlers, context) },
+    { handlers: bindHandlers(backupHandlers, { ...context, facts }) },
     { handlers: bindHandlers(automationBackupHandlers, { ...context, ...started }) },
     { handlers: bindHandlers(clusterBackupHandlers, { ...context, ...started }) },
   ]);

@@ -4,8 +4,6 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
 import { isPortTaken } from "../../../proxy/controller/io/host-ports.ts";
 import type { ApplyDeps } from "../apply-services.ts";
-import { backupHandlers } from "../backup-handlers.ts";
-import { ingressHandlers } from "../ingress-handlers.ts";
 import { jobHandlers } from "../job-handlers.ts";
 import { type KeepClaims, namespaceHandlers } from "../namespace-handlers.ts";
 import { ownerHandlers } from "../owner-handlers.ts";
@@ -13,7 +11,6 @@ import { planHandlers } from "../plan-handlers.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { createDeployReview } from "../review/deploy-review.ts";
 import { rolloutHandlers } from "../rollout-handlers.ts";
-import { routeClassHandlers } from "../route-class-handlers.ts";
 import { serviceHandlers } from "../service-handlers.ts";
 import { taskHandlers } from "../task-handlers.ts";
 
@@ -49,10 +46,7 @@ export function startServices(
       ...bindHandlers(taskHandlers, deps),
       ...bindHandlers(namespaceHandlers, deps),
       ...bindHandlers(ownerHandlers, deps),
-      ...bindHandlers(ingressHandlers, deps),
-      ...bindHandlers(routeClassHandlers, deps),
       ...bindHandlers(planHandlers, deps),
-      ...bindHandlers(backupHandlers, deps),
     },
   };
 }
