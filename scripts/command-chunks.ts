@@ -22,7 +22,7 @@ const uses = {
     ...client,
     ...schemas,
     "cli/commands/deploy/up.ts",
-    "features/takeover/io/deploy/deploy-steps.ts",
+    "client/deploy/takeover/deploy-steps.ts",
   ],
   start,
   client,
@@ -31,7 +31,7 @@ const uses = {
   compose: ["compose/parse-manifest.ts"],
   yaml: ["compose/load/yaml-limits.ts", "compose/schema/deploy-keys.ts"],
   schemas,
-  gitops: ["features/gitops/render/io/render-compose.ts"],
+  gitops: ["automation/gitops/render/io/render-compose.ts"],
   daemon: [
     ...start,
     "daemon/run-daemon.ts",

@@ -1,6 +1,6 @@
 // The deployments, faults and volume commands from which the storage simulation draws its steps.
 
-import { exportStorageRecords } from "../../src/features/services/storage-backup.ts";
+import { exportStorageRecords } from "../../src/automation/cluster-backup/storage-backup.ts";
 import { oldestFirst } from "../../src/model/state/claims/claims.ts";
 import {
   type Command,

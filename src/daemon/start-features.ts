@@ -1,11 +1,12 @@
 import { bindHandlers } from "../api/server/handler.ts";
+import { startClusterBackup } from "../automation/cluster-backup/io/start-cluster-backup.ts";
+import { objectBackupHandlers } from "../automation/cluster-backup/object-backup-handlers.ts";
 import { startScaling } from "../features/autoscale/io/start-scaling.ts";
 import type { BackupDeps } from "../features/backups/io/backup-deps.ts";
 import { startBackups } from "../features/backups/io/start-backups.ts";
 import { serveStorageSupport } from "../features/backups/io/storage-support.ts";
 import { startCapacity } from "../features/capacity/io/start-capacity.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
-import { startClusterBackup } from "../features/cluster-backup/io/start-cluster-backup.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-network-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { recordIncident, recordObservations } from "../features/events/io/start-events.ts";
@@ -30,7 +31,6 @@ import {
 } from "../features/replication/io/start-replication.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
 import { startRouteUsers } from "../features/secrets/route-users.ts";
-import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
 import { startSettings } from "../features/settings/io/start-settings.ts";
 import { startShutdown } from "../features/shutdown/io/start-shutdown.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";

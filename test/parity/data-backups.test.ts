@@ -4,7 +4,7 @@ import { assert } from "../../src/lib/index.ts";
 import { findCommandSite } from "../../src/model/state/backups/backup-command.ts";
 import { volumeBackups } from "../../src/model/state/backups/volume-backups.ts";
 import { putSecret } from "../api/server/admission/fixture.ts";
-import { spec, update } from "../features/cluster-backup/fixtures.ts";
+import { spec, update } from "../automation/cluster-backup/fixtures.ts";
 import { testParity } from "./table.ts";
 import { toObjects, type Workload } from "./workload.ts";
 

@@ -1,4 +1,4 @@
-import { spec, update } from "../features/cluster-backup/fixtures.ts";
+import { spec, update } from "../automation/cluster-backup/fixtures.ts";
 import { waitsOf } from "./operations.ts";
 import { testParity } from "./table.ts";
 import type { Settings, Workload } from "./workload.ts";

@@ -8,8 +8,8 @@ import { planRoutes } from "../../src/proxy/index.ts";
 import { mergeHostRoutes, type RoutingInputs } from "../../src/proxy/plan-routes.ts";
 import { nothingPlanned, replanRoutes } from "../../src/proxy/route-planner.ts";
 import { flattenTable } from "../../src/proxy/table/indexed-table.ts";
+import { sourceSpec } from "../automation/gitops/controller/world.ts";
 import { web } from "../compose/parse.ts";
-import { sourceSpec } from "../features/gitops/controller/world.ts";
 import { hasWhole } from "../match-whole.ts";
 import { put, stateAfter } from "../model/state/states.ts";
 

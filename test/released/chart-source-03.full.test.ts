@@ -9,10 +9,7 @@ import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { skein } from "../../scripts/run.ts";
 import { runProgram } from "../../src/lib/io/run-program.ts";
 import { testImage } from "../agent/runtime/docker-fixture.ts";
-import { followRepository } from "../e2e/gitops/followed-repository.ts";
-import { whyNoNode } from "../e2e/one-node.ts";
-import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
-import { startGitServer } from "../features/gitops/git-server.ts";
+import { startGitServer } from "../automation/gitops/git-server.ts";
 import {
   chartFile,
   deployment,
@@ -21,7 +18,10 @@ import {
   keptSecret,
   onlyOnInstall,
   randomSecret,
-} from "../features/gitops/releases/charts.ts";
+} from "../automation/gitops/releases/charts.ts";
+import { followRepository } from "../e2e/gitops/followed-repository.ts";
+import { whyNoNode } from "../e2e/one-node.ts";
+import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { until } from "../until.ts";
 import { checkOutRelease, releases } from "./release.ts";
 

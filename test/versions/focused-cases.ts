@@ -23,11 +23,11 @@ import { isAtLeast, seriesOf, supportedVersions } from "../../src/lib/supported-
 type Case = { readonly file: string; readonly names: readonly string[] };
 
 const encryptedKustomization: Case = {
-  file: "test/features/gitops/sops.full.test.ts",
+  file: "test/automation/gitops/sops.full.test.ts",
   names: ["Kustomize gets all four formats decrypted, and the disk none"],
 };
 const helmRelease: Case = {
-  file: "test/features/gitops/releases/upgrade.full.test.ts",
+  file: "test/automation/gitops/releases/upgrade.full.test.ts",
   names: ["a chart is installed once, and then upgraded"],
 };
 
@@ -46,7 +46,7 @@ const cases: Readonly<Record<Exclude<HostProgram, "keepalived" | "restic">, Case
     names: ["pools in image files", "differences travel in every direction between three nodes"],
   },
   git: {
-    file: "test/features/gitops/git.full.test.ts",
+    file: "test/automation/gitops/git.full.test.ts",
     names: ["https: a force-push and a moved tag are followed"],
   },
   bubblewrap: helmRelease,

@@ -1,6 +1,12 @@
 // A cluster whose nodes have their own wall clocks, and write to a simulated repository.
 
+import { expiredClusterSnapshots } from "../../../src/automation/cluster-backup/retention.ts";
 import { chooseBackup } from "../../../src/features/backups/choose-backup.ts";
+import {
+  clusterHost,
+  parseStateSnapshots,
+  stateTags,
+} from "../../../src/features/backups/cluster-snapshots.ts";
 import { orderUnnumberedStates } from "../../../src/features/backups/legacy-unnumbered.ts";
 import { orderSnapshots, readMoment, toOrderTags } from "../../../src/features/backups/order.ts";
 import type { RepositorySnapshot } from "../../../src/features/backups/repository-snapshot.ts";
@@ -8,12 +14,6 @@ import {
   parseVolumeBackups,
   toSnapshotLabels,
 } from "../../../src/features/backups/volume-snapshot.ts";
-import { expiredClusterSnapshots } from "../../../src/features/cluster-backup/retention.ts";
-import {
-  clusterHost,
-  parseStateSnapshots,
-  stateTags,
-} from "../../../src/features/cluster-backup/snapshots.ts";
 import { ClockGuard, type ClockRecord } from "../../../src/lib/expiry-clock.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { Keep } from "../../../src/model/spec/storage/backup-keep.ts";

@@ -1,6 +1,6 @@
 // Judges restores and retention by the true time and order, with rules of its own.
 
-import { clusterHost } from "../../../src/features/cluster-backup/snapshots.ts";
+import { clusterHost } from "../../../src/features/backups/cluster-snapshots.ts";
 import type { Keep } from "../../../src/model/spec/storage/backup-keep.ts";
 import { type MadeBackup, type Site, volumes } from "./cluster.ts";
 

@@ -7,7 +7,7 @@ import {
   maxFileBytes,
   parseBackup,
   restoreError,
-} from "../../features/cluster-backup/io/state/backup-format.ts";
+} from "../../client/backup/backup-format.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync, writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";

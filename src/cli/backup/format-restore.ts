@@ -1,9 +1,9 @@
 // Words the plan of a restore from a repository, and what it has left out.
 
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
-import type { SharedStorage } from "../../features/cluster-backup/io/rebuild/shared-storage.ts";
-import { describeRemedies } from "../../features/cluster-backup/io/state/restore-storage.ts";
-import type { PlannedData } from "../../features/cluster-backup/plan-volumes.ts";
+import type { PlannedData } from "../../client/backup/plan-volumes.ts";
+import type { SharedStorage } from "../../client/backup/rebuild/shared-storage.ts";
+import { describeRemedies } from "../../client/backup/restore-storage.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { perNodeSlot } from "../../model/state/index.ts";
 import { summarizeLiveRead } from "./format-dump.ts";

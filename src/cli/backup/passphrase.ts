@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { readSecretFile } from "../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretFile } from "../../client/deploy/secrets/read-secret-file.ts";
 import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
 import { decodeText } from "../../lib/text.ts";
 import { CliError } from "../session/cli-error.ts";

@@ -1,18 +1,15 @@
 // The steps that the restore of a whole cluster and of one namespace have in common.
 
+import { allServices } from "../../client/backup/attachments.ts";
+import type { BackupContent } from "../../client/backup/backup-format.ts";
+import type { PlannedData, SavedRecord } from "../../client/backup/plan-volumes.ts";
+import { findUnplaceable } from "../../client/backup/rebuild/check-placement.ts";
+import type { Source } from "../../client/backup/rebuild/find-repositories.ts";
+import { prepareVolumes } from "../../client/backup/rebuild/prepare-volumes.ts";
+import type { SavedState } from "../../client/backup/rebuild/read-state.ts";
+import { prepareAttachments } from "../../client/backup/rebuild/restore-attachments.ts";
+import { restoreMissingData, restoreVolumes } from "../../client/backup/rebuild/restore-volumes.ts";
 import { describeFutureDates } from "../../features/backups/order.ts";
-import { allServices } from "../../features/cluster-backup/io/attachments.ts";
-import { findUnplaceable } from "../../features/cluster-backup/io/rebuild/check-placement.ts";
-import type { Source } from "../../features/cluster-backup/io/rebuild/find-repositories.ts";
-import { prepareVolumes } from "../../features/cluster-backup/io/rebuild/prepare-volumes.ts";
-import type { SavedState } from "../../features/cluster-backup/io/rebuild/read-state.ts";
-import { prepareAttachments } from "../../features/cluster-backup/io/rebuild/restore-attachments.ts";
-import {
-  restoreMissingData,
-  restoreVolumes,
-} from "../../features/cluster-backup/io/rebuild/restore-volumes.ts";
-import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
-import type { PlannedData, SavedRecord } from "../../features/cluster-backup/plan-volumes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";

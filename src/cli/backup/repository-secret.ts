@@ -1,5 +1,5 @@
+import { readSecretText } from "../../client/deploy/secrets/read-secret-file.ts";
 import { requiredKeys } from "../../features/backups/credentials.ts";
-import { readSecretText } from "../../features/secrets/io/deploy/read-secret-file.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { askHidden } from "../session/ask-hidden.ts";
 import { CliError } from "../session/cli-error.ts";

@@ -2,22 +2,19 @@
 
 import type { Change, NamespaceView } from "../../api/contract/index.ts";
 import { hasReason } from "../../api/contract/problem.ts";
-import {
-  restoreAutomations,
-  restoreNodeSettings,
-} from "../../features/cluster-backup/io/state/backup-automations.ts";
-import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
-import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
-import { prepareBlobRestore } from "../../features/cluster-backup/io/state/backup-synced-files.ts";
-import { splitIntoBatches } from "../../features/cluster-backup/io/state/batches.ts";
+import { restoreAutomations, restoreNodeSettings } from "../../client/backup/backup-automations.ts";
+import type { BackupContent } from "../../client/backup/backup-format.ts";
+import { prepareObjectRestore } from "../../client/backup/backup-objects.ts";
+import { prepareBlobRestore } from "../../client/backup/backup-synced-files.ts";
+import { splitIntoBatches } from "../../client/backup/batches.ts";
 import {
   isStateFull,
   restoreLimits,
   withRaisedLimits,
-} from "../../features/cluster-backup/io/state/restore-limits.ts";
-import { prepareOwnerRestore } from "../../features/cluster-backup/io/state/restore-owners.ts";
-import { prepareStoredValueRestore } from "../../features/cluster-backup/io/state/restore-secrets.ts";
-import { restoreStorageRecords } from "../../features/cluster-backup/io/state/restore-storage.ts";
+} from "../../client/backup/restore-limits.ts";
+import { prepareOwnerRestore } from "../../client/backup/restore-owners.ts";
+import { prepareStoredValueRestore } from "../../client/backup/restore-secrets.ts";
+import { restoreStorageRecords } from "../../client/backup/restore-storage.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { serviceKeyOf } from "../../model/state/cluster-state.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";

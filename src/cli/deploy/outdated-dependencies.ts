@@ -2,7 +2,7 @@
 
 import type { ServiceView } from "../../api/contract/index.ts";
 import { rolloutVerdict } from "../../api/views/rollout/verdict.ts";
-import { type PrepareOptions, prepareServices } from "../../features/services/io/deploy/prepare.ts";
+import { type PrepareOptions, prepareServices } from "../../client/deploy/prepare.ts";
 import { messageOf } from "../../lib/index.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
@@ -28,7 +28,7 @@ export async function checkOutdated(
   const { needed, deployed, files, build } = options;
   if (needed.length === 0) return;
   if (build) {
-    const { rebuildImages } = await import("../../features/images/io/deploy/built-images.ts");
+    const { rebuildImages } = await import("../../client/deploy/images/built-images.ts");
     await rebuildImages(session, manifest, { files, only: needed });
   }
   const differing = await findChanged(session, manifest, options);

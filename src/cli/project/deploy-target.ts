@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { checkTargetCluster, describeCluster } from "../../api/client/check-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
+import { checkTargetCluster, describeCluster } from "../../client/deploy/check-cluster.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import type { Manifest } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";

@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { checkTargetCluster } from "../../api/client/check-cluster.ts";
+import { checkTargetCluster } from "../../client/deploy/check-cluster.ts";
 import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";

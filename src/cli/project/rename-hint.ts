@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { hasReason } from "../../api/contract/problem.ts";
+import { findOrphans } from "../../client/deploy/orphans.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
-import { findOrphans } from "../../features/services/io/deploy/orphans.ts";
 import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { DeploymentHistory } from "./deployment-history.ts";

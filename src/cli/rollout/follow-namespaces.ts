@@ -1,5 +1,5 @@
 import type { Change } from "../../api/contract/index.ts";
-import { RolloutError } from "../../features/services/io/rollout/errors.ts";
+import { RolloutError } from "../../client/rollout/errors.ts";
 import { messageOf } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { followRollout } from "./follow.ts";

@@ -1,6 +1,6 @@
 import type { ServiceView } from "../../api/contract/index.ts";
-import type { FollowOptions } from "../../features/services/io/rollout/rollout-watch.ts";
-import { waitForRollout } from "../../features/services/io/rollout/wait.ts";
+import type { FollowOptions } from "../../client/rollout/rollout-watch.ts";
+import { waitForRollout } from "../../client/rollout/wait.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { awaitAccepted } from "../session/await-accepted.ts";
 import type { Session } from "../session/session.ts";

@@ -1,7 +1,7 @@
 // Prints the warning events of a rollout, which would otherwise be seen only in `skein events`.
 
 import type { EventView } from "../../api/contract/index.ts";
-import { formatCause } from "../../features/services/io/rollout/rollout-failures.ts";
+import { formatCause } from "../../client/rollout/rollout-failures.ts";
 import { pluralize } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
 import { printWarnings } from "./print-warnings.ts";

@@ -1,5 +1,5 @@
-import { describeCluster } from "../../api/client/check-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
+import { describeCluster } from "../../client/deploy/check-cluster.ts";
 import { pluralize } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";
 import type { Session } from "./session.ts";

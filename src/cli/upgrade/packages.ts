@@ -13,7 +13,7 @@ import type {
   SkeinVersion,
   UpgradeStatus,
 } from "../../api/contract/cluster/upgrade.ts";
-import type { LoadedBlob } from "../../features/file-sync/io/pack-files.ts";
+import type { LoadedBlob } from "../../client/deploy/file-sync/pack-files.ts";
 import {
   nodePackage,
   parsePackageManifest,

@@ -3,7 +3,7 @@ import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { readBackup } from "../../../src/cli/backup/backup-file.ts";
 import { createLock, readPassphrasesToOpen } from "../../../src/cli/backup/passphrase.ts";
-import { deriveSeed } from "../../../src/features/cluster-backup/io/state/restore-secrets.ts";
+import { deriveSeed } from "../../../src/client/backup/restore-secrets.ts";
 import { openEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { quietSession } from "../views.ts";

@@ -1,10 +1,7 @@
 import t from "tap";
 import { warnOfLostPrivateRange } from "../../../src/cli/backup/restore-state.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import {
-  parseBackup,
-  serializeBackup,
-} from "../../../src/features/cluster-backup/io/state/backup-format.ts";
+import { parseBackup, serializeBackup } from "../../../src/client/backup/backup-format.ts";
 import { quietSession } from "../views.ts";
 
 const backup = {

@@ -19,7 +19,7 @@ import { noteServiceAsImage } from "../../../src/cli/project/project-services.ts
 import { resolveCommand } from "../../../src/cli/session/command-tree.ts";
 import { findTask, resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { restartUnchanged } from "../../../src/features/services/io/deploy/deploy.ts";
+import { restartUnchanged } from "../../../src/client/deploy/deploy.ts";
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";

@@ -1,7 +1,6 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { checkTargetCluster } from "../../../src/api/client/check-cluster.ts";
 import {
   addContext,
   listContexts,
@@ -11,6 +10,7 @@ import {
 import { selectContext } from "../../../src/cli/session/contexts/select-context.ts";
 import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { checkTargetCluster } from "../../../src/client/deploy/check-cluster.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { encodeToken } from "../../../src/transport/token.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
+import { toDockerBuildCommand } from "../../../src/client/deploy/images/build-command.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
-import { toDockerBuildCommand } from "../../../src/features/images/io/deploy/build-command.ts";
 import { refreshAfterMs } from "../../../src/model/spec/index.ts";
 import { findProblems, parseValid, web, webFile } from "../parse.ts";
 

@@ -7,7 +7,7 @@ import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { startGitServer } from "../../features/gitops/git-server.ts";
+import { startGitServer } from "../../automation/gitops/git-server.ts";
 import { startWebhook } from "../../features/notifications/servers.ts";
 import { until } from "../../until.ts";
 import { followRepository } from "../gitops/followed-repository.ts";

@@ -6,7 +6,7 @@ import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { KeyRotationView } from "../../../src/api/contract/cluster/key-rotation.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { needs, startRendering } from "../../features/gitops/render-harness.ts";
+import { needs, startRendering } from "../../automation/gitops/render-harness.ts";
 import { clusterDirectory, startCluster } from "../process-cluster.ts";
 import { followRepository } from "./followed-repository.ts";
 

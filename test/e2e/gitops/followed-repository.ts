@@ -5,7 +5,7 @@ import type { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { assert } from "../../../src/lib/index.ts";
-import type { Files, GitServer } from "../../features/gitops/git-server.ts";
+import type { Files, GitServer } from "../../automation/gitops/git-server.ts";
 import { until } from "../../until.ts";
 
 /** Commits the files, adds a self-healing source, and waits for its rollout. */

@@ -6,12 +6,19 @@ import { join } from "node:path";
 import t from "tap";
 import { stringify } from "yaml";
 import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
-import { generateAgeKey, toRecipient } from "../../../src/features/gitops/render/io/age-key.ts";
+import { generateAgeKey, toRecipient } from "../../../src/automation/gitops/render/io/age-key.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
-import { packChart, startChartRegistry } from "../../features/gitops/charts/chart-server.ts";
-import { needs, startRendering } from "../../features/gitops/render-harness.ts";
-import { claimSpec, config, core, pod, secret, web } from "../../features/gitops/sync/manifests.ts";
+import { packChart, startChartRegistry } from "../../automation/gitops/charts/chart-server.ts";
+import { needs, startRendering } from "../../automation/gitops/render-harness.ts";
+import {
+  claimSpec,
+  config,
+  core,
+  pod,
+  secret,
+  web,
+} from "../../automation/gitops/sync/manifests.ts";
 import { until } from "../../until.ts";
 import { whyNoNode } from "../one-node.ts";
 import { clusterDirectory, startCluster } from "../process-cluster.ts";

@@ -12,7 +12,7 @@ import {
   testImage,
   whyNoRegistry,
 } from "../../agent/runtime/docker-fixture.ts";
-import { startGitServer } from "../../features/gitops/git-server.ts";
+import { startGitServer } from "../../automation/gitops/git-server.ts";
 import { until } from "../../until.ts";
 import { shortTimeouts, whyNoNode } from "../one-node.ts";
 import { clusterDirectory, startCluster } from "../process-cluster.ts";

@@ -3,7 +3,7 @@
 import t from "tap";
 import { deliveryToolsPath, findDeliveryTool } from "../../../scripts/delivery-tools.ts";
 import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
-import { startGitServer } from "../../features/gitops/git-server.ts";
+import { startGitServer } from "../../automation/gitops/git-server.ts";
 import { until } from "../../until.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
 import { clusterDirectory } from "../process-cluster.ts";

@@ -10,9 +10,9 @@ import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { StatusView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { packChart, startChartRegistry } from "../../features/gitops/charts/chart-server.ts";
-import { type Files, startGitServer } from "../../features/gitops/git-server.ts";
-import { needs } from "../../features/gitops/render-harness.ts";
+import { packChart, startChartRegistry } from "../../automation/gitops/charts/chart-server.ts";
+import { type Files, startGitServer } from "../../automation/gitops/git-server.ts";
+import { needs } from "../../automation/gitops/render-harness.ts";
 import { until } from "../../until.ts";
 import { clusterDirectory, startCluster } from "../process-cluster.ts";
 

@@ -8,11 +8,11 @@ import { stringify } from "yaml";
 import { capture, DemoNode, request } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, ServiceView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
-import { generateAgeKey, toRecipient } from "../../../src/features/gitops/render/io/age-key.ts";
+import { generateAgeKey, toRecipient } from "../../../src/automation/gitops/render/io/age-key.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
-import { packChart, startChartRegistry } from "../../features/gitops/charts/chart-server.ts";
-import { needs, startRendering } from "../../features/gitops/render-harness.ts";
+import { packChart, startChartRegistry } from "../../automation/gitops/charts/chart-server.ts";
+import { needs, startRendering } from "../../automation/gitops/render-harness.ts";
 import {
   claimSpec,
   config,
@@ -21,7 +21,7 @@ import {
   secret,
   web,
   withMetadata,
-} from "../../features/gitops/sync/manifests.ts";
+} from "../../automation/gitops/sync/manifests.ts";
 import { until } from "../../until.ts";
 import { shortTimeouts, whyNoNode } from "../one-node.ts";
 import { clusterDirectory, startCluster } from "../process-cluster.ts";

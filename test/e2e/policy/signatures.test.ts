@@ -1,6 +1,6 @@
 import t from "tap";
 import { sshdWithoutHome } from "../../../scripts/test-tools.ts";
-import { startGitServer } from "../../features/gitops/git-server.ts";
+import { startGitServer } from "../../automation/gitops/git-server.ts";
 import { host, password, registry } from "../registry/private-registry.ts";
 import { composeFile, startRegistryCluster, whyNoCluster } from "./registry-cluster.ts";
 

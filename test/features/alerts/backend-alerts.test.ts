@@ -1,5 +1,5 @@
 import t from "tap";
-import { explainUrl } from "../../../src/features/services/ingress-handlers.ts";
+import { explainUrl } from "../../../src/features/ingress/ingress-handlers.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 import { template, workload } from "../kubernetes/workloads/manifests.ts";
 import { AlertHarness } from "./alert-harness.ts";

@@ -7,10 +7,10 @@ import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { putSecret, volume } from "../../api/server/admission/fixture.ts";
+import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { trustClock } from "../../trusted-clock.ts";
-import { update } from "../cluster-backup/fixtures.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 import { ScriptedRestic } from "./scripted-restic.ts";
 

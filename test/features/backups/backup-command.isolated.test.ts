@@ -13,9 +13,9 @@ import type { CoverageSpec } from "../../../src/model/spec/storage/protection-sp
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { hasUnloadedDump } from "../../../src/model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
+import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
-import { update } from "../cluster-backup/fixtures.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { printSummary } from "./scripted-restic.ts";
 

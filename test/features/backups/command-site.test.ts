@@ -13,10 +13,10 @@ import { backupSpecOf } from "../../../src/model/state/backups/volume-backups.ts
 import { allStorageMounts, type ClusterState } from "../../../src/model/state/index.ts";
 import { withUndeclaredProtection } from "../../../src/model/state/volumes/recorded-settings.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
+import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { toObjects } from "../../parity/workload.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
-import { update } from "../cluster-backup/fixtures.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 import { storageClass } from "../kubernetes/storage/manifests.ts";
 

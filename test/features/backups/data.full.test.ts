@@ -10,14 +10,14 @@ import {
 import t, { type Test } from "tap";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import type { ApiClient } from "../../../src/api/client/client.ts";
+import { runClusterBackups } from "../../../src/automation/cluster-backup/io/back-up-cluster.ts";
 import { runRestore } from "../../../src/cli/backup/repository-restore.ts";
+import { prepareVolumes } from "../../../src/client/backup/rebuild/prepare-volumes.ts";
+import { readState } from "../../../src/client/backup/rebuild/read-state.ts";
 import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
 import { Repository } from "../../../src/features/backups/io/repository.ts";
 import { findLinkGuard } from "../../../src/features/backups/io/restic.ts";
 import { parseVolumeBackups } from "../../../src/features/backups/volume-snapshot.ts";
-import { runClusterBackups } from "../../../src/features/cluster-backup/io/back-up-cluster.ts";
-import { prepareVolumes } from "../../../src/features/cluster-backup/io/rebuild/prepare-volumes.ts";
-import { readState } from "../../../src/features/cluster-backup/io/rebuild/read-state.ts";
 import { assert, Cell, CodedError, whenCell } from "../../../src/lib/index.ts";
 import { runProgram } from "../../../src/lib/io/run-program.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";

@@ -1,16 +1,16 @@
 import t from "tap";
 import type { BackupView } from "../../../src/api/contract/storage/volume-backups.ts";
+import { expiredClusterSnapshots } from "../../../src/automation/cluster-backup/retention.ts";
+import { clusterHost, stateTags } from "../../../src/features/backups/cluster-snapshots.ts";
 import { planExpiry } from "../../../src/features/backups/retention.ts";
 import { toSnapshotLabels } from "../../../src/features/backups/volume-snapshot.ts";
-import { expiredClusterSnapshots } from "../../../src/features/cluster-backup/retention.ts";
-import { clusterHost, stateTags } from "../../../src/features/cluster-backup/snapshots.ts";
 import {
   describeShorterKeep,
   keepLiteral,
   parseKeep,
 } from "../../../src/model/spec/storage/backup-keep.ts";
 import { dropAlertMs, nextDrop } from "../../../src/model/state/backups/size-drop.ts";
-import { spec, status } from "../cluster-backup/fixtures.ts";
+import { spec, status } from "../../automation/cluster-backup/fixtures.ts";
 
 const hourMs = 3_600_000;
 const series = { volume: "data", replica: "1", lineage: "own", cluster: "ours" };

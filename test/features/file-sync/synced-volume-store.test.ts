@@ -16,14 +16,14 @@ import type { VolumeStore } from "../../../src/agent/runtime/index.ts";
 import { DockerEngine } from "../../../src/agent/runtime/io/docker/docker-engine.ts";
 import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
-import { defaultDirectory } from "../../../src/features/file-sync/index.ts";
-import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
-import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
 import {
   listLocalFiles,
   resolveLocalPath,
-} from "../../../src/features/file-sync/io/local-files.ts";
-import { packFiles } from "../../../src/features/file-sync/io/pack-files.ts";
+} from "../../../src/client/deploy/file-sync/local-files.ts";
+import { packFiles } from "../../../src/client/deploy/file-sync/pack-files.ts";
+import { defaultDirectory } from "../../../src/features/file-sync/index.ts";
+import { openDiskFolder } from "../../../src/features/file-sync/io/disk-folder.ts";
+import { EngineFolder } from "../../../src/features/file-sync/io/engine-folder.ts";
 import { SafePathResolver } from "../../../src/features/file-sync/io/safe-path-resolver.ts";
 import { SyncStateStore } from "../../../src/features/file-sync/io/sync-state.ts";
 import { serveSyncState } from "../../../src/features/file-sync/io/sync-state-rpc.ts";

@@ -2,7 +2,7 @@ import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { uploadRegistryLogins } from "../../../src/features/images/io/deploy/upload-logins.ts";
+import { uploadRegistryLogins } from "../../../src/client/deploy/images/upload-logins.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 

@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
+import { digestState } from "../../../src/automation/cluster-backup/io/state-digest.ts";
 import { deriveAuditEvents } from "../../../src/features/audit/records.ts";
-import { digestState } from "../../../src/features/cluster-backup/io/state-digest.ts";
 import { deriveCommittedEvents } from "../../../src/features/events/index.ts";
 import { whenCell } from "../../../src/lib/index.ts";
 import { fingerprintObject } from "../../../src/model/state/automation/source-fingerprints.ts";

@@ -3,7 +3,7 @@
 import t from "tap";
 import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
 import { serviceViews } from "../../../src/api/views/service-views.ts";
-import { isManifestService } from "../../../src/features/services/io/deploy/orphans.ts";
+import { isManifestService } from "../../../src/client/deploy/orphans.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
+import { automationBackupHandlers } from "../../../src/automation/cluster-backup/io/automation-backup-handlers.ts";
 import { removeAddress } from "../../../src/cli/commands/cluster/node-address.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { automationBackupHandlers } from "../../../src/features/cluster-backup/io/automation-backup-handlers.ts";
 import { describeAddressOutcome } from "../../../src/features/diagnostics/address-outcome.ts";
 import { listIngressAddresses } from "../../../src/features/kubernetes/cluster/facts.ts";
 import { checkAddress } from "../../../src/features/public-address/check-address.ts";

@@ -1,10 +1,10 @@
 import t from "tap";
+import { ConversionWatch } from "../../../src/client/rollout/conversion-watch.ts";
 import type {
   CheckStorageSupport,
   StorageSupport,
 } from "../../../src/features/backups/storage-support.ts";
 import { applyServices } from "../../../src/features/services/apply-services.ts";
-import { ConversionWatch } from "../../../src/features/services/io/rollout/conversion-watch.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";

@@ -2,10 +2,10 @@
 
 import t from "tap";
 import type { Command } from "../../../src/model/state/index.ts";
+import { SyncedCluster } from "../../automation/gitops/sync/synced-cluster.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { toObjects } from "../../parity/workload.ts";
-import { SyncedCluster } from "../gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 import { template, workload } from "../kubernetes/workloads/manifests.ts";
 

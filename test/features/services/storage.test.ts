@@ -1,20 +1,17 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
+import {
+  exportStorageRecords,
+  restoreStorageRecords,
+} from "../../../src/automation/cluster-backup/storage-backup.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { controlServices, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { checkWriters } from "../../../src/client/deploy/check-writers.ts";
+import { planSyncMounts, withSyncMounts } from "../../../src/client/deploy/file-sync/sync-plan.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import {
-  planSyncMounts,
-  withSyncMounts,
-} from "../../../src/features/file-sync/io/deploy/sync-plan.ts";
-import { checkWriters } from "../../../src/features/services/io/deploy/check-writers.ts";
-import {
-  exportStorageRecords,
-  restoreStorageRecords,
-} from "../../../src/features/services/storage-backup.ts";
 import {
   collectDeployedStorageNotices,
   collectStorageNotices,

@@ -1,9 +1,6 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import {
-  planSyncMounts,
-  withSyncMounts,
-} from "../../../src/features/file-sync/io/deploy/sync-plan.ts";
+import { planSyncMounts, withSyncMounts } from "../../../src/client/deploy/file-sync/sync-plan.ts";
 import { unspreadStoreNotices } from "../../../src/features/services/unspread-stores.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { apply } from "../../../src/model/state/index.ts";

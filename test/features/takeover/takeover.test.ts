@@ -4,15 +4,15 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { DeployContext } from "../../../src/api/client/deploy-context.ts";
 import { describeKeptStorage } from "../../../src/cli/output/format-kept-storage.ts";
-import { syncedVolumeName } from "../../../src/features/file-sync/io/digest.ts";
-import { listKeptStorage } from "../../../src/features/services/kept-storage.ts";
-import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";
-import { type Inventory, takeInventory } from "../../../src/features/takeover/inventory.ts";
 import {
   prepareTakeover,
   type TakeoverOptions,
   takeOver,
-} from "../../../src/features/takeover/io/deploy/deploy-steps.ts";
+} from "../../../src/client/deploy/takeover/deploy-steps.ts";
+import { syncedVolumeName } from "../../../src/features/file-sync/io/digest.ts";
+import { listKeptStorage } from "../../../src/features/services/kept-storage.ts";
+import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";
+import { type Inventory, takeInventory } from "../../../src/features/takeover/inventory.ts";
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";

@@ -2,15 +2,12 @@ import t from "tap";
 import { z } from "zod";
 import { ShapeTable } from "../../../scripts/outlines/shape-table.ts";
 import { userAgent } from "../../../src/api/contract/http.ts";
-import {
-  contentSchema,
-  newestFormat,
-} from "../../../src/features/cluster-backup/io/state/backup-format.ts";
-import { minClusterVersion, previousRelease } from "../../../src/model/state/fsm/upgrade-path.ts";
+import { contentSchema, newestFormat } from "../../../src/client/backup/backup-format.ts";
 import type { Shape } from "../../../src/lib/outline.ts";
-import last from "../../../src/model/state/fsm/previous-outline.json" with { type: "json" };
 import { serviceSpecSchema } from "../../../src/model/spec/service-spec.ts";
 import { commandSchema } from "../../../src/model/state/fsm/command-codec.ts";
+import last from "../../../src/model/state/fsm/previous-outline.json" with { type: "json" };
+import { minClusterVersion, previousRelease } from "../../../src/model/state/fsm/upgrade-path.ts";
 import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import { startSingleStore } from "../../node/consensus/single-store.ts";
 

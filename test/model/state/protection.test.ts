@@ -1,5 +1,5 @@
 import t from "tap";
-import { exportStorageRecords } from "../../../src/features/services/storage-backup.ts";
+import { exportStorageRecords } from "../../../src/automation/cluster-backup/storage-backup.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec, VolumeSettings } from "../../../src/model/spec/service-spec.ts";
 import {

@@ -1,4 +1,4 @@
-import { restoreStorageRecords } from "../../../src/features/services/storage-backup.ts";
+import { restoreStorageRecords } from "../../../src/automation/cluster-backup/storage-backup.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import {

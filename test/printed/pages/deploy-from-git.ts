@@ -1,4 +1,4 @@
-import { startGitServer } from "../../features/gitops/git-server.ts";
+import { startGitServer } from "../../automation/gitops/git-server.ts";
 import type { Operator } from "../testbed.ts";
 import type { PageSetup } from "../transcripts/setup.ts";
 

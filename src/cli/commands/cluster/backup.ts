@@ -1,12 +1,12 @@
 // Implements `skein backup` and `skein restore`.
 
 import { resolve } from "node:path";
-import { serializeBackup } from "../../../features/cluster-backup/io/state/backup-format.ts";
-import type { SavedObjects } from "../../../features/cluster-backup/io/state/backup-objects.ts";
-import type { SavedValues } from "../../../features/cluster-backup/io/state/backup-secrets.ts";
-import { saveBlobs } from "../../../features/cluster-backup/io/state/backup-synced-files.ts";
-import { collectBackup } from "../../../features/cluster-backup/io/state/collect-backup.ts";
-import { deriveSeed } from "../../../features/cluster-backup/io/state/restore-secrets.ts";
+import { serializeBackup } from "../../../client/backup/backup-format.ts";
+import type { SavedObjects } from "../../../client/backup/backup-objects.ts";
+import type { SavedValues } from "../../../client/backup/backup-secrets.ts";
+import { saveBlobs } from "../../../client/backup/backup-synced-files.ts";
+import { collectBackup } from "../../../client/backup/collect-backup.ts";
+import { deriveSeed } from "../../../client/backup/restore-secrets.ts";
 import { escapeControls } from "../../../lib/escape-controls.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { readBackup, writeBackup } from "../../backup/backup-file.ts";

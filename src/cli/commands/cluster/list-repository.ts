@@ -1,14 +1,14 @@
 // Implements `skein restore --from URL --list`, which needs no daemon.
 
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
-import { describeFutureDates, selectUntil } from "../../../features/backups/order.ts";
-import { describeUnreadable } from "../../../features/backups/repository-snapshot.ts";
-import { parseVolumeBackups } from "../../../features/backups/volume-snapshot.ts";
-import { orderStates } from "../../../features/cluster-backup/io/rebuild/read-state.ts";
+import { orderStates } from "../../../client/backup/rebuild/read-state.ts";
 import {
   parseStateSnapshots,
   type StateSnapshot,
-} from "../../../features/cluster-backup/snapshots.ts";
+} from "../../../features/backups/cluster-snapshots.ts";
+import { describeFutureDates, selectUntil } from "../../../features/backups/order.ts";
+import { describeUnreadable } from "../../../features/backups/repository-snapshot.ts";
+import { parseVolumeBackups } from "../../../features/backups/volume-snapshot.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import type { RestoreFlags } from "../../backup/repository-restore.ts";

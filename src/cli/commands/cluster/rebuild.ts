@@ -1,7 +1,7 @@
 // Implements `skein restore --from`, which rebuilds a cluster from its off-site backups.
 
-import { readState } from "../../../features/cluster-backup/io/rebuild/read-state.ts";
-import { listSharedStorage } from "../../../features/cluster-backup/io/rebuild/shared-storage.ts";
+import { readState } from "../../../client/backup/rebuild/read-state.ts";
+import { listSharedStorage } from "../../../client/backup/rebuild/shared-storage.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { describeHeld } from "../../backup/format-restore.ts";

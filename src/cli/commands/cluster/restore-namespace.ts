@@ -1,17 +1,14 @@
 // Implements `skein restore --from URL -n NAMESPACE`, for a cluster that keeps running.
 
 import type { RouteResponse } from "../../../api/contract/routes.ts";
-import { isMadeAfter } from "../../../features/backups/order.ts";
-import {
-  readState,
-  type SavedState,
-} from "../../../features/cluster-backup/io/rebuild/read-state.ts";
+import type { BackupContent } from "../../../client/backup/backup-format.ts";
+import { readState, type SavedState } from "../../../client/backup/rebuild/read-state.ts";
 import {
   listExportDirectories,
   listSharedStorage,
-} from "../../../features/cluster-backup/io/rebuild/shared-storage.ts";
-import type { BackupContent } from "../../../features/cluster-backup/io/state/backup-format.ts";
-import { selectNamespace } from "../../../features/cluster-backup/io/state/select-namespace.ts";
+} from "../../../client/backup/rebuild/shared-storage.ts";
+import { selectNamespace } from "../../../client/backup/select-namespace.ts";
+import { isMadeAfter } from "../../../features/backups/order.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { storedValueKey } from "../../../model/spec/storage/stored-value-spec.ts";
 import { objectKey } from "../../../model/state/objects/stored-object.ts";

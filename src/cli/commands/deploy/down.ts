@@ -1,9 +1,9 @@
 // Implements `skein down`, which removes a project's services and optionally their volumes.
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { findOrphans, isManifestService } from "../../../client/deploy/orphans.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
-import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { isHookOf, oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { groupInStopOrder } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";

@@ -1,8 +1,8 @@
 // Implements `skein up` and `skein down` for Kubernetes manifests.
 
-import { describeCluster } from "../../../api/client/check-cluster.ts";
 import type { ServiceView } from "../../../api/contract/index.ts";
 import { ApiError } from "../../../api/contract/problem.ts";
+import { describeCluster } from "../../../client/deploy/check-cluster.ts";
 import { type ManifestObject, readObjects } from "../../../features/kubernetes/client/manifests.ts";
 import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
 import { deletesClaims, retainClaims } from "../../../features/kubernetes/client/retain-claims.ts";

@@ -1,11 +1,8 @@
 import type { WhatIfView } from "../../../api/contract/index.ts";
+import { checkExternalVolumes } from "../../../client/deploy/check-external-volumes.ts";
+import { checkWriters } from "../../../client/deploy/check-writers.ts";
+import { type PrepareOptions, prepareDeploy } from "../../../client/deploy/prepare.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
-import { checkExternalVolumes } from "../../../features/services/io/deploy/check-external-volumes.ts";
-import { checkWriters } from "../../../features/services/io/deploy/check-writers.ts";
-import {
-  type PrepareOptions,
-  prepareDeploy,
-} from "../../../features/services/io/deploy/prepare.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";

@@ -1,7 +1,7 @@
 // Implements `skein up`, which deploys a Compose project.
 
+import { type DeployOptions, deploy } from "../../../client/deploy/deploy.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
-import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";

@@ -1,6 +1,6 @@
 import type { NodeView } from "../../../api/contract/index.ts";
-import { ImageBuilder } from "../../../features/images/io/deploy/builder.ts";
-import { pinVariants } from "../../../features/images/io/deploy/upload-image.ts";
+import { ImageBuilder } from "../../../client/deploy/images/builder.ts";
+import { pinVariants } from "../../../client/deploy/images/upload-image.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { combineVariants } from "../../../model/spec/images/platform-images.ts";
 import { type BuildSpec, parseServiceContext } from "../../../model/spec/index.ts";

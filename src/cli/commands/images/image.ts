@@ -1,9 +1,9 @@
 // Implements `skein image ls`, `push` and `prune`.
 
 import type { RouteResponse } from "../../../api/contract/routes.ts";
-import { listNodePlatforms } from "../../../features/images/io/deploy/build-platforms.ts";
-import { findLocalVariants } from "../../../features/images/io/deploy/docker-command.ts";
-import { pinVariants, uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
+import { listNodePlatforms } from "../../../client/deploy/images/build-platforms.ts";
+import { findLocalVariants } from "../../../client/deploy/images/docker-command.ts";
+import { pinVariants, uploadImage } from "../../../client/deploy/images/upload-image.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { isImageName, isPinned, withoutPin } from "../../../model/spec/index.ts";

@@ -1,4 +1,4 @@
-import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
+import { prepareServices } from "../../../client/deploy/prepare.ts";
 import { shellQuoteIfNeeded } from "../../../lib/index.ts";
 import {
   loadManifestFiles,

@@ -1,8 +1,8 @@
 // Implements `skein registry`, which manages the cluster's registry credentials.
 
-import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
-import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
-import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { findDockerLogin } from "../../../client/deploy/images/docker-logins.ts";
+import { storeLogin } from "../../../client/deploy/images/store-login.ts";
+import { readSecretText } from "../../../client/deploy/secrets/read-secret-file.ts";
 import {
   loginName,
   normalizeRegistry,

@@ -1,8 +1,8 @@
 // Implements `skein inspect`, which describes a service, task or node.
 
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
+import { listUnreadyReasons } from "../../../client/rollout/reasons.ts";
 import { renderManifest } from "../../../compose/render/render-manifest.ts";
-import { listUnreadyReasons } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { listProjections, listVariables } from "../../../model/spec/diff/pod-fields.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";

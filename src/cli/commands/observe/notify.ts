@@ -1,6 +1,6 @@
 // Implements `skein notify`. No message repeats a URL, because it may be a credential.
 
-import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../../client/deploy/secrets/read-secret-file.ts";
 import { durationLiteral, invalidDuration, parseDuration } from "../../../lib/units.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
 import { formatAge, formatTable } from "../../output/table.ts";

@@ -1,7 +1,7 @@
 // Implements `skein source add` and `skein source set`.
 
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
-import { readSecretText } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { readSecretText } from "../../../client/deploy/secrets/read-secret-file.ts";
 import { describeRef } from "../../../lib/git-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";

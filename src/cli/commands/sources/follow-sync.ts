@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
-import { QuorumWatch } from "../../../features/services/io/rollout/quorum-watch.ts";
+import { QuorumWatch } from "../../../client/rollout/quorum-watch.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError } from "../../session/cli-error.ts";

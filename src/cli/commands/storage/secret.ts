@@ -3,8 +3,8 @@
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import type { StoredValueView } from "../../../api/contract/index.ts";
-import { refuseBlankSecrets } from "../../../features/secrets/io/deploy/blank-secrets.ts";
-import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { refuseBlankSecrets } from "../../../client/deploy/secrets/blank-secrets.ts";
+import { readSecretFile } from "../../../client/deploy/secrets/read-secret-file.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import {
   maxValueBytes,

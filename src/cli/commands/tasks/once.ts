@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { relative, resolve } from "node:path";
 import { isatty } from "node:tty";
 import type { ServiceView } from "../../../api/contract/index.ts";
+import { checkExternalVolumes } from "../../../client/deploy/check-external-volumes.ts";
+import { prepareServices } from "../../../client/deploy/prepare.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
-import { checkExternalVolumes } from "../../../features/services/io/deploy/check-external-volumes.ts";
-import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import {
   buildOneOffSpec,
   containersOf,

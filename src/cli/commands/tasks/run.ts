@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { uploadRegistryLogins } from "../../../features/images/io/deploy/upload-logins.ts";
+import { uploadRegistryLogins } from "../../../client/deploy/images/upload-logins.ts";
 import { buildRunSpec, type RunFlags } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/exec-session.ts";

@@ -1,14 +1,14 @@
 // Neither a refusal, a deletion nor an older manifest serves a restricted path to everyone.
 
 import t from "tap";
+import { explainUrl } from "../../../../src/features/ingress/ingress-handlers.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
-import { explainUrl } from "../../../../src/features/services/ingress-handlers.ts";
 import {
   exportObjects,
   toRestoreCommand,
 } from "../../../../src/model/state/objects/object-backup.ts";
 import { isRestrictedRecord } from "../../../../src/model/state/routes/record-restrictions.ts";
-import { SyncedCluster } from "../../gitops/sync/synced-cluster.ts";
+import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
 import { ingress, manifest, namespace, refusedFields, rule, startRoutes } from "./fixture.ts";

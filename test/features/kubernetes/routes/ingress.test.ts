@@ -1,5 +1,5 @@
 import t from "tap";
-import { explainUrl } from "../../../../src/features/services/ingress-handlers.ts";
+import { explainUrl } from "../../../../src/features/ingress/ingress-handlers.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
 import { listRulesOf } from "../../../../src/model/state/routes/backends.ts";
 import { defined } from "../../../proxy/discovery/discovery-fixture.ts";

@@ -19,8 +19,8 @@ import {
   createDirectory,
   packChart,
   startChartRegistry,
-} from "../../gitops/charts/chart-server.ts";
-import { needs, signal } from "../../gitops/render-harness.ts";
+} from "../../../automation/gitops/charts/chart-server.ts";
+import { needs, signal } from "../../../automation/gitops/render-harness.ts";
 
 type Fault = { readonly path: RegExp; readonly respond: (response: ServerResponse) => void };
 

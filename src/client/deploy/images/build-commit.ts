@@ -1,0 +1,74 @@
+// Asks the user's Git checkout which commit a build came from, and how it relates to another.
+//
+// The commit is not put into the image as a label, since every commit would then restart services.
+
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import type { DeployContext } from "../../../api/client/deploy-context.ts";
+import type { BuildCommit } from "../../../api/contract/storage/images.ts";
+
+const maxReflogEntries = 5_000;
+
+/**
+ * Returns the commit that `directory` had checked out `ageMs` ago. It is unknown if Git does not
+ * track the directory, or if the checkout is younger than that.
+ */
+export async function findBuildCommit(
+  context: DeployContext,
+  directory: string,
+  ageMs: number,
+): Promise<BuildCommit | undefined> {
+  const trackedFiles = await readGit(context, directory, ["ls-tree", "--name-only", "HEAD"]);
+  if (!trackedFiles) return undefined;
+  const log = ["log", "--no-show-signature", "--date=unix"];
+  if (ageMs === 0)
+    return parseCommit(await readGit(context, directory, [...log, "-1", "--format=%H %ct"]));
+  // The checkout may have moved since the build. Its reflog says when, with the latest move first.
+  const reflog = await readGit(context, directory, [
+    ...log,
+    "--walk-reflogs",
+    `--max-count=${maxReflogEntries}`,
+    "--format=%H %ct %gd",
+  ]);
+  const builtAtMs = context.now() - ageMs;
+  const precedesBuild = (line: string) => Number(/@\{(\d+)\}$/.exec(line)?.[1]) * 1000 <= builtAtMs;
+  return parseCommit(reflog?.split("\n").find(precedesBuild));
+}
+
+/**
+ * Ancestry decides if the checkout shows any. Otherwise the committer dates do: the commits are on
+ * different branches, the clone is shallow, or it has not fetched the other commit.
+ */
+export async function isOlderCommit(
+  context: DeployContext,
+  directory: string,
+  { local, deployed }: { readonly local: BuildCommit; readonly deployed: BuildCommit },
+): Promise<boolean> {
+  const isAncestor = async (first: BuildCommit, second: BuildCommit) => {
+    const args = ["merge-base", "--is-ancestor", first.id, second.id];
+    return (await readGit(context, directory, args)) !== undefined;
+  };
+  if (local.id === deployed.id || (await isAncestor(deployed, local))) return false;
+  return local.committedAtMs < deployed.committedAtMs || (await isAncestor(local, deployed));
+}
+
+function parseCommit(line = ""): BuildCommit | undefined {
+  const [, id, seconds] = /^([0-9a-f]{40,64}) (\d{1,11})\b/.exec(line) ?? [];
+  return id === undefined ? undefined : { id, committedAtMs: Number(seconds) * 1000 };
+}
+
+/** Returns undefined if `git` fails or is not installed. */
+async function readGit(
+  { environment, signal }: DeployContext,
+  cwd: string,
+  args: readonly string[],
+): Promise<string | undefined> {
+  // A partial clone would otherwise contact its remote for a commit that it lacks.
+  const env = { ...environment, GIT_NO_LAZY_FETCH: "1", GIT_TERMINAL_PROMPT: "0" };
+  try {
+    return (await promisify(execFile)("git", args, { cwd, env, signal })).stdout;
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
+}

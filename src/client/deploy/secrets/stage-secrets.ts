@@ -1,0 +1,180 @@
+// The deploy step that reads and uploads a manifest's secrets and configs.
+
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { type DeployContext, DeployError } from "../../../api/client/deploy-context.ts";
+import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { messageOf } from "../../../lib/index.ts";
+import {
+  backupSecretsOf,
+  type FileSpec,
+  type Manifest,
+  mapValueMounts,
+  unmountedSecretsOf,
+  valueMountsOf,
+} from "../../../model/spec/index.ts";
+import {
+  maxValueBytes,
+  storedValueKey,
+  type ValueMount,
+} from "../../../model/spec/storage/stored-value-spec.ts";
+import { refuseBlankSecrets } from "./blank-secrets.ts";
+import { createContentBudget } from "./content-budget.ts";
+import { findSecretVersionToKeep } from "./keep-newer-secret.ts";
+import { readSecretFile } from "./read-secret-file.ts";
+
+export type StageSecretsOptions = {
+  readonly files: ParseManifestOptions;
+  readonly isDryRun: boolean;
+  /** Leaves configs and secrets that are in use unchanged, since a change would start a rollout. */
+  readonly keepsValuesInUse?: boolean | undefined;
+  /** Also stores the value of a secret that has been rotated away. */
+  readonly revertSecrets?: boolean | undefined;
+};
+
+type Declared = FileSpec & Pick<ValueMount, "kind">;
+
+/**
+ * Stages the configs and secrets that the services use, and writes their versions into the specs.
+ * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
+ * after all are read, with the secrets by name, unless there is nothing to store or check.
+ */
+export async function stageSecrets(
+  context: DeployContext,
+  manifest: Manifest,
+  options: StageSecretsOptions & {
+    readonly beforeStoring: (secrets: ReadonlyMap<string, Buffer>) => Promise<unknown>;
+  },
+): Promise<Manifest> {
+  const { files, isDryRun } = options;
+  const used = new Set(
+    manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
+  );
+  // Secrets of certificates and backups are not staged, because no revision references their versions.
+  const unmounted = new Set(manifest.services.flatMap(unmountedSecretsOf).map(storedValueKey));
+  const declared = (["config", "secret"] as const)
+    .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
+    .filter((file) => used.has(storedValueKey(file)) || unmounted.has(storedValueKey(file)));
+  // All are read before any is stored.
+  const contents = await readContents(context, declared, files);
+  const secrets = [...contents].filter(([{ kind }]) => kind === "secret");
+  if (contents.size + unmounted.size > 0)
+    await options.beforeStoring(new Map(secrets.map(([{ name }, bytes]) => [name, bytes])));
+  if (!options.keepsValuesInUse) {
+    const drafts = [...contents].map(([file, bytes]) => ({
+      ...file,
+      bytes,
+      source: describeSource(file),
+    }));
+    await refuseBlankSecrets(context, drafts);
+  }
+  const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
+  const versions = new Map<string, number>();
+  for (const [file, bytes] of contents) {
+    const { kind, name, labels = {}, isTemplate = false } = file;
+    const isStaged = used.has(storedValueKey(file));
+    const data = bytes.toString("base64");
+    const put = (dryRun: boolean) =>
+      context.client.call("putValue", {
+        params: { kind, name },
+        body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
+        signal: context.signal,
+      });
+    const preview = options.keepsValuesInUse ? await put(true) : undefined;
+    if (preview?.before?.usedBy.length) {
+      versions.set(storedValueKey(file), preview.before.version);
+      if (preview.version !== preview.before.version)
+        context.note(
+          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one. To deploy that: skein up\n`,
+        );
+      continue;
+    }
+    if (kind === "secret" && !options.revertSecrets) {
+      const local = { name, data, source: describeSource(file) };
+      const kept = await findSecretVersionToKeep(context, local);
+      if (kept !== undefined) {
+        versions.set(storedValueKey(file), kept);
+        continue;
+      }
+    }
+    const { version, before } = await put(isDryRun);
+    versions.set(storedValueKey(file), version);
+    // No service changes, so the output would not mention it otherwise.
+    if (!isStaged && before !== undefined && version !== before.version)
+      context.note(describeReplacement(manifest, file, isDryRun));
+    const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
+    if (!isStaged || version === before?.version || others.length === 0) continue;
+    context.note(
+      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}. To keep them apart, give it another name.\n`,
+    );
+  }
+  const withVersion = (use: ValueMount) => {
+    const version = versions.get(storedValueKey(use));
+    return version === undefined ? use : { ...use, version };
+  };
+  return {
+    ...manifest,
+    services: manifest.services.map((spec) => mapValueMounts(spec, withVersion)),
+  };
+}
+
+function describeReplacement({ services }: Manifest, file: Declared, isDryRun: boolean): string {
+  const replaced = `${isDryRun ? "would be" : "is"} replaced`;
+  return services.flatMap(backupSecretsOf).includes(file.name)
+    ? `warning: the ${storedValueKey(file)} of a backup ${replaced}. Keep the previous password: an existing repository opens only with it\n`
+    : `notice: the ${storedValueKey(file)} of a certificate ${replaced}; this changes no service, and needs no action\n`;
+}
+
+function describeSource({ source }: FileSpec): string {
+  if (source.kind === "environment") return `the variable ${source.variable}`;
+  return source.kind === "file" ? `the file ${source.path}` : "its `content`";
+}
+
+async function readContents(
+  context: DeployContext,
+  declared: readonly Declared[],
+  files: ParseManifestOptions,
+): Promise<ReadonlyMap<Declared, Buffer>> {
+  const budget = createContentBudget((message) => new DeployError("usage", message));
+  const contents = new Map<Declared, Buffer>();
+  const problems: string[] = [];
+  for (const file of declared) {
+    await readContent(context, file, files).then(
+      (bytes) => bytes && contents.set(file, bytes),
+      (error: unknown) => problems.push(messageOf(error)),
+    );
+    budget.spend({ length: contents.get(file)?.length ?? 0 }, file.key);
+  }
+  if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
+  return contents;
+}
+
+/** Returns undefined for an external secret or config. */
+async function readContent(
+  context: DeployContext,
+  { kind, key, source }: Declared,
+  { environment, projectPath = "" }: ParseManifestOptions,
+): Promise<Buffer | undefined> {
+  const what = `the ${kind} \`${key}\``;
+  switch (source.kind) {
+    case "external":
+      return undefined;
+    case "content":
+      return Buffer.from(source.text);
+    case "environment": {
+      const text = source.read?.() ?? environment[source.variable];
+      if (typeof text === "string") return Buffer.from(text);
+      const reason = `the variable ${source.variable} is not set. Set it in the environment or in .env`;
+      throw new DeployError("usage", `Cannot read ${what}: ${reason}`);
+    }
+    case "file": {
+      if (source.read) return Buffer.from(source.read());
+      const expanded = source.path.replace(
+        /^~(?=\/)/,
+        () => context.environment["HOME"] ?? homedir(),
+      );
+      const path = resolve(context.workingDirectory, projectPath, expanded);
+      return await readSecretFile(context, path, { what, maxBytes: maxValueBytes[kind] });
+    }
+  }
+}

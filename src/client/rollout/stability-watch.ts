@@ -1,0 +1,118 @@
+// Checks that newly started tasks stay up for their `monitor` period.
+
+import type { ServiceView, TaskView } from "../../api/contract/index.ts";
+import { isUnready } from "../../api/views/rollout/verdict.ts";
+import { formatSeconds } from "../../lib/units.ts";
+import { keepsAnonymousVolumes } from "../../model/spec/index.ts";
+import type { RolloutContext } from "./context.ts";
+
+const pinnedByVolumeNotice =
+  "has an anonymous volume (from its image or the file), which pins it to its node; mount a `tmpfs` there if it is only scratch space";
+const anonymousVolumeNotice =
+  "has an anonymous volume (from its image or the file), which starts empty on another node; name it under `volumes` if its data matters";
+
+/** By default, Kubernetes takes a pod for available as soon as it has started. */
+const minPodMonitorMs = 5_000;
+
+/** A monitoring period, which begins when all tasks of a revision are up. */
+type MonitorPeriod = {
+  readonly sinceMs: number;
+  /** The length of the period; 0 if the tasks have already proven stable. */
+  readonly durationMs: number;
+  /** Each task's restart count at the beginning. */
+  readonly restarts: ReadonlyMap<string, number>;
+};
+
+type Monitoring = {
+  /** Whether the new tasks have stayed up for the whole period. */
+  readonly isStable: boolean;
+  /** A task that restarted in the period that has just ended. A new period begins. */
+  readonly restarted?: TaskView;
+};
+
+export type StabilityWatchOptions = {
+  readonly namespace: string;
+  /** The services that this deploy did not change. */
+  readonly unchanged: readonly string[];
+  /** Prints a progress line. */
+  readonly note: (service: string, text: string) => void;
+};
+
+/**
+ * Monitors new tasks as an update would, since a process that crashes after a second is briefly
+ * running. Monitoring is skipped if older tasks already run the same revision.
+ */
+export class StabilityWatch {
+  readonly #context: RolloutContext;
+  readonly #options: StabilityWatchOptions;
+  readonly #periods = new Map<string, MonitorPeriod>();
+  /** Unchanged services that were fully up in every view. */
+  readonly #untouched: Set<string>;
+
+  constructor(context: RolloutContext, options: StabilityWatchOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#untouched = new Set(options.unchanged);
+  }
+
+  /** Call it with every view of the service. */
+  async check(service: ServiceView): Promise<Monitoring> {
+    const { name, updated, desired, job, rollout } = service;
+    if (job !== null || rollout === "paused") return { isStable: true };
+    if (updated < desired) {
+      this.#untouched.delete(name);
+      this.#periods.delete(name);
+      return { isStable: false };
+    }
+    const period = this.#periods.get(name) ?? (await this.#begin(service));
+    if (period.durationMs === 0) return { isStable: true };
+    if (this.#context.now() - period.sinceMs < period.durationMs) return { isStable: false };
+    const restarted = (await this.#listTasks(service)).find(
+      ({ id, restarts }) => restarts > (period.restarts.get(id) ?? 0),
+    );
+    if (restarted === undefined) {
+      this.#periods.set(name, { ...period, durationMs: 0 });
+      return { isStable: true };
+    }
+    this.#periods.delete(name);
+    return { isStable: false, restarted };
+  }
+
+  async #begin(service: ServiceView): Promise<MonitorPeriod> {
+    const { name, version, spec } = service;
+    const monitorMs = Math.max(spec.update.monitorMs, spec.owner ? minPodMonitorMs : 0);
+    const sinceMs = this.#context.now();
+    const tasks = await this.#listTasks(service);
+    const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
+      (createdAtIndex ?? 0) < version ||
+      (this.#untouched.has(name) && restarts === 0 && sinceMs - Date.parse(createdAt) >= monitorMs);
+    const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isUnready(task));
+    const isCompleted = tasks.every(({ status }) => status === "completed");
+    const durationMs = isProven || isCompleted ? 0 : monitorMs;
+    const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
+    const period = { sinceMs, durationMs, restarts };
+    this.#periods.set(name, period);
+    if (!isProven && tasks.some(({ hasUnnamedVolumes }) => hasUnnamedVolumes)) {
+      this.#options.note(
+        name,
+        keepsAnonymousVolumes(spec) ? pinnedByVolumeNotice : anonymousVolumeNotice,
+      );
+    }
+    if (durationMs > 0 && service.troubles === undefined) {
+      const isRestarted = this.#untouched.has(name) && tasks.every(({ restarts }) => restarts > 0);
+      this.#options.note(
+        name,
+        `${isRestarted ? "has restarted before" : "started"}; monitoring for ${formatSeconds(durationMs)} …`,
+      );
+    }
+    return period;
+  }
+
+  /** Lists the tasks of the current revision that should be running. */
+  async #listTasks({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
+    const { client, signal } = this.#context;
+    const query = { namespace: this.#options.namespace, service: name };
+    const tasks = await client.call("listTasks", { query, signal });
+    return tasks.filter((task) => task.desired === "running" && task.revision === revision);
+  }
+}

@@ -1,0 +1,134 @@
+import t from "tap";
+import type { Rendered } from "../../../../src/automation/gitops/render/rendered.ts";
+import { serviceKey } from "../../../../src/lib/index.ts";
+import type { MountSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
+import { fingerprint } from "../../../../src/model/state/automation/source-fingerprints.ts";
+import { serviceSpec, template } from "../../../builders.ts";
+import { parseValid } from "../../../compose/parse.ts";
+import { SyncedCluster } from "./synced-cluster.ts";
+
+type Options = Parameters<SyncedCluster["sync"]>[1];
+
+const service = (name: string, fields: Parameters<typeof template>[0] = {}) =>
+  serviceSpec({ name, template: template(fields) });
+const web = service("web");
+const old = service("old");
+const updated = service("web", { image: "web:2" });
+
+/** Syncs a Compose project that needs no build or upload. Its decrypted value is `hunter2`. */
+function sync(shop: SyncedCluster, specs: readonly ServiceSpec[], options: Options = {}) {
+  const rendered: Rendered = {
+    format: "compose",
+    services: specs.map((spec) => ({ spec, digest: fingerprint(spec) })),
+    prepare: async (_, { only }) => ({
+      services: specs.filter(({ name }) => only.includes(name)),
+      images: {},
+    }),
+    commit: fingerprint(specs),
+    subject: "",
+    warnings: [],
+    redact: async (text) => text.replaceAll("hunter2", "***"),
+    [Symbol.asyncDispose]: async () => undefined,
+  };
+  return shop.sync([], { ...options, rendered });
+}
+
+function listServices({ kube }: SyncedCluster): readonly string[] {
+  return Array.from(kube.cluster.state.services.values(), ({ spec }) => spec.name).sort();
+}
+
+t.test("a service is not pruned by a diff, a refused commit or with pruning off", async (t) => {
+  await using shop = await SyncedCluster.start();
+  await sync(shop, [web, old]);
+  shop.kube.run();
+  t.strictSame(await sync(shop, [web], { isDryRun: true }), ["prune service/old"]);
+  await t.rejects(sync(shop, [service("web", { engine: { privileged: true } })]), /admin/);
+  await sync(shop, [web], { prunes: false });
+  t.strictSame(listServices(shop), ["old", "web"]);
+  await sync(shop, [web]);
+  t.strictSame(listServices(shop), ["web"]);
+});
+
+t.test("a diff has only the source's rights, and its error quotes no secret", async (t) => {
+  await using shop = await SyncedCluster.start();
+  await t.rejects(sync(shop, [{ ...web, namespace: "hunter2" }], { isDryRun: true }), {
+    code: "forbidden",
+    message: /not for "\*\*\*"/,
+  });
+});
+
+t.test("a stop just before the write fails the sync, and outlasts the next", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  const key = serviceKey("shop", "web");
+  await sync(shop, [web]);
+  let writes = 0;
+  shop.beforeWrite = () => {
+    writes += 1;
+    // The first write is that of the inventory.
+    if (writes === 2)
+      cluster.submit({ kind: "steer_service", service: key, action: "stop", nowMs: 0 });
+  };
+  await t.rejects(sync(shop, [updated]), { code: "conflict" });
+  await sync(shop, [updated]);
+  t.has(cluster.state.services.get(key)?.spec, { isStopped: true, template: { image: "web:2" } });
+});
+
+t.test("two sources share neither a service, nor a secret, nor a synced folder", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const db = new SyncedCluster(shop.kube, "db");
+  db.putSource({ namespace: "shop", url: "https://git.test/db" });
+  const value = { kind: "secret", name: "shop_key" } as const;
+  const body = { kind: "sealed", key: "", box: "" } as const;
+  shop.kube.cluster.submit({ kind: "put_value", value, version: 1, body, nowMs: 0 });
+  const values = [{ ...value, version: 1, target: "/key" }];
+  const mounts: MountSpec[] = [
+    {
+      kind: "volume",
+      source: "shop_files",
+      target: "/files",
+      readOnly: true,
+      delivery: { path: "./files", pieces: [] },
+    },
+  ];
+  await sync(shop, [service("web", { values, mounts })]);
+  await t.rejects(sync(db, [updated]), /service\/web is managed by the source shop/);
+  await t.rejects(sync(db, [service("db", { values })]), /secret shop_key .* by the source shop/);
+  await t.rejects(sync(db, [service("db", { mounts })]), /mounts the same relative path/);
+});
+
+t.test("a changed service brings back the migration that was rolled back", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  const key = serviceKey("shop", "migrate");
+  const project = (webImage: string, jobImage: string) =>
+    parseValid(`
+name: shop
+services:
+  migrate: {image: "${jobImage}"}
+  web: {image: "${webImage}", depends_on: {migrate: {condition: service_completed_successfully}}}
+`).services;
+  const jobImage = () => cluster.state.services.get(key)?.spec.template.image;
+  await sync(shop, project("web:1", "migrate:1"));
+  await sync(shop, project("web:2", "migrate:2"));
+  cluster.submit({ kind: "roll_back_service", service: key, revision: 1, nowMs: 0 });
+  await sync(shop, project("web:2", "migrate:2"));
+  t.equal(jobImage(), "migrate:1", "the rollback lasts while nothing changes");
+  await sync(shop, project("web:3", "migrate:2"));
+  t.equal(jobImage(), "migrate:2");
+});
+
+t.test("a commit cannot drop a password, and is warned of what bypasses it", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const commit = (routes: readonly object[], ports: readonly string[] = []) => {
+    const services = { web: { image: "web:1", "x-ingress": routes, ports } };
+    return sync(shop, parseValid(JSON.stringify({ name: "shop", services })).services);
+  };
+  const open = { host: "shop.test", port: 80 };
+  const guarded = { ...open, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] };
+  await commit([guarded]);
+  await t.rejects(commit([open]), /would open it to everyone/);
+  await commit([guarded, { ...open, path: "/api" }], ["9000:80"]);
+  t.match(shop.warnings.join(), "port 9000 of shop/web bypasses the restrictions");
+  t.match(shop.warnings.join(), "shop.test/api bypasses the restrictions");
+});
