@@ -5,6 +5,8 @@ const layers = [
   "cli",
   "daemon",
   "ui",
+  "automation",
+  "client",
   "features",
   "node",
   "api",
@@ -20,7 +22,7 @@ const layers = [
 ];
 
 /** These may import any lower layer, so their rows list only modules of the same layer. */
-const openLayers = ["cli", "daemon", "features", "node"];
+const openLayers = ["cli", "daemon", "automation", "client", "features", "node"];
 
 /**
  * Modules and the modules they may import, besides `lib`. A file belongs to the module with the
@@ -112,6 +114,7 @@ const mayImport = {
     "features/backups",
     "features/replication",
   ],
+  "features/ingress": [],
   "features/offline-queue": ["features/events"],
   "features/notifications": ["features/alerts", "features/secrets"],
   "features/watch": ["features/events", "features/alerts"],
@@ -122,20 +125,11 @@ const mayImport = {
     "features/logs",
     "features/services",
   ],
-  "features/cluster-backup": [
-    "features/secrets",
-    "features/file-sync",
-    "features/images",
-    "features/volumes",
-    "features/backups",
-  ],
-  "features/gitops": [
-    "features/secrets",
-    "features/file-sync",
-    "features/images",
-    "features/services",
-    "features/kubernetes",
-  ],
+  "client/rollout": [],
+  "client/deploy": ["client/rollout"],
+  "client/backup": ["client/deploy"],
+  "automation/cluster-backup": [],
+  "automation/gitops": [],
   "ui/model": ["model/reasons", "api/contract", "api/client"],
   "ui/tui": ["api/contract", "api/client", "ui/model"],
   "ui/dashboard": ["model/reasons", "api/contract", "api/client", "ui/model"],
@@ -196,7 +190,7 @@ function scopeOfRow(name) {
 }
 
 /** Files that may do IO. All others get time, randomness, disk and network as arguments. */
-const impure = ["/io/", "^src/(cli|daemon|node)/", "^src/main\\.mjs$"];
+const impure = ["/io/", "^src/(cli|client|daemon|node)/", "^src/main\\.mjs$"];
 
 /** Packages that only compute, and so may be used anywhere. */
 const purePackages =
@@ -226,7 +220,7 @@ const rules = [
   {
     name: "pure-file-imports-io",
     from: { path: "^src/", pathNot: impure },
-    to: { path: "^src/.+/io/" },
+    to: { path: "^src/(.+/io|client)/" },
   },
   ...["raft", "gossip", "scheduler"].map((name) => ({
     name: `${name}-entry-point`,

@@ -19,7 +19,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   backups: 4,
   capacity: 2,
   certificates: 18,
-  "cluster-backup": 5,
+  "cluster-backup": 8,
   diagnostics: 27,
   events: 29,
   exec: 4,
@@ -27,6 +27,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   firewall: 17,
   gitops: 5,
   images: 26,
+  ingress: 2,
   "key-rotation": 6,
   kubernetes: 1,
   logs: 18,
@@ -41,7 +42,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   "public-address": 4,
   replication: 5,
   secrets: 20,
-  services: 38,
+  services: 33,
   settings: 5,
   shutdown: 8,
   takeover: 6,
@@ -83,7 +84,9 @@ t.test(
   { timeout: 120_000 },
   async (t) => {
     const modules = await traceEmptyNode(shortDirectory(t));
-    const files = modules.flatMap((url) => url.split("/src/features/")[1] ?? []);
+    const clientFiles = modules.filter((url) => url.includes("/src/client/"));
+    t.strictSame(clientFiles, [], "no file of the client layer");
+    const files = modules.flatMap((url) => url.split(/\/src\/(?:automation|features)\//)[1] ?? []);
     const byFeature = Map.groupBy(files, (file) => file.slice(0, file.indexOf("/")));
     t.strictSame([...byFeature.keys()].sort(), Object.keys(maxFiles));
     for (const [feature, loaded] of byFeature)

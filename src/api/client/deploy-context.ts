@@ -2,8 +2,8 @@ import { CodedError } from "../../lib/index.ts";
 import type { ApiClient } from "./client.ts";
 
 /**
- * The inputs that all deploy steps share. The steps live in `io/deploy/` of the features that own
- * them and reach the cluster only through the API, so they can run in any process.
+ * The inputs that all deploy steps share. The steps live in `src/client/`, and reach the cluster
+ * only through the API.
  */
 export type DeployContext = {
   readonly client: Pick<ApiClient, "call" | "upload"> & Partial<Pick<ApiClient, "transport">>;
