@@ -47,7 +47,6 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/replication/io/btrfs/pool-store.ts": [1, "a mount point"],
   "src/features/replication/io/btrfs/subvolume-backing.ts": [1, "followed by a sync"],
   "src/features/secrets/io/memory-files.ts": [4, "on tmpfs: secrets must not reach a disk"],
-  "src/features/upgrade/io/legacy-package.ts": [1, "the next write syncs the link's directory"],
   "src/features/upgrade/io/stage.ts": [9, "builds inside createAtomic; pruning is repeated"],
   "src/features/volumes/io/archive-file.ts": [1, "builds inside createAtomic"],
   "src/features/volumes/io/prepare-mounts.ts": [1, "an empty file, created again at each start"],

@@ -5,10 +5,10 @@ import { testParity } from "./table.ts";
 import type { Workload } from "./workload.ts";
 
 /** Without the suffix that the volume of a claim has. */
-function listKept({ api }: Workload, changes: { rules?: number } = {}): string[] {
+function listKept({ api }: Workload): string[] {
   const { state } = api.deps.facts();
   return [...state.nodes.keys()]
-    .flatMap((node) => listVolumesToKeep({ ...state, ...changes }, node))
+    .flatMap((node) => listVolumesToKeep(state, node))
     .map((name) => name.replace(/^(default_data).*/, "$1"));
 }
 
@@ -22,15 +22,6 @@ testParity([
       return { running, scaledDown: listKept(web) };
     },
     expected: { running: ["default_data"], scaledDown: ["default_data"] },
-  },
-  {
-    situation: "no volume is kept while a node could still return to 0.4",
-    run: async (web) => {
-      await web.deploy({ volume: "data" });
-      await web.deploy({ replicas: 0 });
-      return listKept(web, { rules: 8 });
-    },
-    expected: [],
   },
   {
     situation: "a volume is kept while its task crashes",

@@ -167,17 +167,6 @@ testParity([
     expected: { "web:2": 3 },
   },
   {
-    situation: "an update completes on nodes of release 0.3",
-    alsoFor: ["Recreate", "DaemonSet"],
-    run: async (web) => {
-      web.cluster.onRelease03.add("n1").add("n2");
-      await web.deploy({ replicas: 3, ...stopFirst(web) });
-      await web.deploy({ image: "web:2" });
-      return web.servingImages();
-    },
-    expected: { "web:2": 3 },
-  },
-  {
     situation: "a fix replaces replicas that never served",
     alsoFor: ["Recreate", "DaemonSet"],
     run: async (web) => {

@@ -108,8 +108,6 @@ export class FakeCluster {
   kernel = "6.14";
   readonly unwritable = new Set<string>();
   readonly withoutPodFilter = new Set<string>();
-  /** The nodes that run release 0.3, which prefetches no images for pods. */
-  readonly onRelease03 = new Set<string>();
   readonly #drainingSinceMs = new Map<NodeId, number>();
   readonly #members = new Map<NodeId, Member>();
   readonly #capacities = new Map<NodeId, NodeReport["capacity"]>();
@@ -430,9 +428,7 @@ export class FakeCluster {
       .flatMap((task) => this.#containers.get(task.id)?.status ?? [])
       .map((status) => ({ ...status, sinceMs: status.sinceMs + aheadMs }));
     const capacity = this.#options.capacity ?? { cpuMillis: 4_000, memoryBytes: 8 * GiB };
-    const isOld = this.onRelease03.has(id);
-    const hasPods = this.state.services.values().some(({ spec }) => spec.template.sandbox);
-    const prefetched = isOld && hasPods ? [] : imagesToPrefetchOnNode(this.state, id, tasks);
+    const prefetched = imagesToPrefetchOnNode(this.state, id, tasks);
     const sinceMs = this.#drainingSinceMs.get(id);
     return {
       nodeId: id,
@@ -452,7 +448,7 @@ export class FakeCluster {
       ...(this.withoutPodFilter.has(id) && { lacksPodFilter: true }),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
       ...(this.#options.hasPools && { replication: { freeBytes: 1_000 * GiB, pools: [] } }),
-      rules: isOld ? 7 : maxClusterVersion,
+      rules: maxClusterVersion,
       ...(sinceMs && { onsets: [{ key: onsetKeys.drain, sinceMs }] }),
       volumes: [...listStorageToProbe(this.state)].map((name) => {
         const found = this.disks.get(`${id}:${name}`);

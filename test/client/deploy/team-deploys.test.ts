@@ -175,13 +175,12 @@ t.test("after a rollback, the restored file does not bring the failed password b
   t.match(readDeployed(), { password: 3 }, "the newer one can be tried again");
 });
 
-t.test("a password from before cluster version 9 is recognised after it is erased", async (t) => {
+t.test("a password that was stored without a fingerprint is recognised after it is erased", async (t) => {
   const { state, setPassword, up, readDeployed } = await startTeam(t);
-  const { rules } = state.get();
-  state.set({ ...state.get(), rules: 8 });
   await setPassword(1);
-  t.equal(findValueVersion(state.get(), secret)?.fingerprint, undefined);
-  state.set({ ...state.get(), ...(rules && { rules }) });
+  const stored = findValueVersion(state.get(), secret);
+  t.ok(stored?.fingerprint);
+  Reflect.deleteProperty(stored ?? {}, "fingerprint");
   await setPassword(2);
   t.match(
     await up("desktop"),
