@@ -48,7 +48,8 @@ async function arrange(t: Test, keep: string, cluster?: string) {
   const call = async (route: string, { body }: RouteRequest<"updateClusterBackup">) => {
     const request = { params: {}, query: {}, author: "", body, ...options };
     if (route === "checkBackupSupport") return { problems: [] };
-    if (route === "getClusterBackup") return { ...world.state.clusterBackup, warnings: [] };
+    if (route === "getClusterBackup")
+      return { ...world.state.clusterBackup, warnings: [], coverage: [] };
     return await clusterBackupHandlers.updateClusterBackup.handle(request, handlerDeps);
   };
   const notes: string[] = [];

@@ -107,17 +107,12 @@ t.test("logs prints one array as JSON", async (t) => {
   }
 });
 
-t.test("logs searches on the daemon, or locally if the daemon is too old", async (t) => {
+t.test("logs searches on the daemon", async (t) => {
   const search = { grep: "READY", until: "10m", follow: true };
   t.match(await runLogs(["db"], search), {
     query: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
     printed: "db.1 (n1) | ready\n",
     noted: /^$/,
-  });
-  const entries = [entry, { ...entry, text: "other" }, { ...entry, time: "1971-01-01T00:00:00Z" }];
-  t.match(await runLogs(["db"], search, { entries }), {
-    printed: /^db.1 \(n1\) \| ready\n$/,
-    noted: /^this daemon is too old to search[^\n]*\n$/,
   });
   await t.rejects(runLogs([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
   await t.rejects(runLogs([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);

@@ -19,7 +19,7 @@ async function resume(services: readonly ServiceView[], answer?: string, yes = f
   const call = async (route: string) => {
     if (route === "listServices") return services;
     if (route === "updateClusterBackup") result.isResumed = true;
-    return { isPaused: !result.isResumed, warnings: [] };
+    return { isPaused: !result.isResumed, warnings: [], coverage: [] };
   };
   const session = quietSession({ call } as unknown as Session["client"], {
     ...(answer !== undefined && { ask: async () => answer }),

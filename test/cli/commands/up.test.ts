@@ -111,6 +111,7 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
       ...{ object: "task/shop/web.1", objectId: "t1", namespace: "shop", service: "web" },
       ...{ node: "n2", revision: 2, index: 7, isAgreed: false },
       message: `${why} Attempt ${n}, in 1 s.`,
+      failure: { reason: "unknown", message: why, details: {} },
     }),
   );
   const { warnings } = await runUp(t, [], [], events);

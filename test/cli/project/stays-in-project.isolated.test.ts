@@ -158,7 +158,7 @@ const documents: Readonly<Record<string, unknown>> = {
   "/v1/values": [value("secret", "tls"), value("config", "site")],
   "/v1/volumes": { volumes: [volume], unanswered: [] },
   "/v1/protected-volumes": [],
-  "/v1/storage": [{ name: "data", kind: "volume", namespace: "shop", locations: [] }],
+  "/v1/storage": [{ name: "data", kind: "volume", namespace: "shop", locations: [], coverage: [] }],
 };
 
 // Answers queries about `shop`, and records and fails each change.

@@ -27,10 +27,18 @@ function service(overrides: Partial<ServiceView> = {}): ServiceView {
   return serviceView({ desired: 1, revision: 2, ...overrides });
 }
 
+const missingImage = {
+  reason: "image_unavailable",
+  message: "The image web:2 is not on this machine.",
+  details: { image: "web:2" },
+} as const;
+
 const failures: EventsView = {
   events: [
-    failure("task/shop/web.1", "The image web:2 is not on this machine. Attempt 2, in 1 s."),
-    failure("task/shop/web.1", "The image web:2 is not on this machine. Attempt 3, in 2 s."),
+    ...["Attempt 2, in 1 s.", "Attempt 3, in 2 s."].map((attempt) => ({
+      ...failure("task/shop/web.1", `${missingImage.message} ${attempt}`),
+      failure: missingImage,
+    })),
     failure("service/shop/web", "Revision 2 failed: its new tasks failed."),
   ],
   unreachable: [],
@@ -306,8 +314,13 @@ t.test("a service that depends on a failed job is not awaited", async (t) => {
   const dependsOn = [
     { service: "migrate", condition: "completed", isRequired: true, restart: false } as const,
   ];
-  const pending = ["shop/web.1 waits for migrate to complete: its run 1 failed (no table)."];
-  const waits = service({ spec: serviceSpec({ dependsOn }), pending });
+  const message = "shop/web.1 waits for migrate to complete: its run 1 failed (no table).";
+  const details = { dependency: "migrate", condition: "completed", failedRun: 1 } as const;
+  const waits = service({
+    spec: serviceSpec({ dependsOn }),
+    pending: [message],
+    pendingReasons: [{ reason: "dependency", message, details }],
+  });
   const notes: string[] = [];
   const session = {
     ...sessionWith({ [views]: Array(2).fill([migrate, waits]) }),
@@ -445,9 +458,13 @@ t.test("one service's failure does not hide the outcome of the others", async (t
 
 const why = "/v1/services/shop/web/why";
 
-function whyWaiting(cause: PendingView["cause"], message: string): WhyView {
+function whyWaiting(
+  cause: PendingView["cause"],
+  message: string,
+  details: PendingView["details"] = {},
+): WhyView {
   const slot = { service: "shop/web", slot: 1, node: null };
-  const pending = [{ ...slot, cause, message, nodes: [], wouldHelp: "" }];
+  const pending = [{ ...slot, cause, message, details, nodes: [], wouldHelp: "" }];
   const service = {
     service: "shop/web",
     revision: 2,
@@ -518,6 +535,7 @@ t.test("a restart backoff is reported as a failure, not as a lack of capacity", 
   const held = whyWaiting(
     "unplaceable",
     "shop/web.1 is pending: n1: the data of volume a is on n2.",
+    { volume: "a" },
   );
   await t.rejects(followRollout(sessionWith({ ...failing, [why]: [held] }), web, update), {
     message: /when the node with its data can run it/,

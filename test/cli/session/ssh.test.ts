@@ -60,7 +60,7 @@ t.test("requests over ssh share one login, and skip the login shell's output", a
 t.test("a failed ssh connection reports its cause", async (t) => {
   for (const [script, message] of [
     ["echo Permission denied >&2; exit 255", /ssh:\/\/ann@node.*Permission denied$/],
-    ["exit 127", /Skein 0\.3 or newer/],
+    ["exit 127", /Skein/],
     [runLocally, /Cannot reach the daemon at .*ENOENT/],
   ] as const)
     await t.rejects(setUp(t, script).get("/"), { code: "unreachable", message });

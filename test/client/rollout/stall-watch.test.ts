@@ -68,11 +68,14 @@ t.test("failed tasks that are never restarted fail the rollout at once", async (
 });
 
 t.test("a hook failure does not refer the user to the logs", async (t) => {
-  const failWith = (message: string) =>
-    watching([taskView({ restarts: 3, message })])(60, () => serviceView());
+  const failWith = (reason: "hook_failed" | "unknown", message: string) =>
+    watching([taskView({ restarts: 3, message, failure: { reason, message, details: {} } })])(
+      60,
+      () => serviceView(),
+    );
   const hook = "The container was stopped: Its post_start hook 1 (a) failed: no";
-  await t.rejects(failWith(hook), { message: /See: skein ps/ });
-  await t.rejects(failWith("The container exited."), { message: /See: skein logs/ });
+  await t.rejects(failWith("hook_failed", hook), { message: /See: skein ps/ });
+  await t.rejects(failWith("unknown", "The container exited."), { message: /See: skein logs/ });
 });
 
 t.test("a task that never becomes ready times out, but not within its start period", async (t) => {

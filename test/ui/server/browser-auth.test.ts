@@ -66,7 +66,12 @@ async function startApi(t: Test, { hasAuth }: { readonly hasAuth: boolean }) {
 function createBrowser(target: RequestOptions, origin: string, execUrl: string) {
   const { host } = new URL(origin);
   const open = async (method: string, path: string, headers: Headers = {}) => {
-    const request = http.request({ ...target, method, path, headers: { host, ...headers } });
+    const request = http.request({
+      ...target,
+      method,
+      path,
+      headers: { host, "user-agent": "Mozilla/5.0", ...headers },
+    });
     return ((await once(request.end(), "response")) as [IncomingMessage])[0];
   };
   const send = async (...args: Parameters<typeof open>) => {
@@ -90,7 +95,9 @@ function createBrowser(target: RequestOptions, origin: string, execUrl: string) 
     /** Sends a word through an exec session, and returns the reply. */
     echo: async ({ "skein-key": key, ...headers }: Headers) => {
       const protocols = ["skein-console.1", `skein-key.${key}`];
-      const socket = new WebSocket(execUrl, protocols, { headers: { host, ...headers } });
+      const socket = new WebSocket(execUrl, protocols, {
+        headers: { host, "user-agent": "Mozilla/5.0", ...headers },
+      });
       await once(socket, "open");
       const request = { kind: "attach", taskId: taskId("t1"), stdin: true } as const;
       socket.send(encodeExecFrame({ kind: "request", request }));

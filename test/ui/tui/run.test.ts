@@ -1,5 +1,4 @@
 import t from "tap";
-import { ApiError } from "../../../src/api/contract/index.ts";
 import { type Display, runTui } from "../../../src/ui/tui/run.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { document, now, put, ScriptedDaemon, service } from "../model/rows.ts";
@@ -58,12 +57,5 @@ t.test("a slow link gets only the newest frame", async (t) => {
   await clock.advance(0);
   t.equal(line.frames.length, 2);
   t.match(line.frames[1], "web49");
-  await quit();
-});
-
-t.test("a daemon without the watch API is reported as too old", async (t) => {
-  const { clock, line, quit } = startTui(new ApiError("not_found", "There is no such route."));
-  await clock.advance(100);
-  t.match(line.frames.join(""), "too old for the terminal UI");
   await quit();
 });

@@ -6,7 +6,7 @@ import { ago, alertRow, put, service } from "../model/rows.ts";
 import { TuiHarness } from "./tui-harness.ts";
 
 function record(name: string, namespace: string, kind = "volume", status = "ok") {
-  return { name, kind, namespace, locations: [{ node: "n3", status, services: [] }] };
+  return { name, kind, namespace, coverage: [], locations: [{ node: "n3", status, services: [] }] };
 }
 
 async function start(t: Test, namespace?: string) {
