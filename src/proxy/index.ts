@@ -10,7 +10,6 @@ export type {
   TrafficCounts,
 } from "./control-protocol.ts";
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
-export { formatStopProxyCommand } from "./errors.ts";
 export { findAuthenticator } from "./find-authenticator.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";

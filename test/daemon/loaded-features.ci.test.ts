@@ -46,8 +46,8 @@ const maxFiles: Readonly<Record<string, number>> = {
   settings: 5,
   shutdown: 8,
   takeover: 6,
-  upgrade: 21,
-  volumes: 25,
+  upgrade: 19,
+  volumes: 26,
   watch: 2,
 };
 

@@ -12,6 +12,9 @@ const readsStoredData = /^src\/model\/state\/|\/legacy[/-]/;
 
 /** The files that keep older releases away from all the others. */
 const gatekeepers = [
+  "src/api/contract/releases.ts",
+  "src/api/server/check-client.ts",
+  "src/cli/session/daemon-version.ts",
   "src/daemon/await-operable-state.ts",
   "src/features/upgrade/check-upgrade-path.ts",
   "src/features/upgrade/io/launch-daemon.ts",
@@ -31,9 +34,12 @@ const patterns = [
   { pattern: String.raw`\w+MinVersion = \d`, example: "const readinessMinVersion = 8;" },
   { pattern: String.raw`${version} ${comparison} \d`, example: "clusterVersionOf(s.get()) >= 2" },
   { pattern: String.raw`membersBelowVersion\(\d`, example: "membersBelowVersion(8, facts)" },
-  { pattern: String.raw`\b(?:isOperable|minClusterVersion)\b`, example: "isOperable(state)" },
   {
-    pattern: String.raw`isOlderRelease\([^\n]*(?:"|previousRelease)`,
+    pattern: String.raw`\b(?:isOperable|minClusterVersion|previousRelease)\b`,
+    example: "isOperable(state)",
+  },
+  {
+    pattern: String.raw`(?:isOlderRelease|compareWithRelease)\([^\n]*"`,
     example: 'isOlderRelease(v, "0.5")',
   },
   { pattern: String.raw`"(?:skein/)?0\.${oldMinor}(?:\.\d*)"`, example: 'v.startsWith("0.3.")' },

@@ -19,7 +19,7 @@ export const alertReasons = {
   clock_wrong: "A node's clock differs from the others by 30 s or more.",
   proxy_down: "A node's proxy hangs or cannot start: none of its ports responds.",
   proxy_old:
-    "A node's proxy is too old to hand over to the upgraded version, or the node has its maximum of old proxies.",
+    "A node's proxy did not hand over to the upgraded version, or the node has its maximum of old proxies.",
   node_copied: "A copy of a node's data directory is running, or ran in the last ten minutes.",
   entry_skipped: "A node skipped an entry of the Raft log in the last hour: it cannot decode it.",
   pod_api_refused: "The Kubernetes API keeps refusing the requests of a pod.",

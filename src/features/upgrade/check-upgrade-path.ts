@@ -1,17 +1,19 @@
+import { compareWithRelease } from "../../api/contract/releases.ts";
 import {
   previousRelease,
   rollingUpgradeRule,
   upgradePaths,
 } from "../../model/state/fsm/upgrade-path.ts";
 import { UpgradeError } from "./errors.ts";
-import { isOlderRelease } from "./plan.ts";
 
 /** Refuses a rolling upgrade of nodes that cannot run beside this release. */
 export function requireRollingUpgradePath(
   nodes: readonly { readonly name: string; readonly version: string }[],
 ): void {
   // The version of a node that has not reported is empty.
-  const tooOld = nodes.filter(({ version }) => version && isOlderRelease(version, previousRelease));
+  const tooOld = nodes.filter(
+    ({ version }) => version && compareWithRelease(version, previousRelease) < 0,
+  );
   if (tooOld.length === 0) return;
   const list = tooOld.map(({ name, version }) => `${name} (${version})`).join(", ");
   throw new UpgradeError(

@@ -1,15 +1,19 @@
 // Listens on a range of consecutive published ports at one address.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { AllowList } from "../../../model/spec/network/allow-list.ts";
 import { formatPortRange } from "../../../model/spec/network/port-address.ts";
-import type { ProxyPortProblem } from "../../control-protocol.ts";
+import type { PortProblem } from "../../../model/state/index.ts";
 import type { PublishedRange } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { isAddressUnavailable } from "../published-ranges.ts";
 import type { ConnectionDispatcher } from "./connection-dispatcher.ts";
 import { type BindFailure, ServiceListeners } from "./service-listeners.ts";
+
+/** A port that could not be bound, always with its reason. */
+export type BindProblem = PortProblem & NodeWarning;
 
 /** Ports bound per event loop turn, so that traffic continues in between. */
 const batchSize = 256;
@@ -61,7 +65,7 @@ export class PortRangeListener implements Disposable {
   }
 
   /** Binds the ports that are still unbound. An address that the host lacks is not an error. */
-  async open(): Promise<ProxyPortProblem | undefined> {
+  async open(): Promise<BindProblem | undefined> {
     const failures: BindFailure[] = [];
     for (let at = 0; at < this.#unbound.length; at += batchSize) {
       if (at > 0) await nextTurn();
@@ -92,7 +96,7 @@ export class PortRangeListener implements Disposable {
 export function toBindProblem(
   { protocol, address, host, port, count, service }: RangeBinding,
   { cause, remedy }: { readonly cause: string; readonly remedy: string },
-): ProxyPortProblem {
+): BindProblem {
   return {
     port,
     ...(protocol === "udp" && { protocol }),

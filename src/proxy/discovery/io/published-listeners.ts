@@ -2,10 +2,10 @@
 
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import type { ProxyPortProblem } from "../../control-protocol.ts";
 import type { PublishedRange } from "../discovery-table.ts";
 import { listPublishedRanges, selectPublishers } from "../published-ranges.ts";
 import { compareServices, type ServiceDirectory } from "../service-directory.ts";
+import type { BindProblem } from "./port-range-listener.ts";
 import {
   PortRangeListener,
   type PublishedPortHandler,
@@ -22,13 +22,13 @@ export class PublishedListeners implements Disposable {
   readonly #handler: PublishedPortHandler;
   readonly #open = new Map<string, PortRangeListener>();
   #filesMax: number | undefined;
-  #problems: readonly ProxyPortProblem[] = [];
+  #problems: readonly BindProblem[] = [];
 
   constructor(handler: PublishedPortHandler) {
     this.#handler = handler;
   }
 
-  get problems(): readonly ProxyPortProblem[] {
+  get problems(): readonly BindProblem[] {
     return this.#problems;
   }
 
@@ -55,7 +55,7 @@ export class PublishedListeners implements Disposable {
       cause: `the proxy is limited to ${this.#filesMax} open files`,
       remedy: "Raise LimitNOFILE, or publish fewer ports.",
     };
-    const problems = new Map<string, ProxyPortProblem>();
+    const problems = new Map<string, BindProblem>();
     for (const [key, binding] of desired) {
       if (!this.#open.has(key) && binding.count <= capacity) {
         capacity -= binding.count;

@@ -14,7 +14,6 @@ import {
 import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { reservedAddresses, sameValue } from "../../../model/state/index.ts";
-import type { ProxyPortProblem } from "../../control-protocol.ts";
 import { findPortDenial } from "../denied-ports.ts";
 import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../discovery-status.ts";
 import type { IndexedDiscovery } from "../discovery-table.ts";
@@ -34,6 +33,7 @@ import {
   removeOtherBackendRules,
 } from "./netfilter/choose-backend.ts";
 import type { RefusedPackets } from "./netfilter/firewall.ts";
+import type { BindProblem } from "./port-range-listener.ts";
 import { PublishedListeners } from "./published-listeners.ts";
 import { readStoredResolver } from "./resolver-lock.ts";
 
@@ -105,7 +105,7 @@ export class ServiceNetworkManager {
     return this.#hostNetwork?.status ?? this.#offStatus;
   }
 
-  get problems(): readonly ProxyPortProblem[] {
+  get problems(): readonly BindProblem[] {
     return this.#published.problems;
   }
 
