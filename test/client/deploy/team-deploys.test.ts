@@ -175,19 +175,22 @@ t.test("after a rollback, the restored file does not bring the failed password b
   t.match(readDeployed(), { password: 3 }, "the newer one can be tried again");
 });
 
-t.test("a password that was stored without a fingerprint is recognised after it is erased", async (t) => {
-  const { state, setPassword, up, readDeployed } = await startTeam(t);
-  await setPassword(1);
-  const stored = findValueVersion(state.get(), secret);
-  t.ok(stored?.fingerprint);
-  Reflect.deleteProperty(stored ?? {}, "fingerprint");
-  await setPassword(2);
-  t.match(
-    await up("desktop"),
-    "keeps version 2, because the file db.txt holds the value of version 1",
-  );
-  t.match(readDeployed(), { password: 2 });
-});
+t.test(
+  "a password that was stored without a fingerprint is recognised after it is erased",
+  async (t) => {
+    const { state, setPassword, up, readDeployed } = await startTeam(t);
+    await setPassword(1);
+    const stored = findValueVersion(state.get(), secret);
+    t.ok(stored?.fingerprint);
+    Reflect.deleteProperty(stored ?? {}, "fingerprint");
+    await setPassword(2);
+    t.match(
+      await up("desktop"),
+      "keeps version 2, because the file db.txt holds the value of version 1",
+    );
+    t.match(readDeployed(), { password: 2 });
+  },
+);
 
 t.test("up keeps a rotated value of a Kubernetes Secret, but other clients do not", async (t) => {
   await using kube = await KubeHarness.start();

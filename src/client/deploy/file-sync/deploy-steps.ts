@@ -32,15 +32,13 @@ export async function resolvePwdMounts(
   const pwd = files.environment["PWD"];
   const mounts = manifest.services.flatMap(({ template }) => mountsOf(template));
   if (!pwd || !mounts.some(({ source }) => source?.startsWith(pwd))) return manifest;
-  const [{ relativizePwdMounts }, views, nodes] = await Promise.all([
+  const { namespace } = manifest;
+  const [{ relativizePwdMounts }, views, { inPlace }] = await Promise.all([
     import("./pwd-mounts.ts"),
-    client.call("listServices", { query: { namespace: manifest.namespace }, signal }),
-    client.call("listNodes", { signal }),
+    client.call("listServices", { query: { namespace }, signal }),
+    client.call("listDeliveries", { params: { namespace }, signal }),
   ]);
   const running = views.map(({ spec }) => spec);
-  const isUpgraded = !nodes.some(({ version }) => version.startsWith("0.1."));
-  const params = { namespace: manifest.namespace };
-  const known = isUpgraded ? await client.call("listDeliveries", { params, signal }) : undefined;
-  const options = { inPlace: known?.inPlace, files, workingDirectory, running, isUpgraded, note };
+  const options = { inPlace, files, workingDirectory, running, note };
   return { ...manifest, services: relativizePwdMounts(manifest, options) };
 }

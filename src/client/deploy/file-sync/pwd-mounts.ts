@@ -21,8 +21,6 @@ type Options = {
   readonly running: readonly ServiceSpec[];
   /** Their host paths that stand for relative paths. */
   readonly inPlace?: readonly string[] | undefined;
-  /** Whether all nodes support file sync. */
-  readonly isUpgraded: boolean;
   readonly note: (text: string) => void;
 };
 
@@ -60,11 +58,10 @@ export function relativizePwdMounts({ services }: Manifest, options: Options): S
     const source = resolve(join(pwd, rest));
     const path = normalizeLocalPath("", relative(project, join(workingDirectory, rest)));
     const shared = hostPaths.find((each) => sharesFiles(source, each, pwd));
-    if (shared === undefined && options.isUpgraded) local.set(source, path);
+    if (shared === undefined) local.set(source, path);
     else {
-      const reason = shared ? `a service uses ${shared} there` : "not all nodes are upgraded";
       note(
-        `notice: ${source} is mounted from each node, because ${reason}; to sync it from here, write \`${path}\`\n`,
+        `notice: ${source} is mounted from each node, because a service uses ${shared} there; to sync it from here, write \`${path}\`\n`,
       );
     }
   }

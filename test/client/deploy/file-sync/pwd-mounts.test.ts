@@ -14,7 +14,6 @@ function submitted(
     inPlace = [] as readonly string[],
     projectPath = ".",
     PWD = here,
-    isUpgraded = true,
   } = {},
 ) {
   const textOf = (volumes: readonly string[]) =>
@@ -26,7 +25,7 @@ function submitted(
   };
   const notes: string[] = [];
   const services = relativizePwdMounts(parseValid("", files), {
-    ...{ files, workingDirectory: here, isUpgraded, note: (text) => notes.push(text) },
+    ...{ files, workingDirectory: here, note: (text) => notes.push(text) },
     inPlace,
     running: parseValid(textOf(running)).services,
   });
@@ -63,7 +62,6 @@ t.test("a path that a copy cannot replace stays a host path", async (t) => {
     t.match(submitted([mount]).sources?.[0], /^HERE/, mount);
   }
   t.strictSame(submitted(["$PWD/a:/a"], { PWD: "/usr" }).sources, ["/usr/a"]);
-  t.strictSame(submitted(["$PWD/a:/a"], { isUpgraded: false }).sources, ["HERE/a"]);
 });
 
 t.test("a directory that is used in place stays relative", async (t) => {
