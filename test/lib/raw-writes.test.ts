@@ -62,7 +62,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/public-address/io/keepalived.ts": [1, "made again at each start of keepalived"],
   "src/lib/io/oom-score.ts": [1, "procfs"],
   "src/agent/runtime/io/docker/sandbox/configure-sandbox.ts": [1, "written for each new sandbox"],
-  "src/agent/runtime/io/docker/address/task-addresses.ts": [1, "written at each start"],
+  "src/agent/runtime/io/docker/address/hosts-file.ts": [1, "written at each start"],
   "src/lib/io/exec-directory.ts": [1, "a scratch file that tests the mount's options"],
   "src/main.mjs": [1, "the compile cache"],
   "src/node/report/doctor-checks.ts": [1, "a scratch file that measures the disk"],

@@ -4,7 +4,6 @@ import { existsSync, statSync } from "node:fs";
 import { Keepalived } from "../../features/public-address/io/keepalived.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
-import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { stopWatchdog } from "../../node/fencing/watchdog-client.ts";
 import { findOriginal } from "../../node/identity/duplicate-guard.ts";
 import {
@@ -35,7 +34,7 @@ import {
   requireRootAndSystemd,
 } from "./system.ts";
 import { readSetup } from "./unit.ts";
-import { type DaemonVariables, flagsToVariables } from "./variables.ts";
+import { type DaemonVariables, flagsToVariables, mergeInstalledVariables } from "./variables.ts";
 
 export async function rejoin(
   session: Session,
@@ -81,11 +80,7 @@ async function readInstalledVariables(
   if (given["SKEIN_DATA_DIR"] === undefined) requireRootAndSystemd();
   if (process.getuid?.() !== 0) return undefined;
   const { variables } = readSetup("", options, { ...installPaths, unit });
-  const dataDirectory = variables["SKEIN_DATA_DIR"] ?? systemDataDirectory;
-  if ((given["SKEIN_DATA_DIR"] ?? dataDirectory) !== dataDirectory) return undefined;
-  // The stored token file was deleted after the first join.
-  const merged = { ...variables, SKEIN_DATA_DIR: dataDirectory, SKEIN_TOKEN_FILE: "", ...given };
-  return Object.fromEntries(Object.entries(merged).filter(([, value]) => value !== ""));
+  return mergeInstalledVariables(variables, given);
 }
 
 async function checkDirectory({ signal }: Session, { data, log, apiSocket }: Paths): Promise<void> {

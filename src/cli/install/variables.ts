@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import type { Option } from "commander";
+import { systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { type DaemonFlags, SettingsError } from "../../node/settings.ts";
 import { listFlag, type Setting } from "../session/confirm-dropped.ts";
 
@@ -83,4 +84,19 @@ export function splitSystemdWords(text: string): readonly string[] {
         double?.replace(/\\(["\\`$])/g, "$1") ?? single ?? escaped ?? "",
     ),
   );
+}
+
+/**
+ * Lays the given settings over those of the installed service. Undefined if they name another data
+ * directory, whose daemon is not that service.
+ */
+export function mergeInstalledVariables(
+  installed: DaemonVariables,
+  given: DaemonVariables,
+): DaemonVariables | undefined {
+  const dataDirectory = installed["SKEIN_DATA_DIR"] ?? systemDataDirectory;
+  if ((given["SKEIN_DATA_DIR"] ?? dataDirectory) !== dataDirectory) return undefined;
+  // The stored token file was deleted after the first join.
+  const merged = { ...installed, SKEIN_DATA_DIR: dataDirectory, SKEIN_TOKEN_FILE: "", ...given };
+  return Object.fromEntries(Object.entries(merged).filter(([, value]) => value !== ""));
 }

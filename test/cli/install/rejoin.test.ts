@@ -6,6 +6,7 @@ import t, { type Test } from "tap";
 import { containerLabels } from "../../../src/agent/runtime/index.ts";
 import { chooseRuntime } from "../../../src/agent/runtime/io/choose-runtime.ts";
 import { rejoin } from "../../../src/cli/install/rejoin.ts";
+import { mergeInstalledVariables } from "../../../src/cli/install/variables.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { standBack } from "../../../src/daemon/stand-back.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
@@ -201,3 +202,13 @@ for (const isOriginalRunning of [true, false]) {
     t.equal(await stopContainer(), isOriginalRunning);
   });
 }
+
+t.test("a rejoin of another data directory does not act on the installed service", async (t) => {
+  const installed = { SKEIN_DATA_DIR: "/srv/a", SKEIN_NAME: "n1", SKEIN_TOKEN_FILE: "/gone" };
+  t.equal(mergeInstalledVariables(installed, { SKEIN_DATA_DIR: "/srv/b" }), undefined);
+  t.strictSame(mergeInstalledVariables(installed, { SKEIN_JOIN: "n2" }), {
+    SKEIN_DATA_DIR: "/srv/a",
+    SKEIN_NAME: "n1",
+    SKEIN_JOIN: "n2",
+  });
+});

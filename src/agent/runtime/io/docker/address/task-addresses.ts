@@ -3,8 +3,6 @@
 // Engines offer no hook between creating a container's network and starting its process. So that
 // process starts as the wait program, which runs the command once the address is assigned.
 
-import { constants } from "node:fs";
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 import type { ContainerCreateOptions } from "dockerode";
 import { type Abortable, type Clock, type Logger, messageOf } from "../../../../../lib/index.ts";
@@ -23,6 +21,7 @@ import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
 import type { DockerImages } from "../images/docker-images.ts";
 import { withVerifiedPid } from "../streams/verify-pid.ts";
 import { assignAddress, assignedFlag, findMissingTool } from "./assign-address.ts";
+import { replaceInHostsFile } from "./hosts-file.ts";
 import { buildWaitExecutable } from "./wait-executable.ts";
 
 const waitProgramName = "skein-wait";
@@ -31,7 +30,6 @@ const waitProgramTarget = `/.${waitProgramName}`;
 const waitTimeoutMs = 30_000;
 /** An older container may have begun its command, whose address must not change any more. */
 const maxWaitingAgeMs = 20_000;
-const maxHostsFileBytes = 1 << 20;
 
 /** The container cannot get its task's address. Its command has not run. */
 export class AddressError extends Error {}
@@ -248,15 +246,4 @@ async function resolveCommand(
   if (entrypoint !== undefined && entrypoint.length > 0) return [...entrypoint, ...command];
   const defaults = await images.readCommand(image, options);
   return [...(entrypoint ?? defaults.entrypoint), ...(command.length ? command : defaults.command)];
-}
-
-/** Changes the address of the container's host name. In place, because the file is mounted. */
-async function replaceInHostsFile(path: string, from: string, to: string): Promise<void> {
-  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW);
-  if ((await file.stat()).size > maxHostsFileBytes) throw new Error(`${path} is too large`);
-  const before = await file.readFile("latin1");
-  const after = before.replaceAll(new RegExp(`^${RegExp.escape(from)}(?=\\s)`, "gm"), to);
-  if (after === before) return;
-  await file.write(after, 0, "latin1");
-  await file.truncate(after.length);
 }
