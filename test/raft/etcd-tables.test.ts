@@ -194,7 +194,7 @@ t.test("FollowerCheckMsgApp, §5.3: the previous entry must match", async (t) =>
     const cluster = new CoreCluster({ ...three, logs: { b: [1, 2] } });
     const request = { kind: "append_request" as const, term: 4, entries: [], commitIndex: 0 };
     cluster.step("b", "a", { ...request, previous });
-    t.match(cluster.take(), [{ to: "a", message: response }], JSON.stringify(previous));
+    matchWhole(t, cluster.take(), [{ to: "a", message: response }], JSON.stringify(previous));
   }
 });
 

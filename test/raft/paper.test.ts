@@ -247,7 +247,7 @@ t.test("§5.4.1: no vote for an older log", async (t) => {
     const cluster = new CoreCluster({ ...three, logs: { b: own } });
     const request = { kind: "vote_request" as const, term: 5, isTransfer: false };
     cluster.step("b", "a", { ...request, lastEntry: candidate });
-    t.match(cluster.take(), [{ message: { isGranted } }], JSON.stringify({ own, candidate }));
+    matchWhole(t, cluster.take(), [{ message: { isGranted } }], JSON.stringify({ own, candidate }));
   }
 });
 

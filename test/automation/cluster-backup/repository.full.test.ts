@@ -13,6 +13,7 @@ import { generateBackupKeys } from "../../../src/features/secrets/io/passphrase.
 import { nodeId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { parseValid } from "../../compose/parse.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { spec, status } from "./fixtures.ts";
 
 const options = { signal: new AbortController().signal, note: () => undefined };
@@ -196,6 +197,11 @@ t.test(
       rmSync(file);
       writeFileSync(file, "damaged".repeat(20));
     }
-    t.match((await plan()).unreadable, [downId], "a damaged state is not passed over in silence");
+    matchWhole(
+      t,
+      (await plan()).unreadable,
+      [downId],
+      "a damaged state is not passed over in silence",
+    );
   },
 );

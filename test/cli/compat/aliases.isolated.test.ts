@@ -236,7 +236,7 @@ t.test("-f works after the command as well as before it", async (t) => {
     "restart web --here -f s.yml": "--here -f s.yml restart web",
   })) {
     const expected = await outcome(early);
-    t.match(expected, { options: { file: [/\.ya?ml$/] } }, early);
+    matchWhole(t, expected, { options: { file: [/\.ya?ml$/] } }, early);
     t.strictSame(await outcome(late), expected, late);
   }
 });

@@ -157,7 +157,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     await one.until("requests while no replica is ready", 10_000, async () => {
       return poller.responses.filter(({ atMs }) => atMs >= from).length >= 20;
     });
-    t.match([...poller.since(from)], [/^status 503/], "there is no ready replica");
+    matchWhole(t, [...poller.since(from)], [/^status 503/], "there is no ready replica");
     await docker("exec", first, "touch", "/ready");
     await waitForResponders(first);
     t.equal(await directly(second), early, "the other replica has been listening all along");

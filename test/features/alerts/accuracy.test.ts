@@ -12,6 +12,7 @@ import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warni
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
+import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "./alert-harness.ts";
 
@@ -210,7 +211,7 @@ t.test("an entry that a node cannot decode is logged, and is an alert for an hou
   const logger = { ...silentLogger, error: (fields: unknown) => errors.push(fields) };
   store.apply({ index: 1, data: Uint8Array.of(0xc1, 0xc1) });
   using watch = watchSkippedEntries({ store, clock, logger });
-  t.match(errors, [{ index: 1, problem: "it is not MessagePack" }], "logs what was replayed");
+  matchWhole(t, errors, [{ index: 1, problem: "it is not MessagePack" }], "logs what was replayed");
 
   store.apply({ index: 2, data: encodeCommand({ kind: "of_a_later_release" } as never) });
   t.match(errors[1], { index: 2, count: 2, problem: /^kind: / });

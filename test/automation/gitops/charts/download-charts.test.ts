@@ -16,6 +16,7 @@ import {
 } from "../../../../src/automation/gitops/charts/io/inspect-archive.ts";
 import { maxArchiveBytes } from "../../../../src/automation/gitops/charts/remote-chart.ts";
 import { findIndexEntry } from "../../../../src/automation/gitops/charts/repository-index.ts";
+import { matchWhole } from "../../../match-whole.ts";
 import { createDirectory, formatIndex, packChart, serveFiles } from "./chart-server.ts";
 
 const { signal } = new AbortController();
@@ -194,5 +195,5 @@ t.test("an allowed host fixes the scheme and the port", async (t) => {
     t.throws(() => checkChartHost(hosts, new URL(url)), /may not connect/, url);
   t.same(findChartHostProblems(hosts), []);
   for (const host of ["", "*", "charts.test/stable", "charts.test:70000", "ann:secret@charts.test"])
-    t.match(findChartHostProblems([host]), [/^--chart-host: (?!.*secret)/], host);
+    matchWhole(t, findChartHostProblems([host]), [/^--chart-host: (?!.*secret)/], host);
 });
