@@ -1,7 +1,7 @@
 import type { NodeDetail, ServiceView, TaskView } from "../../src/api/contract/index.ts";
-import { currentRelease } from "../../src/api/contract/releases.ts";
 import type { TakeoverPlan } from "../../src/api/contract/storage/takeover.ts";
 import type { Session } from "../../src/cli/session/session.ts";
+import { currentRelease } from "../../src/lib/releases.ts";
 import { serviceSpec } from "../builders.ts";
 
 /** Builds the API view of a service with no running task. */

@@ -5,14 +5,15 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
+import { previousRelease } from "../../src/lib/releases.ts";
 import * as versions from "../../src/model/state/fsm/cluster-version.ts";
-import { minClusterVersion, previousRelease } from "../../src/model/state/fsm/upgrade-path.ts";
+import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
 
 const readsStoredData = /^src\/model\/state\/|\/legacy[/-]/;
 
 /** The files that keep older releases away from all the others. */
 const gatekeepers = [
-  "src/api/contract/releases.ts",
+  "src/lib/releases.ts",
   "src/api/server/check-client.ts",
   "src/cli/session/daemon-version.ts",
   "src/daemon/await-operable-state.ts",

@@ -1,6 +1,6 @@
 // Paths, headers and size limits of the HTTP API that are not part of a route contract.
 
-import { currentRelease } from "./releases.ts";
+import { currentRelease } from "../../lib/releases.ts";
 
 /** Maximum size of a request body. A manifest with a thousand services is far smaller. */
 export const maxRequestBytes = 4 * 1024 * 1024;

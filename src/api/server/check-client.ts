@@ -1,8 +1,8 @@
 // Refuses the clients of unsupported releases. They cannot send the settings that they do not know,
 // so their deploys would remove those, including the protection of volumes.
 
+import { compareWithRelease, currentRelease, previousRelease } from "../../lib/releases.ts";
 import { ApiError } from "../contract/problem.ts";
-import { compareWithRelease, currentRelease, previousRelease } from "../contract/releases.ts";
 import type { RouteName } from "../contract/routes.ts";
 
 const remedy = `Install Skein ${currentRelease} on this client. Nothing was changed.`;

@@ -3,11 +3,7 @@
 import { ResponseError } from "../../api/client/client.ts";
 import type { StatusView } from "../../api/contract/index.ts";
 import { ApiError, hasReason } from "../../api/contract/problem.ts";
-import {
-  compareWithRelease,
-  currentRelease,
-  previousRelease,
-} from "../../api/contract/releases.ts";
+import { compareWithRelease, currentRelease, previousRelease } from "../../lib/releases.ts";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 

@@ -1,9 +1,5 @@
-import { compareWithRelease } from "../../api/contract/releases.ts";
-import {
-  previousRelease,
-  rollingUpgradeRule,
-  upgradePaths,
-} from "../../model/state/fsm/upgrade-path.ts";
+import { compareWithRelease, previousRelease } from "../../lib/releases.ts";
+import { rollingUpgradeRule, upgradePaths } from "../../model/state/fsm/upgrade-path.ts";
 import { UpgradeError } from "./errors.ts";
 
 /** Refuses a rolling upgrade of nodes that cannot run beside this release. */

@@ -3,11 +3,8 @@
 
 import { z } from "zod";
 import { type Abortable, codeOf, type NodeId, startController } from "../../lib/index.ts";
-import {
-  isOperable,
-  minClusterVersion,
-  previousRelease,
-} from "../../model/state/fsm/upgrade-path.ts";
+import { previousRelease } from "../../lib/releases.ts";
+import { isOperable, minClusterVersion } from "../../model/state/fsm/upgrade-path.ts";
 import { memberStatus, membersBelowVersion, nodeName } from "../../model/state/index.ts";
 import { fanOut, serveUnary, unaryProtocol } from "../../transport/index.ts";
 import type { NodeContext } from "../context.ts";

@@ -236,7 +236,8 @@ t.test("-f works after the command as well as before it", async (t) => {
     "restart web --here -f s.yml": "--here -f s.yml restart web",
   })) {
     const expected = await outcome(early);
-    matchWhole(t, expected, { options: { file: [/\.ya?ml$/] } }, early);
+    const file = early.match(/\S+\.ya?ml/g)?.filter((name) => name !== "c.yml");
+    matchWhole(t, expected, { options: { file } }, early);
     t.strictSame(await outcome(late), expected, late);
   }
 });

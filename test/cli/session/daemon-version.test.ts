@@ -4,10 +4,10 @@ import t from "tap";
 import { ResponseError } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { ApiError } from "../../../src/api/contract/problem.ts";
-import { compareWithRelease, currentRelease } from "../../../src/api/contract/releases.ts";
 import { backup } from "../../../src/cli/commands/cluster/backup.ts";
 import { exportManifest } from "../../../src/cli/commands/deploy/manifest.ts";
 import { explainOldDaemon, requireKnownSettings } from "../../../src/cli/session/daemon-version.ts";
+import { compareWithRelease, currentRelease } from "../../../src/lib/releases.ts";
 import { quietSession, statusWith } from "../views.ts";
 
 /** A session whose daemon answers every request with its status. */

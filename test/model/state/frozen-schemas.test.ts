@@ -4,10 +4,11 @@ import { ShapeTable } from "../../../scripts/outlines/shape-table.ts";
 import { userAgent } from "../../../src/api/contract/http.ts";
 import { contentSchema, newestFormat } from "../../../src/client/backup/backup-format.ts";
 import type { Shape } from "../../../src/lib/outline.ts";
+import { previousRelease } from "../../../src/lib/releases.ts";
 import { serviceSpecSchema } from "../../../src/model/spec/service-spec.ts";
 import { commandSchema } from "../../../src/model/state/fsm/command-codec.ts";
 import last from "../../../src/model/state/fsm/previous-outline.json" with { type: "json" };
-import { minClusterVersion, previousRelease } from "../../../src/model/state/fsm/upgrade-path.ts";
+import { minClusterVersion } from "../../../src/model/state/fsm/upgrade-path.ts";
 import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import { startSingleStore } from "../../node/consensus/single-store.ts";
 

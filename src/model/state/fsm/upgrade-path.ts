@@ -1,9 +1,7 @@
 // Which clusters this release can work in, and how an older one gets there.
 
+import { previousRelease } from "../../../lib/releases.ts";
 import { clusterVersionOf } from "./cluster-version.ts";
-
-/** The only earlier release that this one runs beside. */
-export const previousRelease = "0.5";
 
 /** The cluster version of {@link previousRelease}. Below it, a daemon only replicates the log. */
 export const minClusterVersion = 9;

@@ -1,9 +1,10 @@
 // The releases whose clients and daemons work with each other.
 
-export { previousRelease } from "../../model/state/fsm/upgrade-path.ts";
-
 /** The major and minor version of this program. */
 export const currentRelease = "0.6";
+
+/** The only earlier release that this one runs beside. */
+export const previousRelease = "0.5";
 
 /** Negative if a version such as `0.6.1` belongs to a release before `release`, positive if after. */
 export function compareWithRelease(version: string, release: string): number {
