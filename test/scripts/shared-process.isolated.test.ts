@@ -69,8 +69,12 @@ const recoverableFaults = {
       throw new Error("failed");
     });
     t.test("collects", async () => {
-      await new Promise(setImmediate);
-      runInNewContext("gc")();
+      let isCollected = false;
+      process.once("uncaughtExceptionMonitor", () => { isCollected = true; });
+      while (!isCollected) {
+        runInNewContext("gc")();
+        await new Promise(setImmediate);
+      }
     });`,
 };
 
