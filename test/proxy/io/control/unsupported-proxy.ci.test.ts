@@ -1,6 +1,5 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import t from "tap";
@@ -52,7 +51,17 @@ for (const name of ["0.1", "0.2", "0.3", "0.4"] as const) {
       const old = spawn(process.execPath, [main, socketPath], { stdio: "ignore" });
       const exited = once(old, "exit");
       t.teardown(() => old.kill("SIGKILL"));
-      await until(() => existsSync(socketPath), "the old proxy listens");
+      // The socket's file appears before the proxy listens on it.
+      const isListening = () => {
+        const probe = connect(socketPath);
+        return once(probe, "connect")
+          .then(
+            () => true,
+            () => false,
+          )
+          .finally(() => probe.destroy());
+      };
+      await until(isListening, "the old proxy listens");
       // Stands in for its daemon, since the current client cannot read all of its responses.
       const control = connect(socketPath);
       for (const body of [
