@@ -8,6 +8,7 @@ import { skein } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
+import { until } from "../until.ts";
 import { DockerCluster } from "./docker-cluster.ts";
 import { releases, requireRelease } from "./release.ts";
 import { startWaiting } from "./start-waiting.ts";
@@ -99,7 +100,10 @@ await t.test("the version is not raised while an older daemon runs", { timeout }
   await startCluster([voter, follower]);
   await replace(voter);
   const { started } = await startWaiting(voter, /Stop the older daemon on n2/);
-  t.match(await follower.skein("node", "label", "n2", "disk=ssd"), { status: 0 });
+  // The older daemon would have stopped at a raise before this entry.
+  await until("the older daemon follows the new leader", async () => {
+    return (await follower.skein("node", "label", "n2", "disk=ssd")).status === 0;
+  });
   t.match(await voter.skein("ls"), { stderr: /waits to upgrade it/ });
 
   await replace(follower);
