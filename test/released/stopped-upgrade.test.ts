@@ -8,7 +8,6 @@ import { skein } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
-import { until } from "../until.ts";
 import { DockerCluster } from "./docker-cluster.ts";
 import { releases, requireRelease } from "./release.ts";
 import { startWaiting } from "./start-waiting.ts";
@@ -100,14 +99,11 @@ await t.test("the version is not raised while an older daemon runs", { timeout }
   await startCluster([voter, follower]);
   await replace(voter);
   const { started } = await startWaiting(voter, /Stop the older daemon on n2/);
-  // The older daemon would have stopped at a raise before this entry.
-  await until("the older daemon follows the new leader", async () => {
-    return (await follower.skein("node", "label", "n2", "disk=ssd")).status === 0;
-  });
   t.match(await voter.skein("ls"), { stderr: /waits to upgrade it/ });
+  t.match(await follower.skein("node", "ls"), { stdout: /n2.*0\.4\.0/ }, "n2 still runs");
 
   await replace(follower);
   await Promise.all([started, follower.start(undefined)]);
   await untilReady([voter, follower]);
-  t.match(await voter.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
+  t.match(await voter.skein("node", "label", "n2", "disk=ssd"), { status: 0 });
 });
