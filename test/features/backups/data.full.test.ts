@@ -102,11 +102,14 @@ async function runLeader({ world, deps, time }: Awaited<ReturnType<typeof arrang
     takenAt: "",
     isConfirmed: true,
     services: [],
+    storage: [],
     quotas: {},
     maxVoters: null,
   };
   const call = async (route: string) => {
     if (route === "backup") return content;
+    if (route === "listValues" || route === "listOwners") return [];
+    if (route === "backupHttps") return {};
     throw new CodedError("not_found", `The state has nothing for ${route}.`);
   };
   await deps.submit({ kind: "update_cluster_backup", change: { kind: "request" } }, options);
