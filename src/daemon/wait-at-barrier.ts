@@ -1,15 +1,14 @@
 // What a daemon runs while it waits at the start barrier.
 
-import { routeNames } from "../api/contract/io/route-index.ts";
 import { ApiError } from "../api/contract/problem.ts";
-import { type AnyHandler, bindHandlers } from "../api/server/handler.ts";
+import { bindHandlers } from "../api/server/handler.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAuditOutbox } from "../features/audit/io/start-audit.ts";
 import { recoveryHandlers } from "../features/nodes/recovery-handlers.ts";
-import { Cell, deadline, whenCell } from "../lib/index.ts";
+import { type Abortable, Cell, deadline, whenCell } from "../lib/index.ts";
 import { QuorumRecovery } from "../node/consensus/recovery.ts";
 import {
-  explainStartBarrier,
+  type StartBarrier,
   type StartBarrierOptions,
   startBarrierLoop,
 } from "../node/consensus/start-barrier.ts";
@@ -18,7 +17,7 @@ import { serveApi } from "../node/serve-api.ts";
 
 export type BarrierContext = LocalContext &
   StartBarrierOptions &
-  Pick<NodeContext, "raft" | "tokenClock"> & { readonly audit: AuditJournalWriter };
+  Pick<NodeContext, "tokenClock"> & { readonly audit: AuditJournalWriter };
 
 /** Long enough for an election, so that an ordinary wait shows the operator no error. */
 const quietMs = 3_000;
@@ -33,12 +32,12 @@ export async function waitAtBarrier(
   const mayPass = new Cell(isPassable());
   for (const source of [state, isLeader])
     resources.defer(source.subscribe(() => mayPass.set(isPassable())));
-  resources.use(startBarrierLoop(context));
+  const barrier = resources.use(startBarrierLoop(context));
   using quiet = deadline(clock, { timeoutMs: quietMs, signal });
   await whenCell(mayPass, Boolean, quiet).catch(() => signal.throwIfAborted());
   if (!mayPass.get()) {
-    logger.warn({}, explainWait(context).message);
-    await serveRecovery({ ...context, resources });
+    logger.warn({}, (await explainWait(context, barrier, context)).message);
+    await serveRecovery({ ...context, resources }, barrier);
     await whenCell(mayPass, Boolean, { signal });
   }
   // Otherwise a restart without a quorum would wait here again.
@@ -46,25 +45,32 @@ export async function waitAtBarrier(
 }
 
 /** Serves `skein recover`. Every other route answers with the reason for the wait. */
-async function serveRecovery(context: BarrierContext): Promise<void> {
-  const refuse: AnyHandler = {
-    permission: { role: "admin" },
-    handle: () => {
-      throw explainWait(context);
-    },
-  };
-  const handlers = {
-    ...Object.fromEntries(routeNames.map((name) => [name, refuse])),
-    ...bindHandlers(recoveryHandlers, new QuorumRecovery(context)),
-  };
-  await serveApi(context, { handlers, recordAudit: startAuditOutbox(context, context.audit) });
+async function serveRecovery(context: BarrierContext, barrier: StartBarrier): Promise<void> {
+  const handlers = bindHandlers(recoveryHandlers, new QuorumRecovery(context));
+  const explainMissingRoute = (request: Abortable) => explainWait(context, barrier, request);
+  await serveApi(context, {
+    handlers,
+    explainMissingRoute,
+    recordAudit: startAuditOutbox(context, context.audit),
+  });
 }
 
-function explainWait(context: BarrierContext): ApiError {
-  if (context.state.get().clusterId !== "")
-    return new ApiError("unreachable", explainStartBarrier(context), { reason: "upgrade_pending" });
+async function explainWait(
+  { state }: BarrierContext,
+  barrier: StartBarrier,
+  options: Abortable,
+): Promise<ApiError> {
+  if (state.get().clusterId === "") {
+    return new ApiError(
+      "unreachable",
+      "This node has not received the cluster's state yet. Check that it reaches the other nodes, and that a majority of the voters is up.",
+    );
+  }
+  const remedy = await barrier.explain(options);
+  // With `unreachable`, a client would try its other hosts and not show the remedy.
+  if (remedy !== undefined) return new ApiError("conflict", remedy, { reason: "upgrade_pending" });
   return new ApiError(
     "unreachable",
-    "This node has not received the cluster's state yet. Check that it reaches the other nodes, and that a majority of the voters is up.",
+    "The daemon is upgrading the cluster's state. Try again shortly.",
   );
 }

@@ -20,6 +20,15 @@ const gatekeepers = [
   "src/features/upgrade/check-upgrade-path.ts",
   "src/features/upgrade/io/launch-daemon.ts",
   "src/node/consensus/start-barrier.ts",
+  "src/proxy/io/control/unsupported-proxy.ts",
+];
+
+/** These pass the cluster version on, or compare it with that of a peer or a record. */
+const readsClusterVersion = [
+  "src/automation/gitops/controller/source-reconciler.ts",
+  "src/features/upgrade/io/self-check.ts",
+  "src/features/upgrade/io/start-upgrades.ts",
+  "src/node/pki/admit.ts",
 ];
 
 const oldGates = Object.entries(versions)
@@ -27,52 +36,50 @@ const oldGates = Object.entries(versions)
   .map(([name]) => name);
 const oldMinor = `[0-${Number(previousRelease.split(".")[1]) - 1}]`;
 const comparison = "(?:[<>]=?|[!=]==)";
-const version = String.raw`(?:clusterVersionOf\([^\n]*?\)|\b(?:rules|rulesInForce|clusterVersion))`;
+const version = String.raw`\b(?:rules|rulesInForce|clusterVersion|clusterVersionOf)\b`;
 
-/** What a test for an old release looks like, with an example that shows that it is found. */
-const patterns = [
-  { pattern: String.raw`\b(?:${oldGates.join("|")})\b`, example: "v >= storageMinVersion" },
-  { pattern: String.raw`\w+MinVersion = \d`, example: "const readinessMinVersion = 8;" },
-  { pattern: String.raw`${version} ${comparison} \d`, example: "clusterVersionOf(s.get()) >= 2" },
-  { pattern: String.raw`membersBelowVersion\(\d`, example: "membersBelowVersion(8, facts)" },
-  {
-    pattern: String.raw`\b(?:isOperable|minClusterVersion|previousRelease)\b`,
-    example: "isOperable(state)",
-  },
-  {
-    pattern: String.raw`(?:isOlderRelease|compareWithRelease)\([^\n]*"`,
-    example: 'isOlderRelease(v, "0.5")',
-  },
-  { pattern: String.raw`"(?:skein/)?0\.${oldMinor}(?:\.\d*)"`, example: 'v.startsWith("0.3.")' },
-  { pattern: String.raw`(?:=== |\(|skein/)"?0\.${oldMinor}"`, example: 'name === "0.1"' },
-  {
-    pattern: String.raw`[\^/]0\\\.(?:\[|(?!0)${oldMinor})`,
-    example: String.raw`/^0\.[0-4]\./.test(v)`,
-  },
-  {
-    pattern: String.raw`(?:Skein|[Rr]elease|[Vv]ersion) 0\.${oldMinor}\b`,
-    example: '"needs Skein 0.4"',
-  },
-].map(({ pattern, example }) => ({ pattern: new RegExp(pattern), example }));
+/** What a test for an old release looks like, each with an example that shows that it is found. */
+const patterns = Object.entries({
+  "v >= storageMinVersion": String.raw`\b(?:${oldGates.join("|")})\b`,
+  "const readinessMinVersion = 8;": String.raw`\w+MinVersion = \d\b`,
+  "(report.rules ?? 1) < 8": String.raw`${version}(?:[^.&|]*\))? ${comparison} \d\b`,
+  "membersBelowVersion(8, facts)": String.raw`membersBelowVersion\(\d\b`,
+  "compareWithRelease(": String.raw`\b(?:isOperable|minClusterVersion|previousRelease|compareWithRelease)\b`,
+  'isOlderRelease(v, "0.5")': String.raw`isOlderRelease\(.*"`,
+  'skeinVersion < "0.5"': String.raw`[vV]ersion [<>]=? "`,
+  "proxy.revision < 3": String.raw`(?:proxy|hello|session)\.revision ${comparison}|minProxyRevision`,
+  'v.startsWith("0.3.")': String.raw`"(?:skein/)?0\.${oldMinor}(?:\.\d*)"`,
+  'name === "0.1"': String.raw`(?:=== |\(|skein/)"?0\.${oldMinor}"`,
+  [String.raw`/^0\.[0-4]\./.test(v)`]: String.raw`[\^/]0\\\.(?:\[|(?!0)${oldMinor})`,
+  '"needs Skein 0.4"': String.raw`(?:Skein|[Rr]elease|[Vv]ersion) 0\.${oldMinor}\b`,
+}).map(([example, pattern]) => ({ pattern: new RegExp(pattern), example }));
+
+/** A gate has this form, so that its version is a constant which the patterns can judge. */
+const gate = /clusterVersionOf\(.*\) [<>]=? (?:maxClusterVersion|\w+MinVersion)\b/;
 
 /** The lines of code that test for an old release. A comment may name one to explain stored data. */
-function findTests(source: string): readonly string[] {
+function findTests(source: string, file = ""): readonly string[] {
+  const hidesGate = (line: string) =>
+    line.includes("clusterVersionOf(") && !gate.test(line) && !readsClusterVersion.includes(file);
   return source
     .split("\n")
     .map((line) => line.trim())
     .filter((line) => !/^(?:\/\/|\/?\*)/.test(line))
-    .filter((line) => patterns.some(({ pattern }) => pattern.test(line)));
+    .filter((line) => hidesGate(line) || patterns.some(({ pattern }) => pattern.test(line)));
 }
 
 t.test("each way to test for an old release is found", async (t) => {
   for (const { pattern, example } of patterns) t.match(example, pattern);
+  for (const line of ["const version = clusterVersionOf(state);", "8 <= clusterVersionOf(state)"])
+    t.strictSame(findTests(line), [line]);
   t.strictSame(findTests("if (clusterVersionOf(state) < maxClusterVersion) wait();"), []);
+  t.strictSame(findTests("const releasesMinVersion = 10;"), []);
 });
 
 t.test("only the state machine and the readers of stored data know old releases", async (t) => {
   const found = globSync("src/**/*.{ts,tsx,mjs}", { cwd: root })
     .filter((file) => !readsStoredData.test(file))
-    .map((file) => ({ file, lines: findTests(readFileSync(join(root, file), "utf8")) }))
+    .map((file) => ({ file, lines: findTests(readFileSync(join(root, file), "utf8"), file) }))
     .filter(({ lines }) => lines.length > 0);
   t.strictSame(
     found.filter(({ file }) => !gatekeepers.includes(file)),

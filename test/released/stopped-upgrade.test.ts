@@ -1,13 +1,15 @@
 // A cluster from before the previous release stops all its daemons, and starts this checkout's.
 
-import { existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { skein } from "../../scripts/run.ts";
+import type { RecoveryView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { testHostsUnavailable } from "../e2e/test-hosts.ts";
+import { until } from "../until.ts";
 import { DockerCluster } from "./docker-cluster.ts";
 import { releases, requireRelease } from "./release.ts";
 import { startWaiting } from "./start-waiting.ts";
@@ -74,36 +76,56 @@ await t.test("a cluster of 0.4 with a dead node keeps its containers", onDocker,
   t.strictSame([await listStarts(1), await listStarts(2)], before, "after its return and a deploy");
 });
 
-await t.test("the version is not raised while an older daemon runs", { timeout }, async (t) => {
-  const directory = clusterDirectory(t);
-  const released = requireRelease(directory, releases["0.4"]);
-  const programOf = (name: string) => join(directory, `skein-${name}`);
-  const create = (number: number) => {
-    const [name, address] = [`n${number}`, `127.0.158.${number}`];
-    symlinkSync(released, programOf(name));
-    return new DemoNode({
-      name,
-      address,
-      directory,
-      runtime: "process",
-      program: [programOf(name)],
+await t.test(
+  "an older daemon delays the raise, and stops if it returns after it",
+  { timeout },
+  async (t) => {
+    const directory = clusterDirectory(t);
+    const released = requireRelease(directory, releases["0.4"]);
+    const programOf = (name: string) => join(directory, `skein-${name}`);
+    const create = (number: number) => {
+      const [name, address] = [`n${number}`, `127.0.158.${number}`];
+      symlinkSync(released, programOf(name));
+      return new DemoNode({
+        name,
+        address,
+        directory,
+        runtime: "process",
+        program: [programOf(name)],
+      });
+    };
+    const replace = async (node: DemoNode) => {
+      await node.stop("SIGTERM");
+      rmSync(programOf(node.name));
+      symlinkSync(skein, programOf(node.name));
+    };
+    // Of two nodes only the first votes, so it needs no other to commit.
+    const [voter, follower] = [create(1), create(2)];
+    await startCluster([voter, follower]);
+    await replace(voter);
+    const { started } = await startWaiting(voter, /Stop the older daemon on n2/);
+    // The older daemon would have stopped at a raise before this entry.
+    await until("the older daemon follows the new leader", async () => {
+      return (await follower.skein("node", "label", "n2", "disk=ssd")).status === 0;
     });
-  };
-  const replace = async (node: DemoNode) => {
-    await node.stop("SIGTERM");
-    rmSync(programOf(node.name));
-    symlinkSync(skein, programOf(node.name));
-  };
-  // Of two nodes only the first votes, so it needs no other to commit.
-  const [voter, follower] = [create(1), create(2)];
-  await startCluster([voter, follower]);
-  await replace(voter);
-  const { started } = await startWaiting(voter, /Stop the older daemon on n2/);
-  t.match(await voter.skein("ls"), { stderr: /waits to upgrade it/ });
-  t.match(await follower.skein("node", "ls"), { stdout: /n2.*0\.4\.0/ }, "n2 still runs");
+    t.match(await voter.skein("logs", "shop/web"), { status: 7, stderr: /waits to upgrade it/ });
+    const { nodes } = await voter.json<RecoveryView>("recover");
+    t.strictSame(
+      nodes.filter(({ position }) => position === null),
+      [],
+      "a recovery would not take the older daemon for lost",
+    );
 
-  await replace(follower);
-  await Promise.all([started, follower.start(undefined)]);
-  await untilReady([voter, follower]);
-  t.match(await voter.skein("node", "label", "n2", "disk=ssd"), { status: 0 });
-});
+    await follower.stop("SIGTERM");
+    await started;
+    // It may answer before the entry reaches it.
+    await Promise.allSettled([follower.start(undefined)]);
+    await follower.ended();
+    t.match(readFileSync(`${follower.dataDirectory}.log`, "utf8"), /cluster version 9.*Upgrade it/);
+
+    await replace(follower);
+    await follower.start(undefined);
+    await untilReady([voter, follower]);
+    t.match(await voter.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
+  },
+);

@@ -41,8 +41,6 @@ export async function awaitCertificates(
   const more = warnings.splice(maxWarnings).length;
   if (more > 0)
     warnings.push(`similar problems for ${pluralize(more, "more name")}. See: skein route ls`);
-  if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
-    warnings.push(...(await checkOldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   const finalUrls = Map.groupBy(
     routes.flatMap(({ urls }) => urls),
@@ -63,17 +61,6 @@ function isUrl(endpoint: string): boolean {
 /** Identifies a route. Its scheme and port change when it gets a certificate. */
 function toHostAndPath(url: string): string {
   return url.replace(/^https?:\/\/([^/:]*)(?::\d+)?/, "$1");
-}
-
-/** Warns about proxies that predate an upgrade, where a certificate alone does not enable HTTPS. */
-async function checkOldProxies({ client, signal }: Session): Promise<readonly string[]> {
-  const { attention: alerts = [] } =
-    (await client.call("status", { signal }).catch(() => undefined)) ?? {};
-  const [first, ...others] = alerts.filter(({ reason }) => reason === "proxy_old");
-  if (first === undefined) return [];
-  const more =
-    others.length === 0 ? "" : ` This also affects ${pluralize(others.length, "more node")}.`;
-  return [`${first.cause}${more} See: skein status`];
 }
 
 function isPending({ certificate }: RouteView): boolean {

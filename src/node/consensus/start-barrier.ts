@@ -14,48 +14,72 @@ const barrierProtocol = unaryProtocol({
   id: "/skein/start-barrier/1",
   request: z.undefined(),
   response: z.null(),
-  timeoutMs: 3_000,
 });
 
 const pollMs = 1_000;
+const callTimeoutMs = 2_000;
 const maxConcurrentCalls = 32;
 
 export type StartBarrierOptions = Pick<
   NodeContext,
-  "network" | "state" | "observations" | "isLeader" | "submit" | "clock" | "logger"
+  "network" | "raft" | "state" | "observations" | "isLeader" | "submit" | "clock" | "logger"
 > & {
   /** Called if the cluster has no service address range yet. */
   readonly chooseRange: () => Promise<string | undefined>;
+};
+
+export type StartBarrier = AsyncDisposable & {
+  /** Says what the operator must do to end the wait. Undefined if it ends by itself. */
+  explain(options: Abortable): Promise<string | undefined>;
 };
 
 /**
  * On the leader, proposes {@link minClusterVersion} once no older daemon runs, since such a daemon
  * would stop at that entry. Nodes that are down do not delay it.
  */
-export function startBarrierLoop(options: StartBarrierOptions): AsyncDisposable {
-  const { state, observations, isLeader, submit, chooseRange, clock, logger } = options;
+export function startBarrierLoop(options: StartBarrierOptions): StartBarrier {
+  const { raft, state, observations, isLeader, submit, chooseRange, clock, logger } = options;
   const ask = serveUnary(options, barrierProtocol, async () => null);
 
-  async function listOlderDaemons({ signal }: Abortable): Promise<readonly NodeId[]> {
+  /** Returns the members that are not ready for the raise: those with an older daemon, and the rest. */
+  async function survey({ signal }: Abortable) {
     const facts = { state: state.get(), observations: observations.get() };
     const { failures } = await fanOut(
       membersBelowVersion(minClusterVersion, facts).map(({ id }) => id),
       (node, call) => ask(node, undefined, call),
-      { clock, concurrency: maxConcurrentCalls, signal },
+      { clock, concurrency: maxConcurrentCalls, timeoutMs: callTimeoutMs, signal },
     );
-    const isRunning = (node: NodeId) =>
-      codeOf(failures.get(node)) === "refused" ||
-      memberStatus(observations.get(), node) === "alive";
-    return [...failures.keys()].filter(isRunning);
+    const hasRefused = (node: NodeId) => codeOf(failures.get(node)) === "refused";
+    const nodes = [...failures.keys()];
+    return { older: nodes.filter(hasRefused), silent: nodes.filter((node) => !hasRefused(node)) };
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     if (!isLeader.get() || isOperable(state.get())) return;
     controller.wakeAfter(pollMs);
-    if ((await listOlderDaemons({ signal })).length > 0) return;
+    const { older, silent } = await survey({ signal });
+    // This leader schedules nothing, so an older voter should go on doing that.
+    if (raft.status.get().voters.some((voter) => older.includes(voter)))
+      await raft.transferLeadership({ signal });
+    const mayBeSlow = silent.some((node) => memberStatus(observations.get(), node) === "alive");
+    if (older.length > 0 || mayBeSlow) return;
     const addressRange = state.get().addresses ? undefined : await chooseRange();
     const range = addressRange === undefined ? {} : { addressRange };
     await submit({ kind: "raise_rules", rules: minClusterVersion, ...range }, { signal });
+  }
+
+  async function explain(call: Abortable): Promise<string | undefined> {
+    const { older, silent } = await survey(call);
+    const subject = `This cluster's state is from a release before ${previousRelease}, and the daemon waits to upgrade it. Containers keep running, but this node routes no traffic.`;
+    if (older.length > 0) {
+      const names = older.map((node) => nodeName(state.get(), node)).join(", ");
+      return `${subject} Stop the older daemon on ${names}, and install this release there.`;
+    }
+    const { voters } = raft.status.get();
+    const missing = voters.filter((voter) => silent.includes(voter));
+    if (missing.length < voters.length / 2) return undefined;
+    const names = missing.map((node) => nodeName(state.get(), node)).join(", ");
+    return `${subject} It needs a majority of the voters, so start this release on ${names}. Only if those are permanently lost: skein recover`;
   }
 
   const controller = startController({
@@ -66,17 +90,5 @@ export function startBarrierLoop(options: StartBarrierOptions): AsyncDisposable 
     clock,
     logger,
   });
-  return controller;
-}
-
-/** Says what a node with the state of an earlier release waits for, and how to end the wait. */
-export function explainStartBarrier(context: Pick<NodeContext, "state" | "observations">): string {
-  const [state, observations] = [context.state.get(), context.observations.get()];
-  const older = membersBelowVersion(minClusterVersion, { state, observations })
-    .filter(({ id }) => observations.reports.has(id) && memberStatus(observations, id) === "alive")
-    .map(({ id }) => nodeName(state, id));
-  const subject = `This cluster's state is from a release before ${previousRelease}, and the daemon waits to upgrade it. Containers keep running, but this node routes no traffic.`;
-  if (older.length > 0)
-    return `${subject} Stop the older daemon on ${older.join(", ")}, and install this release there.`;
-  return `${subject} Stop every older daemon, and start this release on a majority of the voters. If those are permanently lost: skein recover`;
+  return { explain, [Symbol.asyncDispose]: async () => await controller[Symbol.asyncDispose]() };
 }

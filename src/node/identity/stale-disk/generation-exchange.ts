@@ -10,6 +10,7 @@ import {
 } from "../../../lib/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import {
+  NotServedError,
   type RpcHost,
   serveUnary,
   type UnaryClient,
@@ -58,7 +59,14 @@ export class GenerationExchange {
 
   /** Returns the generation of `node` that `peer` has recorded. */
   async lookUp(peer: NodeId, node: NodeId, { signal }: Abortable): Promise<Generation | null> {
-    return (await this.#call(peer, { kind: "lookup", node }, { signal })).known;
+    try {
+      return (await this.#call(peer, { kind: "lookup", node }, { signal })).known;
+    } catch (error) {
+      // An unsupported daemon records nothing, but must still get the log, so that it stops at the
+      // raise. Cut off from Raft, it would take its peers for lost, and `recover` could evict them.
+      if (error instanceof NotServedError) return null;
+      throw error;
+    }
   }
 
   /** Has `peer` record this node's generation, and returns the one that it held before. */
