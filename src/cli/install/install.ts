@@ -184,7 +184,9 @@ export async function install(
     await rm(installPaths.joinToken, { force: true });
   }
   await removeUnusedCopies();
-  const pending = await fetchPendingUpgrade(paths.apiSocket, signal);
+  const pending = isStartDue
+    ? await waitForDaemon(paths, startTimeoutMs, signal)
+    : await fetchPendingUpgrade(paths.apiSocket, signal);
   if (pending !== undefined) return session.print(`Installed on ${settings.name}. ${pending}\n`);
   if (isStartDue && settings.join.length > 0) await waitForRoutes(paths, signal);
   await printOutcome(session, settings);
@@ -323,16 +325,17 @@ function planStart(paths: Paths, signal: AbortSignal): InstallStep {
   };
 }
 
+/** Returns the daemon's explanation if it waits for other nodes, which the operator installs next. */
 async function waitForDaemon(
   { apiSocket }: Paths,
   timeoutMs: number,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string | undefined> {
   const processId = await readUnitProperty("ExecMainPID");
   const deadlineMs = clock.monotonic() + timeoutMs;
   while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
-    // The operator installs the other nodes next.
-    if ((await fetchPendingUpgrade(apiSocket, signal)) !== undefined) return;
+    const pending = await fetchPendingUpgrade(apiSocket, signal);
+    if (pending !== undefined) return pending;
     if ((await readUnitProperty("MainPID")) !== processId) {
       const output = await readLastOutput(processId).catch(messageOf);
       throw new CliError(
@@ -348,6 +351,7 @@ async function waitForDaemon(
     }
     await clock.sleep(pollMs, { signal });
   }
+  return undefined;
 }
 
 /** Waits for the proxy's first route table, so that published ports work right after a join. */
