@@ -117,12 +117,12 @@ t.test("a node whose disk took no writes starts again as it is", async (t) => {
   t.strictSame(again.evidence, []);
 });
 
-t.test("a peer that does not serve the exchange yet is not cleared", async (t) => {
+t.test("an unsupported daemon is cleared, so that it gets the log", async (t) => {
   const { clock, hub, start } = createCluster(t, "a", "b");
   hub.join(nodeId("a"));
   const b = start("b");
   await clock.advance(60_000);
-  t.notOk(b.check.isCleared(nodeId("a")));
+  t.ok(b.check.isCleared(nodeId("a")));
   t.strictSame(b.evidence, []);
 });
 
