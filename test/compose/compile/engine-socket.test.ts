@@ -2,9 +2,9 @@ import t from "tap";
 import { matchWhole } from "../../match-whole.ts";
 import { parseValid } from "../parse.ts";
 
-function collectNotices(mount: string, image = "tool") {
+function collectNotices(mount: string, image = "tool", more = "") {
   const { notices } = parseValid(`
-services: {tool: {image: ${image}, volumes: [${mount}]}}
+services: {tool: {image: ${image}, volumes: [${mount}], ${more}}}
 volumes: {run: {driver_opts: {type: none, o: bind, device: /run}}}`);
   return notices.filter((each) => each.includes("sees only"));
 }
@@ -18,7 +18,6 @@ t.test("every form of engine socket mount gets a notice about its limits", async
     "~/.docker/run/docker.sock:/s",
     "/var/run/:/host",
     "/run/user/1000:/host",
-    "/:/host:ro",
     "run:/host",
   ];
   for (const mount of mounts) {
@@ -33,3 +32,17 @@ t.test("the notice names what replaces a well-known tool", async (t) => {
   matchWhole(t, collectNotices("/run/docker.sock:/s", "containrrr/watchtower"), [/--pull always/]);
   matchWhole(t, collectNotices("/run/docker.sock:/s", "volume-backup"), [/`x-backup` backs up/]);
 });
+
+t.test(
+  "a mount of the host's root gets the notice only if a setting names the socket",
+  async (t) => {
+    for (const mount of ["/:/host:ro", "/var:/host/var"]) {
+      t.strictSame(collectNotices(mount, "node-exporter", "command: [--path.rootfs=/host]"), []);
+      for (const setting of [
+        "environment: {DOCKER_HOST: 'unix:///host/var/run/docker.sock'}",
+        "command: [--socket=/host/var/run/docker.sock]",
+      ])
+        matchWhole(t, collectNotices(mount, "tool", setting), [/docker\.sock at/]);
+    }
+  },
+);

@@ -6,9 +6,11 @@ import {
   recordChanges,
 } from "../../../src/features/notifications/outbox.ts";
 import { toPublicAlert } from "../../../src/features/notifications/public-alert.ts";
+import { assert, serviceKey } from "../../../src/lib/index.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { OutboxEntry } from "../../../src/model/state/automation/receiver.ts";
 import type { TaskStatus } from "../../../src/model/state/index.ts";
+import { template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
 import { OperatedCluster } from "../replication/operator.ts";
@@ -88,6 +90,25 @@ t.test("a node's warning is sent with its description, not its text", async (t) 
   t.strictSame(scenario.run(30), ["node_warning"]);
   t.match(JSON.stringify(scenario.outbox), "The node cannot enforce network isolation.");
   t.notMatch(JSON.stringify(scenario.outbox), "hunter2");
+});
+
+t.test("a task that waits for the node with its data is sent with that cause", async (t) => {
+  const scenario = new Scenario();
+  const { world, harness } = scenario;
+  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as const;
+  const mode = { kind: "replicated", replicas: 1 } as const;
+  world.put({ name: "db", mode, template: template({ mounts }) });
+  harness.run(10_000);
+  const [task] = world.running(serviceKey("shop", "db"));
+  const node = task && world.state.nodes.get(task.nodeId)?.name;
+  assert(node !== undefined, "db runs");
+  world.setMember(node, "failed");
+  harness.run(120_000);
+  scenario.run(30);
+  t.equal(
+    scenario.outbox.find(({ reason }) => reason === "no_place")?.summary,
+    `Its task is pending: the data of volume data is on ${node}, which is unreachable.`,
+  );
 });
 
 t.test("neither a task's output nor the cause of an unlisted reason is sent", async (t) => {

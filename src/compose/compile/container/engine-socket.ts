@@ -1,7 +1,7 @@
 // Warns about services that mount the container engine's socket.
 
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
-import type { MountSpec } from "../../../model/spec/service-spec.ts";
+import type { MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { joinPosixPath } from "../../../model/spec/storage/posix-paths.ts";
 import { bindSourceOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { CompiledService } from "../compile-service.ts";
@@ -9,7 +9,9 @@ import type { CompiledService } from "../compile-service.ts";
 const socketName = /(?:docker|podman)(?:\.raw)?\.sock(?:\.raw)?$/;
 /** Directories that hold the socket of a rootful or rootless engine. */
 const socketDirectory =
-  /^\/(?:var|(?:var\/)?run(?:\/user(?:\/\d+)?)?(?:\/podman|\/docker)?)?$|\/\.docker\/(?:run|desktop)$/;
+  /^\/(?:var\/)?run(?:\/user(?:\/\d+)?)?(?:\/podman|\/docker)?$|\/\.docker\/(?:run|desktop)$/;
+/** These hold it too, but are usually mounted to measure or back up the host. */
+const topDirectory = /^\/(?:var)?$/;
 
 /** Skein's replacements for well-known users of the socket, by image name. */
 const replacements: readonly (readonly [image: RegExp, hint: string])[] = [
@@ -27,7 +29,7 @@ const generalHint =
 /** Reports what a service will not find through the engine's socket, and what replaces it. */
 export function reportEngineSocket({ spec, section }: CompiledService): void {
   const { mounts, image } = spec.template;
-  const mount = mounts.find(exposesSocket);
+  const mount = mounts.find((each) => exposesSocket(each, spec.template));
   if (mount === undefined || isSwitchedOff(spec)) return;
   const path = bindSourceOf(mount) ?? mount.source ?? "";
   const socket = path.endsWith("docker.sock") ? `\`${path}\`` : `docker.sock at \`${path}\``;
@@ -38,9 +40,16 @@ export function reportEngineSocket({ spec, section }: CompiledService): void {
   );
 }
 
-function exposesSocket(mount: MountSpec): boolean {
+function exposesSocket(mount: MountSpec, template: TaskTemplate): boolean {
   const source = mount.kind === "bind" ? mount.source : bindSourceOf(mount);
   if (source === undefined) return false;
   const path = source.startsWith("/") ? joinPosixPath("/", `.${source}`) : source;
-  return socketName.test(path) || socketName.test(mount.target) || socketDirectory.test(path);
+  if (socketName.test(path) || socketName.test(mount.target)) return true;
+  return socketDirectory.test(path) || (topDirectory.test(path) && namesSocket(template));
+}
+
+/** Whether the program is told where a socket is, as with `DOCKER_HOST`. */
+function namesSocket({ entrypoint, command, environment }: TaskTemplate): boolean {
+  const settings = [...(entrypoint ?? []), ...(command ?? []), ...Object.values(environment)];
+  return settings.some((text) => /(?:docker|podman)\.sock\b/.test(text));
 }
