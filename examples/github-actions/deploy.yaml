@@ -23,7 +23,9 @@ jobs:
       SKEIN_HOST: ${{ vars.SKEIN_HOST }}
       PREVIEW: shop-pr-${{ github.event.number }}
     steps:
+      # Without a Compose file, `down` removes every service that the preview has had.
       - uses: actions/checkout@v5
+        if: github.event.action != 'closed'
 
       - name: Install Skein
         env:

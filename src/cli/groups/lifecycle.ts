@@ -84,7 +84,9 @@ export function addLifecycleCommands(program: Command): void {
       program
         .command("down")
         .summary("remove the services of a Compose file")
-        .description("remove the services of the Compose file; with -n alone, a whole namespace"),
+        .description(
+          "remove the services of the Compose file; with -n and no file, all services of the namespace",
+        ),
     )
       .argument("[SERVICE...]", "only these")
       .option(

@@ -43,7 +43,9 @@ export function addNamespaceCommands(program: Command): void {
   clientAction(
     namespace
       .command("rm")
-      .description("remove all services of a namespace; volume data is kept")
+      .description(
+        "remove all services of a namespace, its quota and its Git sources; volume data is kept",
+      )
       .argument("<NAMESPACE>")
       .option(...noQueueFlag)
       .option(...yesFlag),

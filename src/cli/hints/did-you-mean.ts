@@ -113,11 +113,11 @@ export async function withNameSuggestions(
   return new CliError("not_found", `${message}\n${more}`, { cause: error });
 }
 
-/** Suggests `-n` for commands that act on a whole namespace when no service is named. */
+/** Suggests `-n` for commands that act on a project when no service is named. */
 function suggestNamespaceFlag(verb: string, namespace: string): string | undefined {
   if (["ps", "logs"].includes(verb)) return `For the namespace, write -n ${namespace}`;
   if (!["stop", "start", "restart"].includes(verb)) return undefined;
-  return `For the whole namespace: skein ${verb} -n ${namespace}`;
+  return `For that project: skein ${verb} -n ${namespace}`;
 }
 
 /** Suggests similar namespaces after an empty list, which is not an error. */

@@ -4,7 +4,11 @@ import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { readList, reportIgnoredSettings } from "../../compose/load/compose-settings.ts";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
-import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
+import {
+  defaultFiles,
+  defaultOverrides,
+  isKubernetesManifest,
+} from "../../compose/load/file-kinds.ts";
 import {
   type ManifestOutline,
   type ParseManifestOptions,
@@ -139,6 +143,26 @@ export async function readProjectOutline(
   flags: ManifestFlags,
 ): Promise<ManifestOutline | undefined> {
   return readManifestOutline(await loadManifestFiles(context, flags));
+}
+
+/**
+ * Returns the names of the services in all profiles. Undefined for Kubernetes manifests.
+ *
+ * @throws CliError `usage` if the files are too broken to tell
+ */
+export async function readServiceNames(
+  context: ProjectContext,
+  flags: ManifestFlags,
+): Promise<readonly string[] | undefined> {
+  const options = await loadManifestFiles({ ...context, note: () => undefined }, flags);
+  if (options.files.some(isKubernetesManifest)) return undefined;
+  const outline = readManifestOutline(options);
+  if (outline !== undefined) return outline.services;
+  const names = options.files.map(({ name }) => name).join(", ");
+  throw new CliError(
+    "usage",
+    `Cannot read the services of ${names}. To see why: skein lint\nFor the whole namespace, run the command with -n in a folder without a Compose file.`,
+  );
 }
 
 /** Whether a Compose file can be found without `-f`. */

@@ -34,12 +34,9 @@ export async function selectControllableServices(
   flags: ManifestFlags,
 ): Promise<readonly ServiceView[]> {
   const { namespace, all } = await listProjectServices(session, action);
-  const declared = await listServicesOfNamedFiles(session, flags);
   const chosen: ServiceView[] = [];
-  for (const service of all) {
+  for (const service of await limitToFile(session, flags, all)) {
     const key = `${namespace}/${service.name}`;
-    // Several files may share a namespace.
-    if (declared && !serviceNamesOf(service).some((name) => declared.includes(name))) continue;
     if (action === "stop" && service.spec.schedule !== undefined) {
       session.note(
         `notice: the schedule of ${key} is unchanged. To suspend it: skein cron suspend ${key}\n`,
@@ -55,15 +52,28 @@ export async function selectControllableServices(
   );
 }
 
-/** The services of the files that `-f` names, in all profiles. Undefined without Compose files. */
-async function listServicesOfNamedFiles(
+/**
+ * Keeps the services that the Compose file has in any profile, since several files may share a
+ * namespace. Without a file, keeps all. Only the names are read, so no variable has to be set.
+ */
+export async function limitToFile(
   session: Session,
   flags: ManifestFlags,
-): Promise<readonly string[] | undefined> {
-  if (flags.file === undefined) return undefined;
-  const { readProjectOutline } = await import("./manifest-files.ts");
-  const outline = await readProjectOutline({ ...session, note: () => undefined }, flags);
-  return outline?.services.length ? outline.services : undefined;
+  deployed: readonly ServiceView[],
+): Promise<readonly ServiceView[]> {
+  const { hasProjectFile } = await import("./project.ts");
+  if (!(await hasProjectFile(session, flags))) return deployed;
+  const { readServiceNames } = await import("./manifest-files.ts");
+  const declared = await readServiceNames(session, flags);
+  if (declared === undefined) return deployed;
+  const isDeclared = (service: ServiceView) =>
+    serviceNamesOf(service).some((name) => declared.includes(name));
+  const others = deployed
+    .filter((service) => !isDeclared(service) && service.job === null)
+    .map(({ namespace, name }) => `${namespace}/${name}`);
+  if (others.length > 0)
+    session.note(`notice: not in the file, and left unchanged: ${others.join(", ")}\n`);
+  return deployed.filter(isDeclared);
 }
 
 /**

@@ -54,7 +54,7 @@ export async function findProjectToChange(
   besides?: string,
 ): Promise<string | undefined> {
   if (!mayHaveProject(session, flags)) return undefined;
-  const file = defaultFiles.map((name) => join(session.workingDirectory, name)).find(existsSync);
+  const file = findDefaultFile(session);
   if (!isExplicit(session, flags)) {
     // A `.env` alone does not make the selected namespace a project.
     if (file === undefined && session.namespace !== undefined) return undefined;
@@ -70,6 +70,23 @@ export async function findProjectToChange(
     );
   }
   return project === besides ? undefined : project;
+}
+
+/**
+ * Whether a Compose file is named or found, and so limits a command to its services. A file that is
+ * marked as not a project does not limit a command that has a namespace.
+ */
+export async function hasProjectFile(session: Session, flags: ManifestFlags): Promise<boolean> {
+  if (flags.file !== undefined) return true;
+  if (!mayHaveProject(session, flags)) return false;
+  const { loadProjectVariables } = await import("./variables.ts");
+  if ((await loadProjectVariables(session, flags)).files !== undefined) return true;
+  const file = findDefaultFile(session);
+  return file !== undefined && (session.namespace === undefined || !isMarkedNotAProject(file));
+}
+
+function findDefaultFile({ workingDirectory }: Session): string | undefined {
+  return defaultFiles.map((name) => join(workingDirectory, name)).find(existsSync);
 }
 
 /** Marks a Compose file that is only for Docker Compose, such as one for local development. */

@@ -218,7 +218,7 @@ t.test("commands in a note keep the user's cluster, file and project flags", asy
       "-p ci -f t.yml once --build SERVICE",
     ],
     "plan --build --host /none -f t.yml": ["--host /none -f t.yml build"],
-    "kubectl --context far delete all --all": ["--context far down -n NAMESPACE"],
+    "kubectl --context far delete all --all": ["--context far down -n NAMESPACE --remove-orphans"],
   })) {
     t.strictSame(String(await outcome(typed)).match(/(?<=`skein )[^`]+/g), commands, typed);
     for (const command of commands) t.match(await outcome(command), { options: Object }, command);

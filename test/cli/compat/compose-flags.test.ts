@@ -213,9 +213,9 @@ t.test("down -v deletes nothing if declined or if a node is unreachable", async 
   t.strictSame([...refused.done, ...silent.done], []);
 });
 
-t.test("stop without names stops the project, and fails outside one", async (t) => {
+t.test("stop without names stops the services of the file, and fails outside one", async (t) => {
   const stop = (session: Session) => controlServices(session, "stop", [], { detach: true });
-  t.equal(await recordChanges(stop), "stop web; stop db; stop debug; stop old");
+  t.equal(await recordChanges(stop), "stop web; stop db; stop debug");
   await t.rejects(stop(cluster().session), { code: "usage" });
 });
 

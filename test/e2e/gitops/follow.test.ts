@@ -67,7 +67,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
   const nodes = [createNode(1), createNode(2), createNode(3)] as const;
   let node = nodes[1];
   t.teardown(async () => {
-    await node.skein("down", "-n", namespace);
+    await node.skein("ns", "rm", namespace);
     await node.skein("volume", "prune", "-n", namespace, "--yes");
     await Promise.all(nodes.map((each) => each.remove()));
     const built = await docker("images", "-q", `${namespace}-built`);

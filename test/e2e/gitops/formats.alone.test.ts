@@ -60,7 +60,7 @@ t.test("sources of several formats", { skip, timeout: 400_000 }, async (t) => {
   const { server, repository, encrypt, writeOutside } = await startRendering(t);
   const node = new DemoNode({ name: "n1", address: "127.0.186.2", directory, runtime: "docker" });
   t.teardown(async () => {
-    await node.skein("down", "-n", "gitbuild");
+    await node.skein("ns", "rm", "gitbuild");
     await node.remove();
   });
   await startCluster([node]);

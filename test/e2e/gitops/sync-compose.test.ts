@@ -42,7 +42,7 @@ t.test("a source syncs a Compose project", { skip, timeout: 600_000 }, async (t)
   const nodes = [createNode(1), createNode(2), createNode(3)] as const;
   const [leader, node] = nodes;
   t.teardown(async () => {
-    await node.skein("down", "-n", "synced");
+    await node.skein("ns", "rm", "synced");
     await node.skein("volume", "prune", "-n", "synced", "--yes");
     await Promise.all(nodes.map((each) => each.remove()));
   });

@@ -98,7 +98,7 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
     flags,
   });
   t.teardown(async () => {
-    await node.skein("down", "-n", "shop");
+    await node.skein("ns", "rm", "shop");
     const [self] = (await node.get<NodeView[]>("/v1/nodes")) ?? [];
     await node.remove();
     const pods = await capture("docker", ["ps", "-aq", "--filter", `label=skein.node=${self?.id}`]);

@@ -139,7 +139,7 @@ function readCount(text: string): number | undefined {
   return /^\d{1,7}$/.test(text) ? Number(text) : undefined;
 }
 
-/** `skein ns rm NAMESPACE`: removes all services of the namespace. */
+/** `skein ns rm NAMESPACE`: removes all services of the namespace, its quota and its sources. */
 export async function removeNamespace(
   session: Session,
   namespace: string,
@@ -152,15 +152,6 @@ export async function removeNamespace(
     });
     return services.map(describeAffectedService);
   });
-  await showRemoved(session, [await emptyNamespace(session, namespace, flags)]);
-  await warnOfUnreachableNodes(session, [{ namespace }]);
-}
-
-export async function emptyNamespace(
-  session: Session,
-  namespace: string,
-  flags: QueueFlags,
-): Promise<RemovalResult> {
   const done = await session.client.call("removeNamespace", {
     params: { namespace },
     query: toQueueQuery(flags),
@@ -168,7 +159,8 @@ export async function emptyNamespace(
   });
   if (done.isSourceRemoved) session.note(`${namespace} no longer follows its Git repository.\n`);
   await waitUntilGone(session, { namespace });
-  return done;
+  await showRemoved(session, [done]);
+  await warnOfUnreachableNodes(session, [{ namespace }]);
 }
 
 /** Prints the removed services and the data that was kept. Returns the number of kept volumes. */

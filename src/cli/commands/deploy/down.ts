@@ -3,7 +3,7 @@
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { findOrphans, isManifestService } from "../../../client/deploy/orphans.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
-import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
+import { type ParseManifestOptions, parseManifest } from "../../../compose/parse-manifest.ts";
 import { isHookOf, oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { groupInStopOrder } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
@@ -15,7 +15,8 @@ import {
   readManifest,
 } from "../../project/manifest-files.ts";
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
-import { checkProjectCluster } from "../../project/project.ts";
+import { checkProjectCluster, hasProjectFile } from "../../project/project.ts";
+import { limitToFile } from "../../project/project-services.ts";
 import { selectServices } from "../../project/select-services.ts";
 import { removesOrphans } from "../../project/variables.ts";
 import { type StoppedScope, warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
@@ -23,7 +24,7 @@ import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
-import { emptyNamespace, removeNamespace, showRemoved } from "../cluster/namespace.ts";
+import { showRemoved } from "../cluster/namespace.ts";
 import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
@@ -45,8 +46,8 @@ type RemovalTargets = {
 };
 
 /**
- * Removes the services of the file, in all profiles. With `-n` and no file or names, removes the
- * whole namespace.
+ * Removes the services of the file, in all profiles. With `-n` and no file, removes all services of
+ * the namespace. Its quota and Git sources stay.
  */
 export async function down(
   session: Session,
@@ -54,24 +55,10 @@ export async function down(
   names: readonly string[] = [],
 ): Promise<void> {
   // Only an explicit -n counts: SKEIN_NAMESPACE is not visible on the command line.
-  const wholeNamespace =
+  const namespace =
     options.file === undefined && names.length === 0 ? options.namespace : undefined;
-  if (wholeNamespace !== undefined) await checkProjectCluster(session, options);
-  if (
-    wholeNamespace !== undefined &&
-    options.ifDeployed &&
-    (await isEmpty(session, wholeNamespace))
-  )
-    return await showNotDeployed(session, options, [{ namespace: wholeNamespace }]);
-  if (wholeNamespace !== undefined && !options.volumes)
-    return await removeNamespace(session, wholeNamespace, options);
-  if (wholeNamespace !== undefined)
-    return await remove(
-      session,
-      options,
-      await findNamespaceTargets(session, wholeNamespace),
-      wholeNamespace,
-    );
+  if (namespace !== undefined && !(await hasProjectFile(session, options)))
+    return await removeDeployed(session, options, namespace);
   // A file deployed with --allow-ignored must also be removable.
   const flags = { profile: ["*"], ...expandDirectories(session, options), allowIgnored: true };
   const files = { ...(await loadManifestFiles(session, flags)), services: names, isRemoval: true };
@@ -80,14 +67,43 @@ export async function down(
       ...files,
       names,
     });
+  // The job that removes a preview seldom has the variables that its deploy had.
+  if (namespace !== undefined && parseManifest(files).kind === "invalid")
+    return await removeDeployed(session, options, namespace);
   await remove(session, options, await findFileTargets(session, flags, files, names));
+}
+
+/** Removes services by their deployed specs. If there is a file, it gives only their names. */
+async function removeDeployed(
+  session: Session,
+  options: DownOptions,
+  namespace: string,
+): Promise<void> {
+  const { client, signal } = session;
+  await checkProjectCluster(session, options);
+  const all = await client.call("listServices", { query: { namespace }, signal });
+  const chosen = options.removeOrphans ? all : await limitToFile(session, options, all);
+  if (chosen.some(({ spec }) => spec.owner)) {
+    throw new CliError(
+      "conflict",
+      `Namespace ${namespace} has Kubernetes objects. Remove services by name or file, or delete it all: kubectl delete namespace ${namespace}`,
+    );
+  }
+  const isChosen = (name: string | undefined) => chosen.some((each) => each.name === name);
+  const present = all.filter(({ name, spec }) => isChosen(name) || isChosen(oneOffOrigin(spec)));
+  if (present.length > 0)
+    return await remove(session, options, { specs: present.map(({ spec }) => spec), present });
+  if (options.ifDeployed) return await showNotDeployed(session, options, [{ namespace }]);
+  const next = options.volumes
+    ? `To delete leftover volumes: skein volume prune -n ${namespace}`
+    : "See: skein ls";
+  throw new CliError("not_found", `Namespace "${namespace}" has no services to remove. ${next}`);
 }
 
 async function remove(
   session: Session,
   options: DownOptions,
   { specs, present, orphans = [] }: RemovalTargets,
-  wholeNamespace?: string,
 ): Promise<void> {
   const volumes = options.volumes
     ? await (await import("../../project/project-volumes.ts")).selectVolumesToDelete(
@@ -113,10 +129,7 @@ async function remove(
   const deployed = [...specs, ...orphans.map(({ spec }) => spec)].filter(({ name }) =>
     present.some((each) => each.name === name),
   );
-  const responses =
-    wholeNamespace === undefined
-      ? await removeInOrder(session, deployed, flags)
-      : [await emptyNamespace(session, wholeNamespace, flags)];
+  const responses = await removeInOrder(session, deployed, flags);
   await deleteVolumes(session, volumes);
   const left = responses.map((response) => omitDeletedVolumes(volumes, response));
   const kept = await showRemoved(session, left);
@@ -126,10 +139,19 @@ async function remove(
     );
   }
   await warnOfUnreachableNodes(session, deployed);
+  await noteSources(session, deployed);
 }
 
-async function isEmpty({ client, signal }: Session, namespace: string): Promise<boolean> {
-  return (await client.call("listServices", { query: { namespace }, signal })).length === 0;
+async function noteSources(
+  { client, signal, note }: Session,
+  removed: readonly ServiceSpec[],
+): Promise<void> {
+  for (const { name, namespace } of await client.call("listSources", { signal })) {
+    if (!removed.some((spec) => spec.namespace === namespace)) continue;
+    note(
+      `notice: ${namespace} still follows a Git repository, which can deploy services again. To end that: skein source rm ${name}\n`,
+    );
+  }
 }
 
 async function showNotDeployed(
@@ -177,18 +199,6 @@ async function findFileTargets(
     ({ name, spec }) => !spec.owner && specs.some((each) => each.name === name),
   );
   return { specs, present: [...described, ...orphans], orphans };
-}
-
-async function findNamespaceTargets(
-  { client, signal }: Session,
-  namespace: string,
-): Promise<RemovalTargets> {
-  const present = await client.call("listServices", { query: { namespace }, signal });
-  if (present.length > 0) return { specs: present.map(({ spec }) => spec), present };
-  throw new CliError(
-    "not_found",
-    `Namespace "${namespace}" has no services. To delete leftover volumes: skein volume prune -n ${namespace}`,
-  );
 }
 
 async function removeInOrder(

@@ -110,7 +110,7 @@ export const kubectl: AliasTable = {
     ),
     none(
       `delete ${workloads}|${services}|all --all`,
-      "Remove all services of a namespace with: `skein down -n NAMESPACE`",
+      "Remove all services of a namespace with: `skein down -n NAMESPACE --remove-orphans`",
     ),
     none(
       `delete ${secrets}|${configs}|${volumes}|${jobs}|${cronJobs}|${nodes}|${namespaces} --all`,

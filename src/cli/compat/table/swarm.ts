@@ -16,7 +16,7 @@ export const swarm: AliasTable = {
       "As in Swarm, the file takes a flag.",
     ),
     near("stack deploy|up", "up", "Without a name, the stack is named by its file or its folder."),
-    same("stack rm|remove|down STACK", "down -n STACK"),
+    same("stack rm|remove|down STACK", "down -n STACK --remove-orphans"),
     same("stack ls|list", "ns ls"),
     same("stack ps STACK", "ps -n STACK"),
     same("stack services STACK", "ls -n STACK"),
