@@ -11,6 +11,7 @@ import type { UnmetDependency } from "./explain/pending.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { hasServedBeforeIdle } from "./scale-to-zero.ts";
 import { isUpToDate } from "./scheduler-view.ts";
+import { isAwaitedByPeer } from "./store-turns.ts";
 
 /**
  * Returns the `depends_on` condition that blocks the first start of a service's newest revision, if
@@ -27,7 +28,8 @@ export function findUnmetDependency(
   if (isStarted || hasServedBeforeIdle(service)) return undefined;
   for (const each of [...dependsOn, ...listIndirectJobs(draft, service)]) {
     const unmet = checkDependency(draft, service, each);
-    if (unmet !== undefined) return unmet;
+    if (unmet === undefined) continue;
+    if (!isAwaitedByPeer(draft, key, dependencyKey(service, each))) return unmet;
   }
   return undefined;
 }

@@ -48,6 +48,7 @@ import {
   wasStoppedForLock,
   wasWithdrawn,
 } from "./stop-reasons.ts";
+import { awaitsTurn } from "./store-turns.ts";
 
 /** Finds the stopped predecessor that a slot must wait for, if tasks must not overlap. */
 function findStoppingPredecessor(
@@ -141,6 +142,7 @@ export function replaceSlotTask(
     const next = chooseSuccessorRevision(draft, service, first);
     if (isBackingOff(draft, slotState, next)) return false;
     if (!mayStopFirst(draft, atRevision(service, next.revision), slotState, all)) return false;
+    if (awaitsTurn(draft, slotState, next.revision)) return false;
     const cause: StopCause =
       first.cause === "revision"
         ? { code: "stopped_for_update", revision: service.revision }
@@ -157,6 +159,7 @@ export function replaceSlotTask(
   if (placement.kind === "placed") {
     if (!mayOverlap(draft, service, first, target))
       return stopForMove(draft, atRevision(service, target.revision), slotState, all);
+    if (first.cause === "revision" && awaitsTurn(draft, slotState, target.revision)) return false;
     startSuccessor(draft, service, slotState, placement, target);
     return true;
   }
@@ -168,6 +171,7 @@ export function replaceSlotTask(
     isBlockedByFailingTask(draft, service, slotState, target, placement.refusals);
   if (mustStopFirst) {
     if (!mayStopFirst(draft, service, slotState, all)) return false;
+    if (awaitsTurn(draft, slotState, target.revision)) return false;
     for (const { task } of slotState.leaving)
       draft.stop(task, { code: "stopped_for_update", revision: service.revision });
     return true;
@@ -285,6 +289,7 @@ function stopForMove(
   if (isUpdate && !mayStopFirst(draft, service, slotState, all)) return false;
   if (leaving.some(({ task, cause }) => cause === "drain" && awaitsBudget(draft, slotState, task)))
     return false;
+  if (awaitsTurn(draft, slotState, service.revision)) return false;
   for (const { task, cause } of leaving) {
     const code = cause === "drain" ? "node_draining" : "constraint_unmet";
     draft.stop(task, { code, isFenced: true });

@@ -16,6 +16,7 @@ import {
 } from "../model/state/index.ts";
 import { isPrimaryLost } from "../model/state/replication/failover-rules.ts";
 import { groupsOfTask } from "../model/state/replication/groups.ts";
+import { findAwaitedMemberOfAny } from "../model/state/volumes/store-turns.ts";
 import type { Explanations } from "./explain/pending.ts";
 import { stopFailedTasks } from "./failures.ts";
 import { planJob } from "./jobs/job.ts";
@@ -34,6 +35,7 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "./scheduler-view.ts";
+import { memberFactsOf } from "./store-turns.ts";
 
 export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
   readonly state: ClusterState;
@@ -132,14 +134,17 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
   else planBlueGreen(draft, key, { service, keepMs: strategy.keepMs }, reconcile);
 }
 
-/** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */
+/** Stops tasks whose volumes are locked. Job tasks are left to finish, and members take turns. */
 export function stopTasksWithLockedVolumes(draft: PlanDraft): void {
   const { state } = draft.view;
   for (const lock of state.volumeLocks ?? []) {
-    for (const task of tasksWithVolumes(state, lock)) {
+    const tasks = tasksWithVolumes(state, lock).filter(
+      ({ desired, run }) => desired === "running" && run === undefined,
+    );
+    if (findAwaitedMemberOfAny(memberFactsOf(draft), tasks) !== undefined) continue;
+    for (const task of tasks) {
       if (draft.isFull) return;
-      if (task.desired === "running" && task.run === undefined)
-        draft.stop(task, { code: "volume_locked", purpose: lock.purpose });
+      draft.stop(task, { code: "volume_locked", purpose: lock.purpose });
     }
   }
 }

@@ -129,18 +129,24 @@ export function formatCause({ reason, message, failure }: EventView): string {
   return failure.message.replace(/(?<![.!?])$/, ".");
 }
 
-function pendingError(
-  { name }: ServiceView,
-  { reason, pending }: Extract<RolloutVerdict, { pending: unknown }>,
-): ServiceError {
-  const isBoundToData = pending.some(({ details }) => details?.volume !== undefined);
-  const when = isBoundToData ? "the node with its data can run it" : "a node can take them";
-  const summary =
-    reason === "WaitingForDependency"
-      ? `Accepted, but ${name} has pending tasks; they start once its ${pending.some((each) => each.reason === "awaiting_claim") ? "claims" : "dependencies"} are ready.`
-      : `Accepted, but ${name} has pending tasks; they are scheduled when ${when}.`;
-  const lines = [summary, ...pending.map(({ message }) => message)];
+type PendingVerdict = Extract<RolloutVerdict, { pending: unknown }>;
+
+function pendingError({ name }: ServiceView, verdict: PendingVerdict): ServiceError {
+  const summary = `Accepted, but ${name} has pending tasks; ${describePendingEnd(verdict)}.`;
+  const lines = [summary, ...verdict.pending.map(({ message }) => message)];
   return new ServiceError(name, "not_placeable", lines.join("\n  "));
+}
+
+function describePendingEnd({ reason, pending }: PendingVerdict): string {
+  const has = (code: string) => pending.some((each) => each.reason === code);
+  if (reason === "Unschedulable") {
+    const isBoundToData = pending.some(({ details }) => details?.volume !== undefined);
+    const when = isBoundToData ? "the node with its data can run it" : "a node can take them";
+    return `they are scheduled when ${when}`;
+  }
+  if (has("member_down") || has("member_update_failed"))
+    return "they start once its store is repaired";
+  return `they start once its ${has("awaiting_claim") ? "claims" : "dependencies"} are ready`;
 }
 
 async function failedRunError(

@@ -240,11 +240,13 @@ export class RolloutWatch {
     const { client, signal } = this.#context;
     if (this.#context.now() - this.#progressedAt <= pendingGraceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
-    // A service is not stuck while it waits for a followed dependency, or for an old task to drain.
+    // A service is not stuck while it waits for a followed dependency or member of its store, or
+    // for an old task to drain.
     const stuck = unsettled.filter(
-      ({ pending, stopping, spec }) =>
+      ({ pending, pendingReasons = [], stopping, spec }) =>
         pending.length > 0 &&
         stopping === 0 &&
+        !pendingReasons.some(({ details }) => names.has(details.dependency ?? "")) &&
         !spec.dependsOn?.some(({ service }) => names.has(service)),
     );
     if (stuck.length === 0) return;

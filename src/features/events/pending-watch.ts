@@ -25,7 +25,7 @@ export class PendingWatch {
   changes(pending: Iterable<PendingEventSource>): readonly EventDraft[] {
     const groups = new Map<string, PendingEventSource[]>();
     for (const replica of pending) {
-      if (replica.cause === "waiting_for_stop") continue;
+      if (replica.cause === "waiting_for_stop" || replica.reason === "awaiting_member") continue;
       const signature = signatureOf(replica);
       const group = groups.get(signature);
       if (group === undefined) groups.set(signature, [replica]);

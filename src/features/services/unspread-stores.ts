@@ -15,6 +15,7 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import {
+  belongTogether,
   findPeerStorage,
   isDeclaredData,
   memberStorage,
@@ -58,29 +59,6 @@ function findMembers(facts: Facts, first: ServiceKey): readonly Service[] {
     }
   }
   return members.sort((a, b) => (a.spec.name < b.spec.name ? -1 : 1));
-}
-
-/**
- * One image and mount target are enough to spread two services, since a wrong guess costs nothing
- * there. But two unrelated databases look the same, so a warning needs a further sign: the services
- * are numbered alike, or one is configured with the name of the other.
- */
-function belongTogether(a: ServiceSpec, b: ServiceSpec): boolean {
-  return withoutNumbering(a.name) === withoutNumbering(b.name) || refersTo(a, b) || refersTo(b, a);
-}
-
-/** Turns `minio1`, `minio-2` and `minio-c` into `minio`. */
-function withoutNumbering(name: string): string {
-  return name.replace(/[-_.]?\d+|[-_.][a-z]$/g, "");
-}
-
-/** Whether the command or a variable of `spec` has the host name of `other` as a word. */
-function refersTo({ template }: ServiceSpec, other: ServiceSpec): boolean {
-  const { entrypoint = [], command = [], environment } = template;
-  const words = [...entrypoint, ...command, ...Object.values(environment)].flatMap((text) =>
-    text.split(/[^\w-]+/),
-  );
-  return words.some((word) => word === other.name || word === other.template.hostname);
 }
 
 function holdsData({ state, observations }: Facts, mount: StorageMount): boolean {

@@ -41,6 +41,9 @@ export const pendingCodes = {
     "A ConfigMap, Secret, key or ServiceAccount is missing, so the old task keeps running.",
   revision_unready: "No task of the new revision became ready, so the old task keeps running.",
   disruption_budget: "A drain waits until a disruption budget lets it stop the pod.",
+  awaiting_member: "Another member of its store has to serve again before this one stops.",
+  member_down: "Another member of its store is down, so this one keeps running.",
+  member_update_failed: "The same update failed on another member of its store.",
   dependency: "A service in `depends_on` has not met its condition.",
   unknown,
 } as const;
@@ -146,5 +149,8 @@ export const pendingCauses = {
   config_unavailable: "waiting_for_dependency",
   revision_unready: "waiting_for_dependency",
   disruption_budget: "waiting_for_dependency",
+  awaiting_member: "waiting_for_dependency",
+  member_down: "waiting_for_dependency",
+  member_update_failed: "waiting_for_dependency",
   dependency: "waiting_for_dependency",
 } as const;

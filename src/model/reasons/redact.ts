@@ -77,6 +77,9 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "awaiting_resume":
     case "config_unavailable":
     case "disruption_budget":
+    case "awaiting_member":
+    case "member_down":
+    case "member_update_failed":
     case "fetching_image":
       return message;
     case "revision_unready":

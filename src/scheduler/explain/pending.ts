@@ -7,6 +7,7 @@ import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { ExhaustedBudget } from "../../model/state/scheduling/budgets.ts";
 import { drainBudgetWaitMinutes } from "../../model/state/scheduling/drain-pacing.ts";
+import { describeMemberWait, type MemberWait } from "../../model/state/volumes/store-turns.ts";
 
 export type RefusalCode =
   | "not_alive"
@@ -205,6 +206,16 @@ export function explainExhaustedBudget(
 ): PendingReplica {
   const predicate = `stays on ${node}: its disruption budget ${name} needs ${required} ready and has ${ready}. A drain waits up to ${drainBudgetWaitMinutes} minutes for budgets.`;
   return buildPending(replica, "disruption_budget", predicate, { node });
+}
+
+/** `node` is where the replica keeps running. */
+export function explainMemberWait(
+  replica: Replica,
+  node: string,
+  wait: MemberWait,
+): PendingReplica {
+  const details = { node, dependency: wait.member.spec.name };
+  return buildPending(replica, wait.reason, describeMemberWait(wait), details);
 }
 
 /** `text` continues "waits for". */

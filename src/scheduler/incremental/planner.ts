@@ -82,12 +82,13 @@ export class IncrementalPlanner {
       onChange: (key) => this.#stale.addReadersOf("services", key),
     });
     stopTasksWithLockedVolumes(draft);
+    const lockWakeMs = draft.takeWakeMs() ?? Infinity;
     yield* this.#planStaleServices(draft, state);
     // These plans assume that the command is accepted, which it may not be.
     for (const key of draft.changedServices) this.#onServiceChange(key);
 
     const order = planningOrder(state);
-    const nextWakeMs = this.#wakes.earliestMs;
+    const nextWakeMs = Math.min(this.#wakes.earliestMs, lockWakeMs);
     return {
       command: draft.outcome().command,
       explanations: new Map([...this.#explanations].sort(([a], [b]) => order(a, b))),

@@ -126,9 +126,10 @@ function checkPending(
   const has = (cause: PendingSlot["cause"]) => slots.some((slot) => slot.cause === cause);
   // A job has its own retry limit, and its run reports the failure.
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
-  // An ordinal that waits for a lower one is part of a normal start, and a budget of a drain.
+  // An ordinal that waits for a lower one is part of a normal start, a budget of a drain, and
+  // another member's turn of an update.
   const pending = slots
-    .filter(({ reason }) => reason !== "disruption_budget")
+    .filter(({ reason }) => reason !== "disruption_budget" && reason !== "awaiting_member")
     .filter(
       ({ cause, reason }) =>
         cause === "unplaceable" ||

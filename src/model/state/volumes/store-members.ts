@@ -1,21 +1,63 @@
 // Recognizes the members of one store. A Compose file describes a cluster of MinIO, RabbitMQ or etcd
 // as several services, which run the same image and keep separate data at the same mount target.
 
+import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { type ServiceSpec, withoutPin } from "../../spec/index.ts";
+import { atRevision } from "../at-revision.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { desiredReplicas } from "../scaling.ts";
+import { tasksOf } from "../task-indexes.ts";
+import { findLocation } from "./storage.ts";
 import { type StorageMount, slotCount, storageWithoutClaims } from "./storage-mounts.ts";
 
 /**
- * Any service may turn out to have anonymous volumes. So many services of one image are no store,
- * and comparing each with all others would slow down a large deploy.
+ * More services of one image are no store. Any service may turn out to have anonymous volumes, and
+ * comparing each with all others would slow down a large deploy. So would taking turns.
  */
-const maxMembersWithoutDeclaredData = 32;
+const maxMembers = 32;
 
-const servicesByStore = groupIndex(
-  ({ spec }: Service) => memberStorage(spec).flatMap((mount) => storeKeys(spec, mount)),
-  (a, b) => compareText(a.spec.name, b.spec.name),
-);
+const servicesByStore = groupIndex(storeKeysOf, (a, b) => compareText(a.spec.name, b.spec.name));
+
+/**
+ * The other members of a service's store that should run, sorted by name. Members stay peers while
+ * their images differ, as in the middle of an update or after a rollback.
+ */
+export function listStorePeers(state: ClusterState, key: ServiceKey): readonly Service[] {
+  const service = state.services.get(key);
+  const ownData = service === undefined ? [] : listDataInUse(state, service);
+  if (service === undefined || ownData.length === 0) return [];
+  const groups = [...storeKeysOf(service)]
+    .map((storeKey) => servicesByStore(state.services).get(storeKey) ?? [])
+    .filter(({ length }) => length <= maxMembers);
+  const isPeer = (other: Service) =>
+    listDataInUse(state, other).some((mount) => {
+      const atTarget = ownData.filter((own) => targetOf(own) === targetOf(mount));
+      if (atTarget.length === 0 || atTarget.some(({ name }) => name === mount.name)) return false;
+      // Many images declare a volume for temporary files, which a web server and its worker then have.
+      return mount.kind !== "image" || belongTogether(service.spec, other.spec);
+    });
+  return [...new Set(groups.flat())]
+    .filter((other) => other !== service && !other.spec.isStopped && desiredReplicas(other) > 0)
+    .filter(isPeer)
+    .sort((a, b) => compareText(a.spec.name, b.spec.name));
+}
+
+/** The data of a service's newest revision, and of those that its tasks have. */
+function listDataInUse(state: ClusterState, service: Service): readonly StorageMount[] {
+  const revisions = tasksOf(state, serviceKeyOf(service.spec)).map(({ revision }) => revision);
+  return [...new Set([service.revision, ...revisions])]
+    .flatMap((revision) => memberStorage(atRevision(service, revision).spec))
+    .filter((mount) => isDeclaredData(mount) || findLocation(state, mount) !== undefined);
+}
+
+/** The keys of every revision whose template is kept, which includes all that have a task. */
+function storeKeysOf(service: Service): ReadonlySet<string> {
+  const specs = [...service.templates.keys()].map((revision) => atRevision(service, revision).spec);
+  return new Set(
+    specs.flatMap((spec) => memberStorage(spec).flatMap((mount) => storeKeys(spec, mount))),
+  );
+}
 
 /** Finds the storage in which the other members of a service's store keep their data. */
 export function findPeerStorage(state: ClusterState, spec: ServiceSpec): readonly StorageMount[] {
@@ -23,7 +65,7 @@ export function findPeerStorage(state: ClusterState, spec: ServiceSpec): readonl
     const groups = storeKeys(spec, own).map(
       (key) => servicesByStore(state.services).get(key) ?? [],
     );
-    const isTooLarge = groups.some(({ length }) => length > maxMembersWithoutDeclaredData);
+    const isTooLarge = groups.some(({ length }) => length > maxMembers);
     if (own.kind === "image" && isTooLarge) return [];
     return [...new Set(groups.flat())]
       .filter((other) => serviceKeyOf(other.spec) !== own.service)
@@ -78,4 +120,27 @@ function storeKeys({ namespace, template }: ServiceSpec, mount: StorageMount): r
 /** Empty for anonymous volumes, whose targets only the image knows. */
 function targetOf({ spec }: StorageMount): string {
   return spec?.target.replace(/\/$/, "") ?? "";
+}
+
+/**
+ * One image and mount target are enough to spread two services, since a wrong guess costs nothing
+ * there. But two unrelated databases look the same, so a warning needs a further sign: the services
+ * are numbered alike, or one is configured with the name of the other.
+ */
+export function belongTogether(a: ServiceSpec, b: ServiceSpec): boolean {
+  return withoutNumbering(a.name) === withoutNumbering(b.name) || refersTo(a, b) || refersTo(b, a);
+}
+
+/** Turns `minio1`, `minio-2` and `minio-c` into `minio`. */
+function withoutNumbering(name: string): string {
+  return name.replace(/[-_.]?\d+|[-_.][a-z]$/g, "");
+}
+
+/** Whether the command or a variable of `spec` has the host name of `other` as a word. */
+function refersTo({ template }: ServiceSpec, other: ServiceSpec): boolean {
+  const { entrypoint = [], command = [], environment } = template;
+  const words = [...entrypoint, ...command, ...Object.values(environment)].flatMap((text) =>
+    text.split(/[^\w-]+/),
+  );
+  return words.some((word) => word === other.name || word === other.template.hostname);
 }

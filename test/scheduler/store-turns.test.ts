@@ -1,0 +1,384 @@
+import t from "tap";
+import { nodeId, serviceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import { templateOf } from "../../src/model/state/index.ts";
+import { listStorePeers } from "../../src/model/state/volumes/store-members.ts";
+import { serviceSpec, template } from "../builders.ts";
+import { FakeCluster, type FakeClusterOptions } from "./fake-cluster.ts";
+
+/** The members of a store take turns, however they are stopped. */
+
+type Change = Partial<TaskTemplate> & { readonly spec?: Partial<ServiceSpec> };
+type Changes = Change | ((name: string) => Change);
+
+const three = ["db1", "db2", "db3"];
+const keyOf = (name: string) => serviceKey("shop", name);
+const { update } = serviceSpec();
+
+function member(name: string, { spec, ...overrides }: Change = {}): ServiceSpec {
+  const mounts = [{ kind: "volume", source: name, target: "/data", readOnly: false } as const];
+  return serviceSpec({
+    name,
+    mode: { kind: "replicated", replicas: 1 },
+    update: { ...update, order: "stop-first", failureAction: "rollback" },
+    template: template({ image: "db:1", mounts, ...overrides }),
+    ...spec,
+  });
+}
+
+class Store extends FakeCluster {
+  readonly names: readonly string[];
+
+  constructor(names = three, options: FakeClusterOptions = {}, change: Changes = {}) {
+    super(["n1", "n2", "n3", "n4"], options);
+    this.names = names;
+    this.deploy(change);
+    this.run(15_000);
+  }
+
+  deploy(change: Changes, names = this.names): void {
+    const specs = names.map((name) =>
+      member(name, typeof change === "function" ? change(name) : change),
+    );
+    this.submit({ kind: "put_services", specs, nowMs: this.now });
+  }
+
+  taskOf(name: string) {
+    const [task] = this.running(keyOf(name));
+    if (task === undefined) throw new Error(`${name} has no task.`);
+    return task;
+  }
+
+  /** The members that serve and have not been told to stop. */
+  get up(): readonly string[] {
+    return this.names.filter((name) =>
+      this.serving(keyOf(name)).some(({ desired }) => desired === "running"),
+    );
+  }
+
+  get images(): readonly (string | undefined)[] {
+    return this.names.map((name) => templateOf(this.state, this.taskOf(name))?.image);
+  }
+
+  get taskIds(): readonly string[] {
+    return this.names.flatMap((name) => this.running(keyOf(name))).map(({ id }) => id);
+  }
+
+  /** Runs the cluster, and returns the lowest number of members that were up. */
+  fewestUp(ms = 60_000): number {
+    let fewest = this.up.length;
+    this.run(ms, () => {
+      fewest = Math.min(fewest, this.up.length);
+    });
+    return fewest;
+  }
+
+  waitOf(name: string) {
+    return this.lastPlan.explanations.get(keyOf(name))?.[0];
+  }
+
+  breakMember(name: string): void {
+    this.setStatus(this.taskOf(name).id, { health: "unhealthy" });
+  }
+
+  lock(...names: readonly string[]): void {
+    const nodes = names.map((name) => this.taskOf(name).nodeId);
+    const lock = { id: names.join(), holder: nodeId("n1"), volumes: names, nodes };
+    this.submit({ kind: "lock_volumes", lock: { ...lock, purpose: "backed up" } });
+  }
+}
+
+function countKept(before: readonly string[], store: Store): number {
+  return store.taskIds.filter((id) => before.includes(id)).length;
+}
+
+const stops: Record<string, (store: Store) => void> = {
+  "a new image": (store) => store.deploy({ image: "db:2" }),
+  "a new variable": (store) => store.deploy({ environment: { PASSWORD: "2" } }),
+  "a restart": (store) => {
+    for (const service of three.map(keyOf))
+      store.submit({ kind: "steer_service", service, action: "restart", nowMs: store.now });
+  },
+};
+
+for (const [what, stop] of Object.entries(stops)) {
+  t.test(`${what} stops one member at a time`, (t) => {
+    const store = new Store();
+    const before = store.taskIds;
+    stop(store);
+    t.equal(store.fewestUp(), 2);
+    t.equal(countKept(before, store), 0);
+    t.end();
+  });
+}
+
+t.test("of two members, one keeps serving during an update", (t) => {
+  const store = new Store(["db1", "db2"]);
+  store.deploy({ image: "db:2" });
+  t.equal(store.fewestUp(), 1);
+  t.strictSame(store.images, ["db:2", "db:2"]);
+  t.end();
+});
+
+t.test("the next member stops when the last has served for its monitor period", (t) => {
+  const store = new Store();
+  store.deploy({ image: "db:2" });
+  store.run(1_000);
+  t.match(store.waitOf("db2"), {
+    reason: "awaiting_member",
+    message: "shop/db2.1 waits until db1 serves again, because the members of a store take turns.",
+  });
+  while (store.up.length < 3) store.run(250);
+  t.equal(store.fewestUp(update.monitorMs - 250), 3);
+  store.run(750);
+  t.strictSame(store.up, ["db1", "db3"]);
+  t.end();
+});
+
+t.test("a start-first update replaces one member at a time", (t) => {
+  const store = new Store();
+  store.deploy({ image: "db:2", spec: { update } });
+  let most = 0;
+  store.run(60_000, () => {
+    most = Math.max(most, three.flatMap((name) => store.running(keyOf(name))).length);
+  });
+  t.equal(most, 4);
+  t.strictSame(store.images, ["db:2", "db:2", "db:2"]);
+  t.end();
+});
+
+t.test("members that restart with a dependency take turns", (t) => {
+  const dependsOn = [
+    { service: "web", condition: "started", isRequired: true, restart: true } as const,
+  ];
+  const store = new Store(three, {}, { spec: { dependsOn } });
+  store.put();
+  store.run(20_000);
+  const before = store.taskIds;
+  store.put({ template: template({ image: "web:2" }) });
+  t.equal(store.fewestUp(), 2);
+  t.equal(countKept(before, store), 0);
+  t.end();
+});
+
+t.test("members on shared storage leave drained nodes in turn", (t) => {
+  const shared = (name: string): Change => ({
+    mounts: [
+      {
+        kind: "volume",
+        source: name,
+        target: "/data",
+        readOnly: false,
+        driver: { name: "local", options: { type: "nfs", device: `:/${name}` } },
+      },
+    ],
+  });
+  const store = new Store(three, {}, shared);
+  const before = store.taskIds;
+  for (const name of ["db1", "db2"]) store.drain(store.taskOf(name).nodeId);
+  t.equal(store.fewestUp(), 2);
+  t.equal(countKept(before, store), 1);
+  t.end();
+});
+
+t.test("locks that are taken at once stop their members in turn", (t) => {
+  const store = new Store();
+  for (const name of three) store.lock(name);
+  for (const name of three) {
+    store.run(20_000, () => t.ok(store.up.length >= 2));
+    t.strictSame(
+      store.up,
+      three.filter((other) => other !== name),
+    );
+    store.submit({ kind: "unlock_volumes", id: name });
+  }
+  t.end();
+});
+
+t.test("one lock stops all members that it covers", (t) => {
+  const store = new Store();
+  store.lock("db1", "db2");
+  store.run(1_000);
+  t.strictSame(store.up, ["db3"]);
+  t.end();
+});
+
+t.test("an update waits for a member that is being backed up", (t) => {
+  const store = new Store();
+  store.lock("db3");
+  store.deploy({ image: "db:2" });
+  store.run(300_000);
+  t.strictSame(store.up, ["db1", "db2"]);
+  t.match(store.waitOf("db1"), { reason: "awaiting_member" });
+  t.end();
+});
+
+for (const names of [three, ["db1", "db2"]]) {
+  for (const behaviour of ["fails", "crashes", "dies"] as const) {
+    for (const failureAction of ["rollback", "pause"] as const) {
+      const name = `an image that ${behaviour} reaches one of ${names.length} members (${failureAction})`;
+      t.test(name, (t) => {
+        const store = new Store(names, {
+          behaviourOf: (image) => (image === "db:2" ? behaviour : "serves"),
+        });
+        const before = store.taskIds;
+        const spec = { update: { ...update, order: "stop-first", failureAction } } as const;
+        store.deploy({ image: "db:2", spec });
+        t.equal(store.fewestUp(), names.length - 1);
+        t.equal(countKept(before, store), names.length - 1);
+        t.match(store.waitOf("db2"), {
+          reason: "member_update_failed",
+          details: { dependency: "db1" },
+        });
+
+        store.deploy({ image: "db:3" });
+        store.run(60_000);
+        t.strictSame(new Set(store.images), new Set(["db:3"]));
+        t.end();
+      });
+    }
+  }
+}
+
+t.test("a failed change of variables reaches one member, and a retry all", (t) => {
+  let isBroken = true;
+  const store = new Store(three, {
+    behaviourOf: (_image, { revision }) => (revision === 2 && isBroken ? "fails" : "serves"),
+  });
+  const before = store.taskIds;
+  store.deploy({ environment: { A: "1" } });
+  store.run(60_000);
+  t.equal(countKept(before, store), 2);
+  isBroken = false;
+  store.deploy({ environment: { A: "1" } });
+  t.equal(store.fewestUp(), 2);
+  t.equal(countKept(before, store), 0);
+  t.end();
+});
+
+t.test("a later deploy does not give another member the image that has failed", (t) => {
+  const store = new Store(three, {
+    behaviourOf: (image) => (image === "db:2" ? "fails" : "serves"),
+  });
+  store.deploy({ image: "db:2" }, ["db1"]);
+  store.run(30_000);
+  store.deploy({ image: "db:2" }, ["db2"]);
+  t.equal(store.fewestUp(), 3);
+  t.end();
+});
+
+t.test("members stay peers while their images differ", (t) => {
+  const store = new Store();
+  store.deploy({ image: "db:2" }, ["db1"]);
+  store.run(30_000);
+  t.strictSame(
+    listStorePeers(store.state, keyOf("db1")).map(({ spec }) => spec.name),
+    ["db2", "db3"],
+  );
+  stops["a restart"]?.(store);
+  t.equal(store.fewestUp(), 2);
+  t.end();
+});
+
+t.test("the member that is down is updated first", (t) => {
+  const store = new Store();
+  store.breakMember("db3");
+  store.deploy({ image: "db:2" });
+  t.equal(store.fewestUp(), 2);
+  t.strictSame(store.images, ["db:2", "db:2", "db:2"]);
+  t.end();
+});
+
+t.test("a member that is down does not wait for the update of one that it depends on", (t) => {
+  const dependsOn = [
+    { service: "db1", condition: "healthy", isRequired: true, restart: false } as const,
+  ];
+  const store = new Store();
+  store.breakMember("db3");
+  store.deploy((name) => ({ image: "db:2", spec: name === "db1" ? {} : { dependsOn } }));
+  t.equal(store.fewestUp(), 2);
+  t.strictSame(store.images, ["db:2", "db:2", "db:2"]);
+  t.end();
+});
+
+t.test("a member on a lost node holds an update until it is stopped", (t) => {
+  const store = new Store();
+  const lost = store.taskOf("db3").nodeId;
+  store.setMember(lost, "failed");
+  store.deploy({ image: "db:2" });
+  t.equal(store.fewestUp(), 2);
+  t.match(store.waitOf("db1"), {
+    reason: "member_down",
+    message: `shop/db1.1 keeps running, because db3 is a member of the same store and is on ${lost}, which is down. Bring that node back, or go on without it: skein stop shop/db3`,
+  });
+  store.deploy({ image: "db:2", spec: { isStopped: true } }, ["db3"]);
+  t.equal(store.fewestUp(), 1);
+  t.strictSame(
+    ["db1", "db2"].map((name) => store.taskOf(name).revision),
+    [2, 2],
+  );
+  t.end();
+});
+
+t.test("a suspect node does not let its member stop out of turn", (t) => {
+  const store = new Store();
+  const before = store.taskIds;
+  store.deploy({ image: "db:2" });
+  store.run(500);
+  store.setMember(store.taskOf("db2").nodeId, "suspect");
+  store.run(20_000);
+  t.equal(countKept(before, store), 2);
+  t.end();
+});
+
+for (const broken of [["db1", "db2"], ["db2", "db3"], three]) {
+  t.test(`a store without ${broken.join(", ")} is repaired at once`, (t) => {
+    // No member becomes healthy by itself.
+    const store = new Store(three, {
+      behaviourOf: (image) => (image === "db:2" ? "hangs" : "serves"),
+    });
+    for (const name of broken) store.breakMember(name);
+    store.deploy({ image: "db:2" });
+    store.run(5_000);
+    t.strictSame(store.images, ["db:2", "db:2", "db:2"]);
+    t.end();
+  });
+}
+
+t.test("a service that has completed is not awaited", (t) => {
+  const store = new Store([...three, "setup"], {
+    behaviourOf: (_image, { service }) => (service === keyOf("setup") ? "completes" : "serves"),
+  });
+  store.deploy({ image: "db:2" }, three);
+  t.equal(store.fewestUp(), 2);
+  t.strictSame(store.images, ["db:2", "db:2", "db:2", "db:1"]);
+  t.end();
+});
+
+t.test("an explicit stop does not wait", (t) => {
+  const store = new Store();
+  store.deploy({ spec: { isStopped: true } });
+  store.plan();
+  t.strictSame(store.up, []);
+  t.end();
+});
+
+const sharedVolume = { kind: "volume", source: "media", target: "/data", readOnly: false } as const;
+const unrelated = { "without data": [], "that share their data": [sharedVolume] };
+for (const [what, mounts] of Object.entries(unrelated)) {
+  t.test(`services of one image ${what} are updated together`, (t) => {
+    const store = new Store(["web", "worker"], {}, { mounts });
+    store.deploy({ image: "db:2", mounts });
+    t.equal(store.fewestUp(1_000), 0);
+    t.end();
+  });
+}
+
+t.test("a store that has settled is not planned again", (t) => {
+  const store = new Store();
+  store.deploy({ image: "db:2" });
+  store.run(120_000);
+  store.propose();
+  t.strictSame(store.lastPlanned, []);
+  t.end();
+});
