@@ -31,6 +31,7 @@ import {
   type SuspendedRuns,
   type TaskMode,
 } from "./shutdown.ts";
+import { StopOrder } from "./stop-order.ts";
 import {
   emptyTaskRecord,
   recordRunning,
@@ -70,6 +71,7 @@ class RunningAgent implements Agent {
   readonly #isEngineDown = new Cell(false);
   readonly #controller: Controller;
   readonly #localTasks: LocalTasks;
+  readonly #stopOrder: StopOrder;
   readonly #monitor: ContainerMonitor;
   readonly #actions: ActionRunner;
   readonly #taskMode: ReadableCell<TaskMode>;
@@ -93,6 +95,7 @@ class RunningAgent implements Agent {
     this.#taskMode = options.taskMode ?? new Cell<TaskMode>("normal");
     this.#suspendedRuns = options.suspendedRuns ?? new Cell<readonly string[]>([]);
     this.#localTasks = new LocalTasks(self, options.state);
+    this.#stopOrder = new StopOrder(options, this.#localTasks);
     this.#monitor = new ContainerMonitor(options, this.#localTasks, {
       onHealth: () => {
         // Publish now: the next pass waits for the engine, which may be unresponsive.
@@ -164,6 +167,10 @@ class RunningAgent implements Agent {
       saveState().catch(() => undefined);
       return true;
     });
+    const { observations } = this.#options;
+    const dependents = filterChanges(observations ? [state, observations] : [state], () =>
+      this.#stopOrder.hasWaitEnded(),
+    );
     const containers: Watchable = {
       subscribe: (wake) =>
         runtime.subscribe((oomEvent) => {
@@ -177,6 +184,7 @@ class RunningAgent implements Agent {
     return startController({
       watch: [
         localTasks,
+        dependents,
         containers,
         isSettled,
         drainChanged,
@@ -266,6 +274,7 @@ class RunningAgent implements Agent {
       lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
       terminationMessageOf: (containerId) => this.#monitor.terminationMessages.get(containerId),
       isDrained: (task) => isSuspending || drained(task),
+      stopDelays: this.#stopOrder.update(this.#listing.containers, isSuspending),
       isSuspending,
       isRemoved: !state.get().nodes.has(self),
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,

@@ -31,8 +31,8 @@ export type AgentOptions = {
   /** Records completed hooks and reported OOM kills. If absent, a daemon restart forgets them. */
   readonly runCounters?: { readonly hooks: RunCounters; readonly kills: RunCounters };
   readonly onIncident?: (incident: TaskIncident) => void;
-  /** Provides the listening ports of replaced tasks, and the status of dependencies. */
-  readonly observations?: Pick<ReadableCell<Observations>, "get">;
+  /** Provides the listening ports of replaced tasks, and the status of related services. */
+  readonly observations?: ReadableCell<Observations>;
   /** While false, containers are adopted and reported, but none is started or stopped. */
   readonly isSettled: ReadableCell<boolean>;
   /** Whether the task receives no new requests and its in-flight requests have finished. */

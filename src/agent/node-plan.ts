@@ -30,6 +30,8 @@ export type NodePlanInput = {
   readonly isDrained: (task: Task) => boolean;
   /** Whether the task must not run here, because another node may be running it. */
   readonly isFencedOff?: (task: Task) => boolean;
+  /** The tasks that wait for their dependents to stop, with the monotonic time of each limit. */
+  readonly stopDelays?: ReadonlyMap<TaskId, number>;
   /** Whether a job's task must not start over after an interruption. */
   readonly runsAtMostOnce?: (task: Task) => boolean;
   /** The host is shutting down: containers stop and are kept, and none starts. */

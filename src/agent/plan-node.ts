@@ -55,7 +55,8 @@ export function planNode(input: NodePlanInput): NodePlan {
   let nextWakeMs: number | undefined;
   const tasks = input.tasks.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   for (const task of tasks) {
-    const { record, action, wakeAtMs } = planTask(input, task, containers.get(task.id) ?? []);
+    const planned = planTask(input, task, containers.get(task.id) ?? []);
+    const { record, action, wakeAtMs } = delayStop(input, task, planned);
     if (record !== undefined) records.set(task.id, record);
     if (action !== undefined) actions.push(action);
     if (wakeAtMs !== undefined) nextWakeMs = Math.min(wakeAtMs, nextWakeMs ?? wakeAtMs);
@@ -68,6 +69,13 @@ export function planNode(input: NodePlanInput): NodePlan {
     actions.push(buildStopAction({ id: taskId }, orphans, undefined, { orphanOwner }));
   }
   return { actions, records, ...(nextWakeMs === undefined ? {} : { nextWakeMs }) };
+}
+
+/** Holds back a stop while dependents are stopping, unless the task's lease is running out. */
+function delayStop(input: NodePlanInput, task: Task, plan: TaskPlan): TaskPlan {
+  const wakeAtMs = input.stopDelays?.get(task.id);
+  if (wakeAtMs === undefined || plan.action === undefined || input.isFencedOff?.(task)) return plan;
+  return { record: plan.record, wakeAtMs };
 }
 
 function planTask(input: NodePlanInput, task: Task, containers: readonly Container[]): TaskPlan {

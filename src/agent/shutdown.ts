@@ -10,6 +10,12 @@ import type { Container } from "./runtime/index.ts";
 /** `unready` tasks still run, but get no new traffic. `suspended` ones stop, and none starts. */
 export type TaskMode = "normal" | "unready" | "suspended";
 
+/**
+ * How long a shutdown waits for suspended tasks to stop. A database with a grace period of two
+ * minutes can still wait for its clients.
+ */
+export const suspendLimitMs = 150_000;
+
 /** The keys of the container runs that a shutdown has stopped. They must survive the reboot. */
 export type SuspendedRuns = Pick<Cell<readonly string[]>, "get" | "set">;
 

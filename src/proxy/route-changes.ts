@@ -13,6 +13,7 @@ import {
   routeToNode,
   sameValue,
   serviceKeyOf,
+  tasksOf,
   tasksOnNode,
 } from "../model/state/index.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
@@ -26,6 +27,7 @@ import {
 import { findServiceBackend, servicesByHost } from "../model/state/routes/backends.ts";
 import { rulesWithUsersSecret } from "../model/state/routes/users-secrets.ts";
 import { hasWebhookRules, webhookBackend } from "../model/state/routes/webhook-rules.ts";
+import { findDependencies } from "../model/state/scheduling/stop-order.ts";
 import { listDependentServices } from "./discovery/index.ts";
 import { listWithChangedAuthenticators } from "./plan-authenticators.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
@@ -49,6 +51,7 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
   const services = new Set([
     ...changed,
     ...listDependentServices(before.state, after.state, changed),
+    ...listStoppingDependencies(before.state, after.state, changed),
     ...nodes
       .values()
       .flatMap((node) => tasksOnNode(after.state, node).map(({ service }) => service)),
@@ -62,6 +65,23 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
   const all = new Set([...services, ...frontends, ...sleeping, ...webhooks]);
   for (const key of listWithChangedAuthenticators(before.state, after.state, all)) all.add(key);
   return { services: all, nodes };
+}
+
+/** Whether their stopped tasks take connections depends on the tasks of the changed services. */
+function listStoppingDependencies(
+  before: RoutingInputs["state"],
+  after: RoutingInputs["state"],
+  changed: ReadonlySet<ServiceKey>,
+): readonly ServiceKey[] {
+  if (before === after) return [];
+  const dependencies = new Set<ServiceKey>();
+  for (const state of [before, after]) {
+    for (const key of changed)
+      for (const each of findDependencies(state, key)) dependencies.add(each);
+  }
+  return [...dependencies].filter((key) =>
+    tasksOf(after, key).some(({ desired }) => desired === "stopped"),
+  );
 }
 
 /** Their routes also depend on the other rules of their hosts. */

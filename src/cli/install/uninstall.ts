@@ -200,10 +200,16 @@ async function planLeave(
     session.note(`${message}\n${formatRemovalHint(settings.name)}`);
     return [];
   }
-  if (status.nodes.total === 1) return [];
+  const client = createApiClient(socketTransport(apiSocket));
+  if (status.nodes.total === 1) {
+    // Only the daemon knows the order of the tasks, and their grace periods.
+    const apply = async () => {
+      await client.call("prepareShutdown", { body: { action: "prepare" }, signal: session.signal });
+    };
+    return [{ description: "stop the tasks", apply }];
+  }
   if (status.nodes.total === 3) session.note(twoNodeNotice);
   const { name } = status.node;
-  const client = createApiClient(socketTransport(apiSocket));
   const apply = async () => {
     const options = { client, name, isForced, isRemoved: () => isRemoved(data), clock };
     if (!(await leaveCluster(session, options))) return;

@@ -84,6 +84,8 @@ export type Task = {
   readonly pod?: PodIdentity;
   /** Set with `pod`, within a size limit: the `source` of its sandbox. */
   readonly podSource?: string;
+  /** Set with `held`, since cluster version 10: the services that wait for its exit, and how long. */
+  readonly stopsBefore?: { readonly services: readonly ServiceKey[]; readonly withinMs: number };
 };
 
 export type PodIdentity = {

@@ -167,7 +167,7 @@ export const ranks = {
   standby: 4,
   /** It may need connections to become healthy, if only from its own health check. */
   starting: 8,
-  /** A terminating pod is the last resort of a frontend that includes unready pods. */
+  /** A terminating pod of a frontend that includes unready pods, or a task that outlasts others. */
   lastResort: 15,
   /** It is reachable only through its slot's address. */
   unhealthy: 16,

@@ -26,6 +26,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import { resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
+import { listLeavingDependents } from "../../model/state/scheduling/stop-order.ts";
 import { findUnhealthyTraffic } from "../../model/state/unhealthy-traffic.ts";
 import { describeService, normalizeDnsName } from "./describe-services.ts";
 import {
@@ -205,8 +206,11 @@ function computeRank(
   if (reachability === undefined) return undefined;
   // A sandbox is reachable as long as it has an address.
   const hasSandbox = isPod(state, task);
-  if (service === undefined || task.desired !== "running")
-    return hasSandbox ? ranks.stopping : undefined;
+  if (service === undefined || task.desired !== "running") {
+    if (hasSandbox) return ranks.stopping;
+    // Its node keeps it running for the dependents that are stopping, which may still connect.
+    return listLeavingDependents(state, task).length > 0 ? ranks.lastResort : undefined;
+  }
   // A pod's main container already runs while the task is starting.
   if (phase !== "running" && phase !== "starting" && !hasSandbox) return undefined;
   return (

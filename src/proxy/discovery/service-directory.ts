@@ -145,8 +145,14 @@ const tasksById = uniqueIndex((service) =>
   ownTasksOf(service).map((task) => [task.id, { task, service }]),
 );
 
-const servicesByName = groupIndex(({ key, networks, isRemoved, isSandboxed, frontend }) => {
-  if (isRemoved || isSandboxed || frontend) return [];
+/** A removed service keeps its names for as long as a task runs on for its dependents. */
+function hasLostNames({ isRemoved, tasks }: DiscoveryService): boolean {
+  return isRemoved === true && !tasks.some(({ rank }) => rank === ranks.lastResort);
+}
+
+const servicesByName = groupIndex((service) => {
+  const { key, networks, isSandboxed, frontend } = service;
+  if (hasLostNames(service) || isSandboxed || frontend) return [];
   const aliases = networks.flatMap((network) => network.aliases);
   return [splitServiceKey(key).name.toLowerCase(), ...aliases];
 }, compareServices);

@@ -66,8 +66,8 @@ async function runDown(names: readonly string[], flags: Flags = {}, folder = "."
   return groups;
 }
 
-t.test("down removes dependents first, even if some services are already gone", async (t) => {
-  t.strictSame(await runDown(["db", "web", "worker"]), ["web worker", "db"]);
+t.test("down removes all services in one change, even if some are already gone", async (t) => {
+  t.strictSame(await runDown(["db", "web", "worker"]), ["db web worker"]);
   t.strictSame(await runDown(["db"]), ["db"]);
 });
 

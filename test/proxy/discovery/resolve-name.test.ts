@@ -1,8 +1,11 @@
 import t, { type Test } from "tap";
-import { serviceKey, taskId } from "../../../src/lib/index.ts";
+import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { resolveDnsName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
 import { resolveDnsNameForTask } from "../../../src/proxy/discovery/resolve-name.ts";
-import { template } from "../../builders.ts";
+import { selectTargetTasks } from "../../../src/proxy/discovery/service-directory.ts";
+import { findChanges } from "../../../src/proxy/route-changes.ts";
+import { template, updateTasks } from "../../builders.ts";
 import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
 
 function resolve(cluster: DiscoveryFixture, from: string | undefined, name: string) {
@@ -375,4 +378,31 @@ t.test("an alias in another namespace does not shadow a qualified or a slot name
     .add("db", ["n1"], { network: { attachments } })
     .add("blog/other", ["n1"], { network: { attachments, aliases: Object.keys(names) } });
   assertResolves(t, cluster, "web", names);
+});
+
+t.test("a service that is removed with its dependent stays reachable for it", async (t) => {
+  const dependsOn = [
+    { service: "db", condition: "started", isRequired: true, restart: false },
+  ] as const;
+  const cluster = new DiscoveryFixture()
+    .apply({ kind: "raise_rules", rules: maxClusterVersion })
+    .add("db", ["n2"])
+    .add("cache")
+    .add("worker", ["n1"], { dependsOn: [...dependsOn] })
+    .apply({ kind: "remove_namespace", namespace: "shop" });
+  const listTargets = (name: string) =>
+    selectTargetTasks(cluster.entry(name), "tcp", 80).map(({ id }) => id);
+  t.equal(resolve(cluster, "worker", "db").kind, "addresses");
+  t.strictSame(listTargets("db"), ["db1"]);
+  t.not(resolve(cluster, "worker", "cache").kind, "addresses");
+  t.strictSame(listTargets("cache"), []);
+
+  const inputs = () => {
+    const { state, observations } = cluster;
+    return { state, observations, self: nodeId("n1") };
+  };
+  const before = inputs();
+  cluster.apply(updateTasks({ forget: [taskId("worker1")] }));
+  t.strictSame(listTargets("db"), []);
+  t.ok(findChanges(before, inputs()).services.has(serviceKey("shop", "db")), "it is planned again");
 });

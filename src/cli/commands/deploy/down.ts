@@ -5,7 +5,6 @@ import { findOrphans, isManifestService } from "../../../client/deploy/orphans.t
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type ParseManifestOptions, parseManifest } from "../../../compose/parse-manifest.ts";
 import { isHookOf, oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
-import { groupInStopOrder } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
@@ -129,7 +128,7 @@ async function remove(
   const deployed = [...specs, ...orphans.map(({ spec }) => spec)].filter(({ name }) =>
     present.some((each) => each.name === name),
   );
-  const responses = await removeInOrder(session, deployed, flags);
+  const responses = await removeServices(session, deployed, flags);
   await deleteVolumes(session, volumes);
   const left = responses.map((response) => omitDeletedVolumes(volumes, response));
   const kept = await showRemoved(session, left);
@@ -201,30 +200,20 @@ async function findFileTargets(
   return { specs, present: [...described, ...orphans], orphans };
 }
 
-async function removeInOrder(
+async function removeServices(
   session: Session,
   services: readonly ServiceSpec[],
   options: QueueFlags,
 ): Promise<readonly RemovalResult[]> {
   if (services.length === 0) return [];
-  const { quorum } = await session.client.call("status", { signal: session.signal });
-  // Without a quorum there is nothing to wait for: queue the whole file as one change.
-  const groups = quorum.hasQuorum ? groupInStopOrder(services) : [services];
-  const responses: RemovalResult[] = [];
-  for (const group of groups) {
-    const services = group.map(({ namespace, name }) => ({ namespace, name }));
-    const done = await session.client.call("removeServices", {
-      query: toQueueQuery(options),
-      body: { services },
-      signal: session.signal,
-    });
-    responses.push(done);
-    for (const { namespace, name } of services) {
-      if (!done.removed.includes(`${namespace}/${name}`)) continue;
-      await waitUntilGone(session, { namespace, service: name });
-    }
-  }
-  return responses;
+  const done = await session.client.call("removeServices", {
+    query: toQueueQuery(options),
+    body: { services: services.map(({ namespace, name }) => ({ namespace, name })) },
+    signal: session.signal,
+  });
+  for (const { namespace, name } of services)
+    await waitUntilGone(session, { namespace, service: name });
+  return [done];
 }
 
 async function deleteVolumes(

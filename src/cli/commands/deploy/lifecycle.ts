@@ -8,7 +8,7 @@ import { describeChanges } from "../../output/format-changes.ts";
 import { formatKeyHolderNotice } from "../../output/key-holder-notice.ts";
 import { formatStrandedData } from "../../output/stranded-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
-import { dependsOn, groupInStopOrder, withDependencies } from "../../project/dependencies.ts";
+import { groupInStopOrder, withDependencies } from "../../project/dependencies.ts";
 import type { ManifestFlags } from "../../project/manifest-files.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -99,20 +99,14 @@ export async function controlServices(
   const found = related.filter((service) => named.includes(service) || service.spec.isStopped);
   if (action === "stop" && names.length === 0)
     await confirmDestructive(session, flags, "stops", () => found.map(describeAffectedService));
+  // Each is a change of its own, and a service only waits for dependents that are already stopping.
   const groups = groupInStopOrder(related);
   const ordered = (action === "stop" ? groups : groups.toReversed())
     .flat()
     .filter((service) => found.includes(service));
-  const waits = new Map<ServiceView, () => Promise<unknown>>();
-  const awaitSubmitted = async () => {
-    if (!detach) for (const wait of waits.values()) await wait();
-    waits.clear();
-  };
+  const waits: (() => Promise<unknown>)[] = [];
   await forEachAllowingQueued(ordered, async (service) => {
     const { namespace, name } = service;
-    // The scheduler orders starts, but not stops. A service must outlast those that use it.
-    if (action === "stop" && waits.keys().some((other) => dependsOn(other, service)))
-      await awaitSubmitted();
     if (action !== "stop") noteNoReplicas(session, service);
     if (action !== "stop") noteSyncedFiles(session, service);
     if (action === "start" && (await hasExited(session, service)))
@@ -127,13 +121,13 @@ export async function controlServices(
     if (action === "start" && service.spec.isStopped) await warnOfStorage(session, service);
     // A start succeeds once the service runs, regardless of how its last rollout ended.
     const options = { namespace, isUpdate: action === "restart", changes: applied.changes };
-    waits.set(service, () =>
+    waits.push(() =>
       action === "stop"
         ? waitUntilStopped(session, { namespace, service: name })
         : followRollout(session, new Set([name]), options),
     );
   });
-  await awaitSubmitted();
+  if (!detach) for (const wait of waits) await wait();
   if (action !== "stop") return;
   const { areAllReachable } = await warnOfUnreachableNodes(session, found);
   if (detach || !areAllReachable) return;
@@ -277,15 +271,19 @@ export async function remove(
   await confirmDestructive(session, flags, "removes", () => found.map(describeAffectedService));
   // The cluster removes a hook together with its service.
   const services = found.filter((job) => !found.some(({ spec }) => isHookOf(job.spec, spec)));
-  await forEachAllowingQueued(services, async ({ namespace, name }) => {
+  const waits: (() => Promise<unknown>)[] = [];
+  await forEachAllowingQueued(groupInStopOrder(services).flat(), async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
       query: toQueueQuery(flags),
       signal: session.signal,
     });
-    await waitUntilGone(session, { namespace, service: name });
-    await showRemoved(session, [done]);
+    waits.push(async () => {
+      await waitUntilGone(session, { namespace, service: name });
+      await showRemoved(session, [done]);
+    });
   });
+  for (const wait of waits) await wait();
   await warnOfUnreachableNodes(session, found);
 }
 

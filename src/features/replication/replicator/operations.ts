@@ -24,6 +24,10 @@ import type {
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
 import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
+import {
+  listLeavingDependents,
+  sumLeaveTimesMs,
+} from "../../../model/state/scheduling/stop-order.ts";
 import { fanOut } from "../../../transport/index.ts";
 import { awaitNoWriters, createLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
@@ -139,10 +143,16 @@ async function promote(step: Step, options: Abortable): Promise<GroupChange> {
 /** The service is down during this wait, so it is limited. */
 async function awaitStop(copy: LocalCopy, volumes: readonly string[], { signal }: Abortable) {
   const { state, self, clock } = copy.deps;
-  const stopTimesMs = tasksWithVolumes(state.get(), { volumes, nodes: [self] })
+  const tasks = tasksWithVolumes(state.get(), { volumes, nodes: [self] });
+  const stopTimesMs = tasks
     .flatMap((task) => templateOf(state.get(), task) ?? [])
     .map((template) => stopTimeMs(template));
-  const timeoutMs = Math.max(0, ...stopTimesMs) + stopMarginMs;
+  // They still serve while their dependents stop.
+  const dependents = tasks.flatMap((task) =>
+    listLeavingDependents(state.get(), { ...task, desired: "stopped" }),
+  );
+  const timeoutMs =
+    sumLeaveTimesMs(state.get(), dependents) + Math.max(0, ...stopTimesMs) + stopMarginMs;
   using limit = deadline(clock, { timeoutMs, signal });
   await awaitNoWriters(copy, volumes, { signal: limit.signal }).catch((cause: unknown) => {
     if (!limit.signal.aborted) throw cause;

@@ -5,7 +5,7 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { type Abortable, Cell, type NodeId, Wakeup, whenCell } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
+import { isSharedVolume } from "../../../model/spec/index.ts";
 import {
   type Command,
   definitionsOfVolume,
@@ -16,9 +16,9 @@ import {
   statusOf,
   type Task,
   tasksWithVolumes,
-  templateOf,
   type VolumeLock,
 } from "../../../model/state/index.ts";
+import { sumLeaveTimesMs } from "../../../model/state/scheduling/stop-order.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
@@ -131,10 +131,7 @@ export class VolumeLocks {
       tasksWithVolumes(state.get(), scope).filter(
         (task) => !hasTaskEnded(observations.get(), task),
       );
-    const times = remaining()
-      .flatMap((task) => templateOf(state.get(), task) ?? [])
-      .map(stopTimeMs);
-    const untilMs = clock.monotonic() + Math.max(0, ...times) + stopMarginMs;
+    const untilMs = clock.monotonic() + sumLeaveTimesMs(state.get(), remaining()) + stopMarginMs;
     const changed = new Wakeup();
     using cleanup = new DisposableStack();
     for (const cell of [state, observations]) cleanup.defer(cell.subscribe(() => changed.wake()));

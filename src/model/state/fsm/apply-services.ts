@@ -27,6 +27,7 @@ import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
+import { recordStopOrder } from "../scheduling/stop-order.ts";
 import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksByService, tasksOf } from "../task-indexes.ts";
@@ -34,7 +35,12 @@ import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
-import { clusterVersionOf, podSourceMinVersion, portTargetsMinVersion } from "./cluster-version.ts";
+import {
+  clusterVersionOf,
+  podSourceMinVersion,
+  portTargetsMinVersion,
+  stopOrderMinVersion,
+} from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 export function putServices(
@@ -244,7 +250,10 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
     const pod = podIdentity(state, task);
     const podSource = findPodSource(state, task);
     const orphan = { ...stoppedTask, held, ...(pod && { pod }), ...(podSource && { podSource }) };
-    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : orphan);
+    const stopsBefore =
+      clusterVersionOf(state) >= stopOrderMinVersion ? recordStopOrder(state, task) : undefined;
+    const ordered = { ...orphan, ...(stopsBefore && { stopsBefore }) };
+    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : ordered);
   }
   return { ...state, services: services.finish(), tasks: tasks.finish() };
 }
