@@ -95,7 +95,7 @@ t.test("a node's warning is sent with its description, not its text", async (t) 
 t.test("a task that waits for the node with its data is sent with that cause", async (t) => {
   const scenario = new Scenario();
   const { world, harness } = scenario;
-  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as const;
+  const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
   const mode = { kind: "replicated", replicas: 1 } as const;
   world.put({ name: "db", mode, template: template({ mounts }) });
   harness.run(10_000);
