@@ -102,14 +102,14 @@ t.test("down --if-deployed succeeds if nothing is deployed", async (t) => {
 
 const shared = ["db", "other", "web"];
 
-t.test("down -n removes the services of a file that it finds, or else all in order", async (t) => {
+t.test("down -n removes the services of a file that it finds, or else all", async (t) => {
   const flags = { namespace: "shop" };
-  t.strictSame(await runDown(shared, flags), ["web", "db"]);
-  t.strictSame(await runDown(shared, flags, "variable"), ["web", "db"]);
+  t.strictSame(await runDown(shared, flags), ["db web"]);
+  t.strictSame(await runDown(shared, flags, "variable"), ["db web"]);
   t.strictSame(await runDown(shared, flags, "unset"), ["web"], "it needs no variable");
   await t.rejects(runDown(shared, flags, "broken"), { message: /Cannot read the services/ });
   for (const folder of ["empty", "marked"])
-    t.strictSame(await runDown(shared, flags, folder), ["other web", "db"], folder);
+    t.strictSame(await runDown(shared, flags, folder), ["db other web"], folder);
   for (const folder of [".", "unset", "broken"]) {
     const groups = await runDown(shared, { ...flags, removeOrphans: true }, folder);
     t.strictSame(groups.join(" ").split(" ").sort(), shared, `--remove-orphans in ${folder}`);
