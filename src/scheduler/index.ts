@@ -16,7 +16,12 @@ export {
   type RefusalCode,
   suggestPlacementRemedy,
 } from "./explain/pending.ts";
-export { awaitsReturn, listTasksWorthWaitingFor, selectUnfinished } from "./explain/shutdown.ts";
+export {
+  awaitsMember,
+  awaitsReturn,
+  listTasksWorthWaitingFor,
+  selectUnfinished,
+} from "./explain/shutdown.ts";
 export {
   compareOutcome,
   type ServiceOutcome,

@@ -15,7 +15,7 @@ import {
   tasksWithVolumes,
 } from "../model/state/index.ts";
 import { isPrimaryLost } from "../model/state/replication/failover-rules.ts";
-import { groupsOfTask } from "../model/state/replication/groups.ts";
+import { groupsOf, groupsOfTask } from "../model/state/replication/groups.ts";
 import { findAwaitedMemberOfAny } from "../model/state/volumes/store-turns.ts";
 import type { Explanations } from "./explain/pending.ts";
 import { stopFailedTasks } from "./failures.ts";
@@ -138,13 +138,14 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
 export function stopTasksWithLockedVolumes(draft: PlanDraft): void {
   const { state } = draft.view;
   for (const lock of state.volumeLocks ?? []) {
-    const tasks = tasksWithVolumes(state, lock).filter(
-      ({ desired, run }) => desired === "running" && run === undefined,
-    );
-    if (findAwaitedMemberOfAny(memberFactsOf(draft), tasks) !== undefined) continue;
+    const tasks = tasksWithVolumes(state, lock);
+    const operation = lock.group ? groupsOf(state).get(lock.group)?.operation : undefined;
+    const isPlanned = operation?.request.kind !== "failover";
+    if (isPlanned && findAwaitedMemberOfAny(memberFactsOf(draft), tasks) !== undefined) continue;
     for (const task of tasks) {
       if (draft.isFull) return;
-      draft.stop(task, { code: "volume_locked", purpose: lock.purpose });
+      if (task.desired === "running" && task.run === undefined)
+        draft.stop(task, { code: "volume_locked", purpose: lock.purpose });
     }
   }
 }

@@ -22,7 +22,13 @@ type NodeHealth = Pick<NodeView, "name" | "status" | "role" | "shutdown" | "isUp
   readonly isEngineSilent?: boolean;
 };
 
-type ServiceHealth = { readonly name: string; readonly running: number; readonly desired: number };
+type ServiceHealth = {
+  readonly name: string;
+  readonly running: number;
+  readonly desired: number;
+  /** The other members of its store have to keep running for it. */
+  readonly isAwaitedMember: boolean;
+};
 
 /** An upgrade leaves out the optional facts, since it ignores the blockers that follow from them. */
 type ClusterHealth = {
@@ -77,6 +83,10 @@ const serviceRules: readonly Rule<ServiceHealth>[] = [
   {
     find: ({ running, desired }) =>
       running < desired && `has ${running} of ${desired} replicas ready`,
+    onUpgrade: "ignore",
+  },
+  {
+    find: ({ isAwaitedMember }) => isAwaitedMember && "has not served for its monitor period yet",
     onUpgrade: "ignore",
   },
 ];

@@ -10,6 +10,7 @@ import {
 } from "../../model/state/index.ts";
 import { isRepeatableJob } from "../../model/state/migrations.ts";
 import { isInService, isShuttingDown } from "../../model/state/scheduling/shutdown.ts";
+import { findAwaitedMemberOfAny, observeMembers } from "../../model/state/volumes/store-turns.ts";
 import { isFailing } from "../failures.ts";
 import type { Plan, PlanInput } from "../plan.ts";
 import type { SchedulerView } from "../scheduler-view.ts";
@@ -35,14 +36,24 @@ export function listTasksWorthWaitingFor(input: Input, node: NodeId): readonly T
 export function selectUnfinished(input: Input, tasks: readonly Task[]): readonly Task[] {
   const view = createDryRunView(input);
   const plan = explainPending({ ...input, only: new Set(tasks.map(({ service }) => service)) });
-  const hasTarget = view.nodesInOrder.some(
-    ({ node, status }) => status === "alive" && isInService(node),
-  );
+  const hasTarget = hasNodeInService(view);
   return tasks.filter((task) => {
     if (task.run === undefined) return hasTarget && isMoving(view, plan, task);
     const status = view.status(task);
     return status !== undefined && !isFinal(status);
   });
+}
+
+/** Whether a member of a store on this node has to keep running until another one serves again. */
+export function awaitsMember(input: Input, node: NodeId): boolean {
+  // If every node shuts down, no member is coming back.
+  if (!hasNodeInService(createDryRunView(input))) return false;
+  const wait = findAwaitedMemberOfAny(observeMembers(input), tasksOnNode(input.state, node));
+  return wait !== undefined;
+}
+
+function hasNodeInService({ nodesInOrder }: SchedulerView): boolean {
+  return nodesInOrder.some(({ node, status }) => status === "alive" && isInService(node));
 }
 
 function isMoving(view: SchedulerView, plan: Plan, original: Task): boolean {

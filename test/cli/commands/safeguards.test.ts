@@ -58,6 +58,7 @@ const readResponses = {
   serviceHistory: [],
   nameless: [],
   blockedPorts: [],
+  listStorage: [],
   listValues: [{ name: "shop_password" }],
   listVolumes: {
     volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],

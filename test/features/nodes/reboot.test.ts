@@ -18,6 +18,7 @@ import { template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { Store } from "../../scheduler/fake-store.ts";
 import { OperatedCluster } from "../replication/operator.ts";
 import { database, n1, n2, n3 } from "../replication/planner/planned-cluster.ts";
 
@@ -217,6 +218,25 @@ t.test("listRebootBlockers: waits until a returned standby has opened its pool",
   t.equal(findBlocker(), undefined);
   cluster.report(n2, { replication: { freeBytes: 2 ** 40, pools: [] } });
   t.match(findBlocker(), { message: "has no open pool on n2" });
+});
+
+t.test("listRebootBlockers: waits for the monitor period of a store's member", async (t) => {
+  const store = new Store();
+  const listServices = () => {
+    const { state, observations, now: nowMs } = store;
+    const facts = { ...new Hosts(names).facts, state, observations, nowMs };
+    return listRebootBlockers(facts, new Map()).filter(({ kind }) => kind === "service");
+  };
+  store.setStatus(store.taskOf("db2").id, { sinceMs: store.now });
+  t.strictSame(listServices(), [
+    {
+      kind: "service",
+      name: "shop/db2",
+      message: "shop/db2 has not served for its monitor period yet",
+    },
+  ]);
+  store.run(5_000);
+  t.strictSame(listServices(), []);
 });
 
 t.test("predictPauses: a one-off service that has completed does not pause", async (t) => {

@@ -5,6 +5,7 @@ import { nodeId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
+import { Store } from "../../scheduler/fake-store.ts";
 import { ShuttingNode } from "./node.ts";
 
 const n2 = nodeId("n2");
@@ -42,6 +43,43 @@ t.test("a shutdown gives up leadership, and waits until replacements serve", asy
     "handover: moving, normal",
     "flush: stopping, suspended",
   ]);
+});
+
+t.test("a shutdown keeps a store's member running until another one serves again", async (t) => {
+  const store = new Store();
+  t.equal(store.taskOf("db1").nodeId, "n1");
+  store.lock("db2");
+  store.run(1_000);
+  await using node = new ShuttingNode(store);
+  void node.runner.prepare();
+  await node.run(30);
+  t.equal(node.shutdown.taskMode.get(), "normal");
+  store.submit({ kind: "unlock_volumes", id: "db2" });
+  t.ok((await node.prepare()) < 2 * promptSeconds);
+  t.ok(store.up.includes("db2"));
+});
+
+for (const [which, sinceMs, mode] of [
+  ["waits for an earlier", 1, "normal"],
+  ["does not wait for a later", Number.MAX_SAFE_INTEGER, "suspended"],
+] as const) {
+  t.test(`a shutdown ${which} one of another member's node`, async (t) => {
+    const store = new Store();
+    const { nodeId: other } = store.taskOf("db2");
+    store.submit({ kind: "announce_shutdown", nodeId: other, phase: "moving", sinceMs });
+    await using node = new ShuttingNode(store);
+    void node.runner.prepare();
+    await node.run(promptSeconds);
+    t.equal(node.shutdown.taskMode.get(), mode);
+    await node.prepare();
+  });
+}
+
+t.test("a shutdown does not wait for a store's member that is down", async (t) => {
+  const store = new Store();
+  store.breakMember("db2");
+  await using node = new ShuttingNode(store);
+  t.ok((await node.prepare()) < promptSeconds);
 });
 
 const uselessWaits: Record<string, (cluster: FakeCluster) => void> = {

@@ -190,8 +190,8 @@ async function followDrain(
   for (;;) {
     const node = await pollNode(session, name, moves);
     if (isEmpty(node, moves)) return node;
-    // The wait for a budget has a deadline, so the drain is not stuck.
-    const isPaced = listBudgetWaits(node).length > 0;
+    // The wait for a budget or for another member of a store ends by itself, so the drain is not stuck.
+    const isPaced = listPacedStops(node).length > 0;
     const isMoving = isPaced || (moves.isProgressing && node.eligibility === "drain");
     if (isMoving) progressedAt = session.now();
     const text = node.taskList.length === 0 ? shown : formatProgress(node);
@@ -274,9 +274,10 @@ function formatWaiting({ taskList }: NodeDetail): string {
   return `A task stays until its replacement is ready, which a rollout may delay.\n${lines.join("")}`;
 }
 
-function listBudgetWaits({ name, pendingReasons = [] }: NodeDetail): readonly string[] {
+function listPacedStops({ name, pendingReasons = [] }: NodeDetail): readonly string[] {
   return pendingReasons
-    .filter(({ reason, details }) => reason === "disruption_budget" && details.node === name)
+    .filter(({ reason }) => reason === "disruption_budget" || reason === "awaiting_member")
+    .filter(({ details }) => details.node === name)
     .map(({ message }) => message);
 }
 
@@ -286,7 +287,7 @@ function formatProgress(node: NodeDetail): string {
   const some = names.slice(0, 5).join(", ");
   const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
   const remaining = `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
-  return [remaining, ...listBudgetWaits(node)].join("\n  ");
+  return [remaining, ...listPacedStops(node)].join("\n  ");
 }
 
 /** `skein node cordon NAME` */

@@ -20,6 +20,7 @@ import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { qualifyResourceName, qualifyWriteTarget } from "../../session/qualify-names.ts";
 import { saveArchive } from "../../session/save-archive.ts";
 import { type Session, show } from "../../session/session.ts";
+import { confirmColocation } from "./confirm-colocation.ts";
 import { listKnownVolumes } from "./volume.ts";
 
 const blobBytes = 32 * 2 ** 20;
@@ -42,6 +43,7 @@ export async function copyVolume(
 ): Promise<void> {
   const { client, signal } = session;
   const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
+  await confirmColocation(session, volume, { to, yes });
   if (replace)
     await confirmDestructive(session, { yes }, "permanently deletes", () => [
       `the content of volume ${volume} on ${to}`,

@@ -3,6 +3,7 @@
 import type { IEviction } from "kubernetes-models/policy/v1/Eviction";
 import type { IPodDisruptionBudget } from "kubernetes-models/policy/v1/PodDisruptionBudget";
 import type { IPod } from "kubernetes-models/v1/Pod";
+import { ApiError } from "../../../api/contract/index.ts";
 import { isServing, memberStatus, statusOf, type Task } from "../../../model/state/index.ts";
 import {
   findObject,
@@ -11,6 +12,11 @@ import {
 } from "../../../model/state/objects/stored-object.ts";
 import { budgetsOf, measureBudget } from "../../../model/state/scheduling/budgets.ts";
 import { guardedReplicas } from "../../../model/state/scheduling/last-replica.ts";
+import {
+  describeMemberWait,
+  findAwaitedMember,
+  observeMembers,
+} from "../../../model/state/volumes/store-turns.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf, namespaceOf } from "../object.ts";
@@ -77,6 +83,7 @@ export const evictionAction: Action<IPod> = {
       if (basedOn !== undefined) await submit({ kind: "delete_object", object, basedOn, nowMs });
       return;
     }
+    requireTurn(view, task, nowMs);
     const ready = [
       ...budgetsOf(view.state, task).flatMap((budget) => measure(view, budget).ready),
       ...guardedReplicas(view.state, task).filter((replica) => isReady(view, replica)),
@@ -84,6 +91,15 @@ export const evictionAction: Action<IPod> = {
     await submit({ ...stop, ready: ready.map(({ id }) => id) });
   },
 };
+
+/** The members of a Compose store have no budget, and take turns instead. */
+function requireTurn({ state, observations }: View, task: Task, now: number): void {
+  if (task.desired !== "running") return;
+  const wait = findAwaitedMember(observeMembers({ state, observations, now }), task);
+  if (wait === undefined) return;
+  const message = `${task.service} ${describeMemberWait(wait)}`;
+  throw new ApiError("conflict", message, { reason: "disruption_budget" });
+}
 
 function measure(view: View, budget: ObjectWith<"budget">) {
   return measureBudget(view.state, budget, (task) => isReady(view, task));

@@ -4,13 +4,15 @@ import type { RebootBlocker } from "../../../api/contract/cluster/reboot.ts";
 import { nodeViews } from "../../../api/views/node-views.ts";
 import { protectedVolumeViews } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, serviceViews } from "../../../api/views/service-views.ts";
-import { type NodeId, nodeId, serviceKey } from "../../../lib/index.ts";
+import { type NodeId, nodeId, type ServiceKey, serviceKey } from "../../../lib/index.ts";
 import { isJobMode } from "../../../model/spec/index.ts";
+import { serviceKeyOf } from "../../../model/state/index.ts";
 import {
   findFloatingAddress,
   listAddressCandidates,
   listAvailableCandidates,
 } from "../../../model/state/network/address-holders.ts";
+import { findAwaitedMember, observeMembers } from "../../../model/state/volumes/store-turns.ts";
 import { type HostStatus, listRestartBlockers } from "../restart-blockers.ts";
 
 /** `hosts` has the nodes that responded. */
@@ -23,9 +25,11 @@ export function listRebootBlockers(
     host: hosts.get(nodeId(view.id)) ?? ("silent" as const),
     isEngineSilent: facts.observations.reports.get(nodeId(view.id))?.isEngineSilent === true,
   }));
+  const awaited = listAwaitedMembers(facts);
   const services = serviceViews(facts)
     .filter(({ spec }) => !isJobMode(spec.mode))
-    .map((view) => ({ ...view, name: serviceKey(view.namespace, view.name) }));
+    .map((view) => ({ ...view, name: serviceKey(view.namespace, view.name) }))
+    .map((view) => ({ ...view, isAwaitedMember: awaited.has(view.name) }));
   const blockers = listRestartBlockers({
     hasLeader: facts.log.hasQuorum,
     nodes,
@@ -34,6 +38,16 @@ export function listRebootBlockers(
     addressWithoutSpare: lacksSpareHolder(facts) ? findFloatingAddress(facts.state) : undefined,
   });
   return blockers.map(({ kind, name, message }) => ({ kind, name, message }));
+}
+
+function listAwaitedMembers({ state, observations, nowMs = Infinity }: ClusterFacts) {
+  const members = observeMembers({ state, observations, now: nowMs });
+  const awaited = new Set<ServiceKey>();
+  for (const task of state.tasks.values()) {
+    const wait = task.desired === "running" ? findAwaitedMember(members, task) : undefined;
+    if (wait?.reason === "awaiting_member") awaited.add(serviceKeyOf(wait.member.spec));
+  }
+  return awaited;
 }
 
 function lacksSpareHolder(facts: ClusterFacts): boolean {

@@ -28,6 +28,7 @@ import {
   listLeavingDependents,
   sumLeaveTimesMs,
 } from "../../../model/state/scheduling/stop-order.ts";
+import { awaitTurn } from "../../../model/state/volumes/await-turn.ts";
 import { fanOut } from "../../../transport/index.ts";
 import { awaitNoWriters, createLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
@@ -143,6 +144,8 @@ async function promote(step: Step, options: Abortable): Promise<GroupChange> {
 /** The service is down during this wait, so it is limited. */
 async function awaitStop(copy: LocalCopy, volumes: readonly string[], { signal }: Abortable) {
   const { state, self, clock } = copy.deps;
+  const refusal = await awaitTurn(copy.deps, { volumes, nodes: [self] }, { signal });
+  if (refusal !== undefined) throw new Error(refusal);
   const tasks = tasksWithVolumes(state.get(), { volumes, nodes: [self] });
   const stopTimesMs = tasks
     .flatMap((task) => templateOf(state.get(), task) ?? [])

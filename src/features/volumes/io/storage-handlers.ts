@@ -22,11 +22,13 @@ import {
   locationNodeName,
   perNodeSlot,
   type StorageLocation,
+  serviceKeyOf,
   sourcesOf,
   storageOf,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import type { StorageRecord } from "../../../model/state/volumes/storage-record.ts";
+import { listStorePeers } from "../../../model/state/volumes/store-members.ts";
 import { findNode, listNodeVolumes, type VolumeContext } from "./find-volumes.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
@@ -45,6 +47,7 @@ export const storageHandlers: Handlers<"storage", VolumeContext> = {
             locations: record.locations.map((each) => ({
               ...each,
               services: filterServiceKeys(each.services, scope),
+              storePeers: each.storePeers && filterServiceKeys(each.storePeers, scope),
             })),
           })),
     },
@@ -119,9 +122,18 @@ function listRecords(context: VolumeContext) {
         status: location.lost ?? (isNodeDown(context, location.nodeId) ? "unreachable" : "ok"),
         hasData: location.hasData,
         services: location.users.filter((key) => state.services.has(key)),
+        storePeers: findStorePeers(state, location),
       })),
       coverage: coverage.get(name) ?? [],
     }));
+}
+
+function findStorePeers(state: ClusterState, { users }: StorageLocation): string[] | undefined {
+  const peers = users
+    .flatMap((user) => listStorePeers(state, user))
+    .map(({ spec }) => serviceKeyOf(spec))
+    .filter((peer) => !users.includes(peer));
+  return peers.length === 0 ? undefined : [...new Set(peers)];
 }
 
 async function reset(request: RouteRequest<"resetStorage">, context: VolumeContext) {

@@ -19,6 +19,7 @@ import {
   type VolumeLock,
 } from "../../../model/state/index.ts";
 import { sumLeaveTimesMs } from "../../../model/state/scheduling/stop-order.ts";
+import { awaitTurn } from "../../../model/state/volumes/await-turn.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
@@ -127,6 +128,8 @@ export class VolumeLocks {
     { signal }: Abortable,
   ): Promise<void> {
     const { state, observations, clock } = this.#deps;
+    const refusal = await awaitTurn(this.#deps, scope, { signal });
+    if (refusal !== undefined) throw new ApiError("conflict", refusal);
     const remaining = () =>
       tasksWithVolumes(state.get(), scope).filter(
         (task) => !hasTaskEnded(observations.get(), task),

@@ -87,12 +87,12 @@ export function findAwaitedMember(
   return member && { reason: "member_down", member, lostNode: findLostNode(facts, member) };
 }
 
-/** Returns the member that tasks wait for which can only stop at the same time. */
+/** Like {@link findAwaitedMember}, for all tasks under a lock or on a node, stopped ones included. */
 export function findAwaitedMemberOfAny(
   facts: MemberFacts,
   tasks: readonly Task[],
 ): MemberWait | undefined {
-  for (const task of tasks) {
+  for (const task of tasks.filter(({ desired }) => desired === "running")) {
     const wait = findAwaitedMember(facts, task, { together: tasks });
     if (wait !== undefined) return wait;
   }

@@ -2,6 +2,7 @@
 
 import { confirm, type YesFlag } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
+import { confirmColocation } from "../confirm-colocation.ts";
 import { copyVolume, waitUntilRunning } from "../volume-transfer.ts";
 import { fetchProtectedVolumes, resolveVolume } from "./find-protected.ts";
 import { followOperation } from "./follow-operation.ts";
@@ -18,6 +19,7 @@ export async function moveVolume(
   const before = hasPools ? (await resolveVolume(session, text)).view : undefined;
   if (!before?.copies.length) return await copyVolume(session, text, flags);
   const { name: volume, primary: from } = before;
+  await confirmColocation(session, volume, flags);
   const body = { to: flags.to };
   const { operation } = await client.call("moveVolume", { params: { volume }, body, signal });
   const view = await followOperation(session, { volume, kind: "move", operation });
