@@ -10,6 +10,7 @@ import type { Session } from "../session/session.ts";
 import { type Deployment, DeploymentHistory } from "./deployment-history.ts";
 
 type DeployTarget = {
+  readonly clusterId: string;
   /** An interactive user was warned about the folder or cluster, and should confirm. */
   readonly needsConfirmation: boolean;
   /** The folder that the namespace was last deployed from, if it differs. */
@@ -51,6 +52,7 @@ export async function announceDeployTarget(
   }
   for (const warning of warnings) note(`warning: ${warning}\n`);
   return {
+    clusterId: status.clusterId,
     needsConfirmation: isAtTerminal && warnings.length > 0,
     otherFolder,
     remember: () => deployments.remember(current, cluster),

@@ -1,9 +1,7 @@
 // Remembers which folder this user last deployed to which cluster and namespace.
 
-import { hash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { createDirectorySync, writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
+import { existsSync } from "node:fs";
+import { UserState } from "../../client/deploy/user-state.ts";
 
 export type Deployment = {
   readonly folder: string;
@@ -11,21 +9,19 @@ export type Deployment = {
   readonly clusterId: string;
 };
 
-/**
- * Stores one small file per entry, so that concurrent commands need no lock. The history only feeds
- * warnings, so IO errors are ignored.
- */
-export class DeploymentHistory {
-  readonly #directory: string | undefined;
+/** Where a namespace was deployed from: this folder, one that no longer exists, or another. */
+export type Origin = "here" | "gone" | "elsewhere";
 
-  constructor({ XDG_STATE_HOME, HOME }: NodeJS.ProcessEnv) {
-    const state = XDG_STATE_HOME || (HOME && join(HOME, ".local/state"));
-    this.#directory = state ? join(state, "skein/deployments") : undefined;
+export class DeploymentHistory {
+  readonly #state: UserState;
+
+  constructor(environment: NodeJS.ProcessEnv) {
+    this.#state = new UserState(environment, "deployments");
   }
 
   /** Returns the folder that the namespace was last deployed from. */
   lastFolder({ clusterId, namespace }: Deployment): string | undefined {
-    return this.#read(clusterId, namespace);
+    return this.#state.read(clusterId, namespace);
   }
 
   /** Returns the cluster that the project was last deployed to. */
@@ -33,46 +29,28 @@ export class DeploymentHistory {
     folder,
     namespace,
   }: Deployment): { readonly id: string; readonly text: string } | undefined {
-    const [id, text] = this.#read(folder, namespace)?.split("\n") ?? [];
+    const [id, text] = this.#state.read(folder, namespace)?.split("\n") ?? [];
     return id && text ? { id, text } : undefined;
   }
 
-  /** Returns the cluster's namespaces that were deployed from the folder. */
-  namespacesFrom({ folder, clusterId }: Omit<Deployment, "namespace">): readonly string[] {
-    const ending = fileName(clusterId, "");
-    return (this.#withFile(clusterId, "", (path) => readdirSync(dirname(path))) ?? [])
-      .filter((name) => name.endsWith(ending))
-      .map((name) => name.slice(0, -ending.length))
-      .filter((namespace) => this.#read(clusterId, namespace) === folder);
+  /** Undefined if this user has not deployed the namespace to the cluster. */
+  originOf(deployment: Deployment): Origin | undefined {
+    const last = this.lastFolder(deployment);
+    if (last === undefined) return undefined;
+    const wasDeployedHere = this.lastCluster(deployment)?.id === deployment.clusterId;
+    if (last === deployment.folder || wasDeployedHere) return "here";
+    return existsSync(last) ? "elsewhere" : "gone";
+  }
+
+  /** Returns the cluster's namespaces that have this origin, as seen from the folder. */
+  namespacesFrom(origin: Origin, place: Omit<Deployment, "namespace">): readonly string[] {
+    return this.#state
+      .listNames(place.clusterId)
+      .filter((namespace) => this.originOf({ ...place, namespace }) === origin);
   }
 
   remember({ folder, namespace, clusterId }: Deployment, clusterText: string): void {
-    this.#write(clusterId, namespace, folder);
-    this.#write(folder, namespace, `${clusterId}\n${clusterText}`);
+    this.#state.write(clusterId, namespace, folder);
+    this.#state.write(folder, namespace, `${clusterId}\n${clusterText}`);
   }
-
-  #read(key: string, namespace: string): string | undefined {
-    return this.#withFile(key, namespace, (path) => readFileSync(path, "utf8")) || undefined;
-  }
-
-  #write(key: string, namespace: string, text: string): void {
-    if (this.#read(key, namespace) === text) return;
-    this.#withFile(key, namespace, (path) => {
-      createDirectorySync(dirname(path));
-      writeFileAtomicSync(path, text, { isShared: true });
-    });
-  }
-
-  #withFile<T>(key: string, namespace: string, use: (path: string) => T): T | undefined {
-    if (this.#directory === undefined) return undefined;
-    try {
-      return use(join(this.#directory, fileName(key, namespace)));
-    } catch {
-      return undefined;
-    }
-  }
-}
-
-function fileName(key: string, namespace: string): string {
-  return `${namespace}-${hash("sha256", key).slice(0, 16)}`;
 }

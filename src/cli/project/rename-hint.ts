@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { hasReason } from "../../api/contract/problem.ts";
 import { findOrphans } from "../../client/deploy/orphans.ts";
@@ -50,6 +49,5 @@ async function isFromOtherFolder(
     namespace,
     clusterId: status.clusterId,
   };
-  const last = new DeploymentHistory(environment).lastFolder(here);
-  return last !== undefined && last !== here.folder && existsSync(last);
+  return new DeploymentHistory(environment).originOf(here) === "elsewhere";
 }

@@ -2,7 +2,7 @@ import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { WhatIfView } from "../../../src/api/contract/index.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
-import { nothingToTakeOver, quietSession } from "../views.ts";
+import { nothingToTakeOver, quietSession, statusWith } from "../views.ts";
 
 /**
  * Runs `skein plan --kill h2 --exit-code` against a response, and returns its output and exit code.
@@ -16,6 +16,7 @@ async function runPlan(
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
+        if (path === "/v1/status") return yield JSON.stringify(statusWith({ hasQuorum: true }));
         yield JSON.stringify(
           path.endsWith("/takeover/plan") ? nothingToTakeOver : { ...nothing, ...response },
         );

@@ -1,7 +1,7 @@
 import t from "tap";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
-import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
+import { nothingToTakeOver, quietSession, statusWith } from "../../cli/views.ts";
 import { createDeployGate } from "../services/deploy-gate.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 
@@ -26,6 +26,7 @@ t.test("a plan places a service on the node whose data it would adopt", async (t
     const steps = { ...nothingToTakeOver.steps, adoptions: [{ name: "blog_db", node }] };
     const call = async (route: string, request: object) => {
       if (route === "takeOver") t.fail("a plan changes nothing");
+      if (route === "status") return statusWith({ hasQuorum: true });
       if (route === "planTakeover") return { ...nothingToTakeOver, steps };
       return route === "whatIf"
         ? planHandlers.whatIf.handle(

@@ -3,6 +3,7 @@ import { checkExternalVolumes } from "../../../client/deploy/check-external-volu
 import { checkWriters } from "../../../client/deploy/check-writers.ts";
 import { type PrepareOptions, prepareDeploy } from "../../../client/deploy/prepare.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
+import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
@@ -16,6 +17,7 @@ import {
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { checkProjectCluster } from "../../project/project.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
+import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -49,7 +51,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     return await upKubernetes(session, { ...options, dryRun: true }, { ...files, names: [] });
   }
   const { services, adoptions } = files
-    ? await prepareDeploy(session, readManifest(session, options, files), {
+    ? await prepareDeploy(session, await readProject(session, options, files), {
         isDryRun: true,
         onConflict: options.onConflict,
         inPlace: options.inPlace,
@@ -110,6 +112,14 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   );
   const isChange = moved.length > 0 || view.changes.some(({ action }) => action !== "none");
   if (options.exitCode && isChange) session.setExitCode(exitCode.changes);
+}
+
+/** Reads the manifest, and refuses a renamed project as `up` does. */
+async function readProject(session: Session, options: PlanOptions, files: ParseManifestOptions) {
+  const manifest = readManifest(session, options, files);
+  const { clusterId } = await session.client.call("status", { signal: session.signal });
+  await assertNotRenamed(session, options, { files, manifest, clusterId });
+  return manifest;
 }
 
 /** Formats the plan. Tasks outside `project` are listed separately, as they may move anyway. */

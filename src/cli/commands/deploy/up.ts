@@ -6,7 +6,6 @@ import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec
 import { describeChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
-import { assertNotInFormerNamespace } from "../../project/former-namespace.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
@@ -15,6 +14,7 @@ import {
 } from "../../project/manifest-files.ts";
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
+import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { removesOrphans } from "../../project/variables.ts";
@@ -66,12 +66,12 @@ export async function up(
   const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
   const manifest = skipsDependencies ? await skipDependencies(session, declared, named) : declared;
   const removeOrphans = removesOrphans(options, files.environment);
-  await assertNotInFormerNamespace(session, options, { files, manifest });
-  const { needsConfirmation, otherFolder, remember } = await announceDeployTarget(
+  const { clusterId, needsConfirmation, otherFolder, remember } = await announceDeployTarget(
     session,
     files,
     manifest,
   );
+  await assertNotRenamed(session, options, { files, manifest, clusterId });
   if (needsConfirmation && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {

@@ -30,6 +30,7 @@ import {
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
+import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -80,7 +81,8 @@ export async function once(
   const [target] = selectServices(manifest, [text]);
   if (target === undefined)
     throw new CliError("failed", "There is nothing to run. Name a service of the Compose file.");
-  const { needsConfirmation } = await announceDeployTarget(session, files, manifest);
+  const { clusterId, needsConfirmation } = await announceDeployTarget(session, files, manifest);
+  await assertNotRenamed(session, options, { files, manifest, clusterId });
   if (needsConfirmation) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
