@@ -64,6 +64,7 @@ async function startTeam(t: Test) {
     putValue: secrets.handlers.putValue.handle,
     compareBuild: images.handlers.compareBuild.handle,
     offerImage: async () => ({ isThere: true, notices: [] }),
+    listServices: async () => [...state.get().services.values()],
     listNodes: async () => [nodeDetail({ eligibility: "active" })],
     status: async () => ({ ...statusWith({ hasQuorum: true }), version: "0.5.0" }),
   };

@@ -1,10 +1,12 @@
 import type { NodeView } from "../../../api/contract/index.ts";
+import { BuildOrigins } from "../../../client/deploy/images/build-origin.ts";
 import { ImageBuilder } from "../../../client/deploy/images/builder.ts";
 import { pinVariants } from "../../../client/deploy/images/upload-image.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { combineVariants } from "../../../model/spec/images/platform-images.ts";
 import { type BuildSpec, parseServiceContext } from "../../../model/spec/index.ts";
 import { shortImage } from "../../output/table.ts";
+import { isNamespaceChosen } from "../../project/chosen-namespace.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
@@ -33,6 +35,10 @@ export async function build(
   const builds = selectBuilds(manifest.builds ?? [], names);
   if (builds.length === 0) session.note("No service has `build`.\n");
   const builder = new ImageBuilder(session, manifest, files, await listNodesIfReachable(session));
+  const { namespace } = manifest;
+  // Without a chosen namespace, the image is for any that deploys it, as after `docker build`.
+  const isForNamespace = await isNamespaceChosen(session, flags, { files, namespace });
+  const runner = isForNamespace ? new BuildOrigins(session, builder, { namespace }) : builder;
   const args = (flags.buildArg ?? []).flatMap((text) => {
     const [name = "", value = files.environment[name]] = text.split(/=(.*)/s);
     return value === undefined ? [] : [[name, value] as const];
@@ -45,7 +51,7 @@ export async function build(
       ...(flags.pull && { pull: true }),
       ...(flags.cache === false && { no_cache: true }),
     };
-    const variants = await builder.build(
+    const variants = await runner.build(
       { service, image, keys },
       { isQuiet: flags.quiet ?? false },
     );

@@ -35,6 +35,15 @@ export async function findBuildCommit(
   return parseCommit(reflog?.split("\n").find(precedesBuild));
 }
 
+/** Looks at the whole checkout, since a Dockerfile or a further context may be anywhere in it. */
+export async function hasUncommittedChanges(
+  context: DeployContext,
+  directory: string,
+): Promise<boolean> {
+  const args = ["--no-optional-locks", "status", "--porcelain", "--untracked-files=normal"];
+  return (await readGit(context, directory, args)) !== "";
+}
+
 /**
  * Ancestry decides if the checkout shows any. Otherwise the committer dates do: the commits are on
  * different branches, the clone is shallow, or it has not fetched the other commit.

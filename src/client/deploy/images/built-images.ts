@@ -1,6 +1,6 @@
 // The deploy step that builds images, uploads them and pins the services to them.
 
-import type { DeployContext } from "../../../api/client/deploy-context.ts";
+import { type DeployContext, DeployError } from "../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import {
   type ContainerImage,
@@ -17,9 +17,10 @@ import {
   type ServiceSpec,
 } from "../../../model/spec/index.ts";
 import { mapImages } from "../../../model/spec/pod.ts";
+import { BuildOrigins, type ForeignBuild } from "./build-origin.ts";
 import { ImageBuilder } from "./builder.ts";
 import { findLocalVariants, fitsAny, type LocalVariant } from "./docker-command.ts";
-import { findNewerDeployedBuild } from "./keep-newer-build.ts";
+import { findNewerDeployedBuild, formatKeptNotice } from "./keep-newer-build.ts";
 import { pinVariants, uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
@@ -39,19 +40,24 @@ export async function withBuiltImages(
   manifest: Manifest,
   options: BuildOptions,
 ): Promise<Manifest> {
-  const builder = new ImageBuilder(context, manifest, options.files);
+  const { builder, origins } = await openBuilder(context, manifest, options.files);
   const { builds = [] } = manifest;
   const needed = options.only ? selectBuilds(builds, listImages(options.only)) : builds;
   const pins = new Map<string, ContainerImage>();
   // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
-    const { local, needsBuild } = await decideBuild(context, { manifest, build, builder }, options);
+    const subject = { manifest, build, builder, origins };
+    const { local, needsBuild, kept } = await decideBuild(context, subject, options);
+    if (kept !== undefined) {
+      pins.set(image, kept);
+      continue;
+    }
     if (needsBuild && options.isDryRun)
       context.note(
         `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
       );
-    const variants = needsBuild && !options.isDryRun ? await builder.build(build) : local;
+    const variants = needsBuild && !options.isDryRun ? await origins.build(build) : local;
     const pinned = combineVariants(pinVariants(image, variants));
     if (pinned === undefined) continue;
     const newer = await findNewerDeployedBuild(context, {
@@ -65,6 +71,7 @@ export async function withBuiltImages(
     });
     pins.set(image, newer ?? pinned);
     if (newer !== undefined || options.isDryRun) continue;
+    if (!needsBuild && local[0] !== undefined) await origins.claim(build, local[0]);
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {
       const notices = await uploadImage(context, image, { ...variant, isBuilt });
@@ -75,23 +82,41 @@ export async function withBuiltImages(
   return { ...manifest, services: manifest.services.map((spec) => withPins(spec, pins)) };
 }
 
-/**
- * Decides whether to build. `local` holds the variants of this host's image that the nodes can run,
- * unless the registry's takes precedence.
- */
+async function openBuilder(
+  context: DeployContext,
+  manifest: Manifest,
+  files: ParseManifestOptions,
+) {
+  const { clusterId } = await context.client.call("status", { signal: context.signal });
+  const builder = new ImageBuilder(context, manifest, files);
+  const origins = new BuildOrigins(context, builder, { namespace: manifest.namespace, clusterId });
+  return { builder, origins };
+}
+
+type BuildSubject = {
+  readonly manifest: Manifest;
+  readonly build: BuildSpec;
+  readonly builder: ImageBuilder;
+  readonly origins: BuildOrigins;
+};
+
+type BuildDecision = {
+  /**
+   * The variants of this host's image that the nodes can run. Empty if the registry's image takes
+   * precedence, or if this one belongs to another namespace.
+   */
+  readonly local: readonly LocalVariant[];
+  readonly needsBuild: boolean;
+  /** The deployed image, if it stays because the local one belongs to another namespace. */
+  readonly kept?: ContainerImage;
+};
+
 async function decideBuild(
   context: DeployContext,
-  {
-    manifest,
-    build,
-    builder,
-  }: {
-    readonly manifest: Manifest;
-    readonly build: BuildSpec;
-    readonly builder: ImageBuilder;
-  },
+  subject: BuildSubject,
   options: BuildOptions,
-): Promise<{ readonly local: readonly LocalVariant[]; readonly needsBuild: boolean }> {
+): Promise<BuildDecision> {
+  const { manifest, build, builder, origins } = subject;
   const { client, signal } = context;
   const { image } = build;
   const containers = manifest.services.flatMap(({ name: service, template }) =>
@@ -106,14 +131,18 @@ async function decideBuild(
     return [];
   });
   const fitting = found.filter((variant) => fitsAny(variant, platforms));
-  const local = (await builder.usesVariants(build)) ? fitting : fitting.slice(0, 1);
-  if (options.build ?? policy === "build") return { local, needsBuild: true };
+  const usable = (await builder.usesVariants(build)) ? fitting : fitting.slice(0, 1);
+  if (options.build ?? policy === "build") return { local: usable, needsBuild: true };
+  const foreign = usable[0] && (await origins.findForeign(build, usable[0]));
+  const local = foreign === undefined ? usable : [];
   const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
-  if (mayPull && (local.length === 0 || refreshAfterMs(policy) !== undefined)) {
+  const hasImage = local.length > 0 || foreign?.own !== undefined;
+  if (mayPull && (!hasImage || refreshAfterMs(policy) !== undefined)) {
     const query = { image, namespace: manifest.namespace };
     const { isServed } = await client.call("isImageServed", { query, signal });
     if (isServed) return { local: [], needsBuild: false };
   }
+  if (foreign !== undefined) return avoidForeignBuild(context, subject, foreign, options);
   if (found[0] !== undefined && local.length === 0 && options.build === false) {
     context.note(
       `warning: the local image ${image} is not used, because it is for ${found[0].platform} and ${build.service} needs ${platforms.join(" or ")}. To build it for that, leave out --no-build.\n`,
@@ -123,6 +152,30 @@ async function decideBuild(
   if (local.length === 0) return { local, needsBuild: true };
   const lacksPlatform = local.length < platforms.length;
   return { local, needsBuild: lacksPlatform && (await builder.buildsEveryPlatform(build)) };
+}
+
+/** Keeps the deployed image, since a plain deploy changes no code, or else builds one. */
+function avoidForeignBuild(
+  { note }: DeployContext,
+  { manifest, build: { service, image } }: BuildSubject,
+  { reason, own }: ForeignBuild,
+  options: BuildOptions,
+): BuildDecision {
+  const cause = `the local ${image} ${reason}`;
+  // The builds that are based on this image would still find the other namespace's in the engine.
+  const isBase = manifest.builds?.some(({ keys }) => listBases(keys).includes(service));
+  if (own !== undefined && (!isBase || options.build === false)) {
+    note(formatKeptNotice(service, cause));
+    return { local: [], needsBuild: false, kept: own };
+  }
+  if (options.build === false) {
+    throw new DeployError(
+      "conflict",
+      `${service} has no image for ${manifest.namespace}: ${cause}. Leave out --no-build. To deploy the image of another namespace, see: skein promote --help`,
+    );
+  }
+  note(`notice: ${service} needs a build, because ${cause}\n`);
+  return { local: [], needsBuild: true };
 }
 
 /**
@@ -153,10 +206,15 @@ export function selectBuilds(
 ): readonly BuildSpec[] {
   const needed = new Set(builds.filter(({ image }) => images.includes(image)));
   for (const { keys } of needed) {
-    const bases = Object.values(keys.additional_contexts).map(parseServiceContext);
+    const bases = listBases(keys);
     for (const build of builds) if (bases.includes(build.service)) needed.add(build);
   }
   return builds.filter((build) => needed.has(build));
+}
+
+/** The services whose images a build uses as contexts. */
+function listBases({ additional_contexts }: BuildSpec["keys"]) {
+  return Object.values(additional_contexts).map(parseServiceContext);
 }
 
 /** Builds the images of these services locally, without uploading them. Shows output only on failure. */
@@ -165,7 +223,7 @@ export async function rebuildImages(
   manifest: Manifest,
   { files, only }: Pick<BuildOptions, "files"> & { readonly only: readonly ServiceSpec[] },
 ): Promise<void> {
-  const builder = new ImageBuilder(context, manifest, files);
+  const { origins } = await openBuilder(context, manifest, files);
   for (const build of selectBuilds(manifest.builds ?? [], listImages(only)))
-    await builder.build(build, { isQuiet: true });
+    await origins.build(build, { isQuiet: true });
 }

@@ -37,9 +37,7 @@ export async function findNewerDeployedBuild(
   const { newer, commits } = await client.call("compareBuild", { body, signal });
   if (isRequested) return undefined;
   const noteKept = (reason: string) =>
-    context.note(
-      `notice: ${service} keeps the deployed image, because the local ${withoutPin(image)} ${reason}. To build and deploy this folder instead, add --build.\n`,
-    );
+    context.note(formatKeptNotice(service, `the local ${withoutPin(image)} ${reason}`));
   if (newer !== null) {
     const { ageMs: deployedAgeMs, ...kept } = newer;
     noteKept(`is older (${formatDuration(ageMs)}, against ${formatDuration(deployedAgeMs)})`);
@@ -56,6 +54,10 @@ export async function findNewerDeployedBuild(
   return undefined;
 }
 
+export function formatKeptNotice(service: string, cause: string): string {
+  return `notice: ${service} keeps the deployed image, because ${cause}. To build and deploy this folder instead, add --build.\n`;
+}
+
 /** For example, `3f2a9c1 of 2026-01-05`. */
 function describeCommit({ id, committedAtMs }: BuildCommit): string {
   const [day] = new Date(committedAtMs).toISOString().split("T");
@@ -63,7 +65,7 @@ function describeCommit({ id, committedAtMs }: BuildCommit): string {
 }
 
 /** Measures by the engine's clock, which may be that of a virtual machine or a remote builder. */
-async function readAge(
+export async function readAge(
   context: DeployContext,
   { builtAtMs }: LocalVariant,
 ): Promise<number | undefined> {

@@ -1,0 +1,154 @@
+// Keeps a deploy from taking the image that this host has built for another namespace.
+//
+// An engine has one image under a name, whichever namespace it was for. So the CLI records what
+// each name last stood for. A label would give each namespace other content for the same code.
+
+import { hash } from "node:crypto";
+import { z } from "zod";
+import type { DeployContext } from "../../../api/client/deploy-context.ts";
+import { type ContainerImage, listVariants } from "../../../model/spec/images/platform-images.ts";
+import {
+  type BuildSpec,
+  containersOf,
+  isPinned,
+  oneOffOrigin,
+  pinByContent,
+  withoutPin,
+} from "../../../model/spec/index.ts";
+import { UserState } from "../user-state.ts";
+import { findBuildCommit, hasUncommittedChanges } from "./build-commit.ts";
+import type { ImageBuilder } from "./builder.ts";
+import type { LocalVariant } from "./docker-command.ts";
+import { readAge } from "./keep-newer-build.ts";
+
+const originSchema = z.object({
+  /** Identifies the build. Even a build from the cache changes it. */
+  stamp: z.string(),
+  namespace: z.string(),
+  /** Absent if the build needed no cluster. */
+  clusterId: z.string().optional(),
+  commit: z.string().optional(),
+  /** Absent if the user built the image for no namespace, and this one was the first to deploy it. */
+  inputs: z.object({ keysHash: z.string(), isModified: z.boolean() }).optional(),
+});
+
+type Origin = z.infer<typeof originSchema>;
+type Target = Pick<Origin, "namespace" | "clusterId">;
+
+/** A local image that the namespace must not take. */
+export type ForeignBuild = {
+  /** Completes "the local image …". */
+  readonly reason: string;
+  /** What the namespace runs under that name, if it should keep that instead of building. */
+  readonly own: ContainerImage | undefined;
+};
+
+/** Records and checks for which namespace the local images of a project were built. */
+export class BuildOrigins {
+  readonly #context: DeployContext;
+  readonly #builder: ImageBuilder;
+  readonly #target: Target;
+  readonly #state: UserState;
+
+  constructor(context: DeployContext, builder: ImageBuilder, target: Target) {
+    this.#context = context;
+    this.#builder = builder;
+    this.#target = target;
+    this.#state = new UserState(context.environment, "builds");
+  }
+
+  /** Builds the image, and records that it is for this namespace. */
+  async build(build: BuildSpec, options: { isQuiet?: boolean } = {}) {
+    const source = await this.#readSource(build);
+    const variants = await this.#builder.build(build, options);
+    if (variants[0] !== undefined)
+      this.#write(build, { stamp: stampOf(variants[0]), ...this.#target, ...source });
+    return variants;
+  }
+
+  /** Records that this namespace deploys an image, unless its origin is known. */
+  async claim(build: BuildSpec, local: LocalVariant): Promise<void> {
+    if (this.#read(build, local) !== undefined) return;
+    const context = this.#context;
+    const directory = this.#builder.findDirectory(build);
+    const ageMs = (await readAge(context, local)) ?? 0;
+    const commit =
+      directory === undefined
+        ? undefined
+        : ((await findBuildCommit(context, directory, ageMs)) ??
+          (await findBuildCommit(context, directory, 0)));
+    this.#write(build, { stamp: stampOf(local), ...this.#target, commit: commit?.id });
+  }
+
+  /** Returns undefined if the namespace may deploy the local image. */
+  async findForeign(build: BuildSpec, local: LocalVariant): Promise<ForeignBuild | undefined> {
+    const { client, signal } = this.#context;
+    const { namespace, clusterId } = this.#target;
+    const origin = this.#read(build, local);
+    const isThisCluster = (origin?.clusterId ?? clusterId) === clusterId;
+    if (origin?.namespace === namespace && isThisCluster) return undefined;
+    const difference = origin && (await this.#describeDifference(build, origin));
+    if (origin !== undefined && difference === undefined) return undefined;
+
+    const pinned = pinByContent(build.image, local.fingerprint);
+    const users = new Set<string>();
+    let own: ContainerImage | undefined;
+    for (const { spec } of await client.call("listServices", { query: {}, signal })) {
+      for (const { template } of containersOf(spec.template)) {
+        const { image, platformImages } = template;
+        if (!isPinned(image) || withoutPin(image) !== build.image) continue;
+        // A one-off job may try an image that nobody has chosen to deploy.
+        const isOwn = spec.namespace === namespace && oneOffOrigin(spec) === undefined;
+        const isLocal = listVariants(template).includes(pinned);
+        if (isOwn && isLocal) return undefined;
+        if (isOwn) own ??= { image, ...(platformImages && { platformImages }) };
+        if (isLocal && spec.namespace !== namespace) users.add(spec.namespace);
+      }
+    }
+    if (origin !== undefined) {
+      const where = isThisCluster ? origin.namespace : `${origin.namespace} in another cluster`;
+      return { reason: `was built for ${where}, ${difference}`, own };
+    }
+    if (users.size === 0) return undefined;
+    // Nothing is known of its source. It may be the wanted code, which a build then reproduces.
+    return { reason: `is that of ${[...users].join(", ")}`, own: undefined };
+  }
+
+  /**
+   * Says why an image may differ from a build of the checked-out commit. One that was built for a
+   * namespace has to be provably the same. One that was built for none has to be provably different.
+   */
+  async #describeDifference(build: BuildSpec, origin: Origin): Promise<string | undefined> {
+    const { commit, inputs } = await this.#readSource(build);
+    if (origin.commit !== undefined && origin.commit !== commit)
+      return `from commit ${origin.commit.slice(0, 7)}`;
+    if (origin.inputs === undefined) return undefined;
+    if (origin.commit === undefined) return "outside Git";
+    if (origin.inputs.isModified) return "with uncommitted changes";
+    return origin.inputs.keysHash === inputs.keysHash ? undefined : "with other build settings";
+  }
+
+  async #readSource(build: BuildSpec) {
+    const context = this.#context;
+    const directory = this.#builder.findDirectory(build);
+    const keysHash = hash("sha256", JSON.stringify(build.keys));
+    if (directory === undefined) return { inputs: { keysHash, isModified: false } };
+    const commit = await findBuildCommit(context, directory, 0);
+    const isModified = commit !== undefined && (await hasUncommittedChanges(context, directory));
+    return { commit: commit?.id, inputs: { keysHash, isModified } };
+  }
+
+  #read({ image }: BuildSpec, local: LocalVariant): Origin | undefined {
+    const text = this.#state.read(image, "image");
+    const origin = text === undefined ? undefined : originSchema.safeParse(JSON.parse(text)).data;
+    return origin?.stamp === stampOf(local) ? origin : undefined;
+  }
+
+  #write({ image }: BuildSpec, origin: Origin): void {
+    this.#state.write(image, "image", JSON.stringify(origin));
+  }
+}
+
+function stampOf({ id, builtAtMs = 0 }: LocalVariant): string {
+  return `${id} ${builtAtMs}`;
+}
