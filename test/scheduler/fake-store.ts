@@ -13,7 +13,7 @@ export const three = ["db1", "db2", "db3"];
 export const keyOf = (name: string) => serviceKey("shop", name);
 const { update } = serviceSpec();
 
-function member(name: string, { spec, ...overrides }: Change = {}): ServiceSpec {
+export function member(name: string, { spec, ...overrides }: Change = {}): ServiceSpec {
   const mounts = [{ kind: "volume", source: name, target: "/data", readOnly: false } as const];
   return serviceSpec({
     name,

@@ -1,5 +1,6 @@
 import t from "tap";
 import { listStorePeers } from "../../src/model/state/volumes/store-members.ts";
+import { whatIf } from "../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { type Change, keyOf, Store, three } from "./fake-store.ts";
 
@@ -95,6 +96,9 @@ t.test("members on shared storage leave drained nodes in turn", (t) => {
   const store = new Store(three, {}, shared);
   const before = store.taskIds;
   for (const name of ["db1", "db2"]) store.drain(store.taskOf(name).nodeId);
+  const { state, observations, now } = store;
+  const predicted = whatIf({ state, observations, now }, { commands: [], kill: [], addNodes: [] });
+  t.equal(predicted.kind === "planned" && predicted.explanations.size, 0, "a what-if sees the end");
   t.equal(store.fewestUp(), 2);
   t.equal(countKept(before, store), 1);
   t.end();

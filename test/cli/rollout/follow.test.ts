@@ -495,6 +495,29 @@ t.test("an update that waits for the requests of an old task is not stuck", asyn
   await t.rejects(followRollout(stuck, web, update), { code: "not_placeable" });
 });
 
+t.test("an update waits for another member's turn, but not for one that stays down", async (t) => {
+  const message = "shop/web.1 waits for db.";
+  const done = service({ running: 1, updated: 1 });
+  const follow = (reason: "awaiting_member" | "member_down", others: readonly ServiceView[]) => {
+    const pending = { reason, message, details: { dependency: "db" } };
+    const waits = service({ running: 1, pending: [message], pendingReasons: [pending] });
+    const view = whyWaiting("waiting_for_dependency", message);
+    const explained = { ...view, pending: view.pending.map((slot) => ({ ...slot, reason })) };
+    const ended = [done, ...others.map(({ name }) => ({ ...done, name }))];
+    const session = sessionWith({
+      [views]: [...Array<unknown>(4).fill([waits, ...others]), ended, ended, ended],
+      [why]: [explained, explained],
+    });
+    return followRollout(session, new Set(ended.map(({ name }) => name)), update);
+  };
+  await t.resolves(follow("awaiting_member", []));
+  await t.resolves(follow("member_down", [service({ name: "db" })]), "this update repairs it");
+  await t.rejects(follow("member_down", []), {
+    code: "not_placeable",
+    message: /once its store is repaired\.\n {2}shop\/web\.1 waits for db\.$/,
+  });
+});
+
 t.test("a drain that waits for the requests of an old task is not stuck", async (t) => {
   const busy = nodeDetail({ taskList: [task("stopped")], pending: waiting });
   const session = sessionWith({

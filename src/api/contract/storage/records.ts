@@ -24,6 +24,8 @@ const recordViewSchema = z.object({
       status: z.string(),
       hasData: z.boolean(),
       services: z.array(z.string()),
+      /** For kind `image`: the engine's names of the volumes. */
+      volumes: z.array(z.string()).optional(),
       /** The other members of the store that these services belong to, if any. */
       storePeers: z.array(z.string()).optional(),
     }),

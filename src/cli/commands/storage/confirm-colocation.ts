@@ -12,7 +12,9 @@ export async function confirmColocation(
   { to, yes }: YesFlag & { readonly to: string },
 ): Promise<void> {
   const records = await session.client.call("listStorage", { signal: session.signal });
-  const locations = records.find(({ name }) => name === volume)?.locations ?? [];
+  const locations = records.flatMap((record) =>
+    record.locations.filter(({ volumes }) => record.name === volume || volumes?.includes(volume)),
+  );
   const moved = locations.find(({ node, storePeers }) => node !== to && storePeers !== undefined);
   if (moved?.storePeers === undefined) return;
   const onTarget = records

@@ -122,6 +122,7 @@ function listRecords(context: VolumeContext) {
         status: location.lost ?? (isNodeDown(context, location.nodeId) ? "unreachable" : "ok"),
         hasData: location.hasData,
         services: location.users.filter((key) => state.services.has(key)),
+        volumes: location.imageVolumes?.map((volume) => volume.name),
         storePeers: findStorePeers(state, location),
       })),
       coverage: coverage.get(name) ?? [],

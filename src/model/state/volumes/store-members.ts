@@ -25,8 +25,9 @@ const servicesByStore = groupIndex(storeKeysOf, (a, b) => compareText(a.spec.nam
  */
 export function listStorePeers(state: ClusterState, key: ServiceKey): readonly Service[] {
   const service = state.services.get(key);
-  const ownData = service === undefined ? [] : listDataInUse(state, service);
-  if (service === undefined || ownData.length === 0) return [];
+  if (service === undefined || !mayBeMember(service.spec)) return [];
+  const ownData = listDataInUse(state, service);
+  if (ownData.length === 0) return [];
   const groups = [...storeKeysOf(service)]
     .map((storeKey) => servicesByStore(state.services).get(storeKey) ?? [])
     .filter(({ length }) => length <= maxMembers);

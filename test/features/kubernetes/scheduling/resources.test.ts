@@ -1,5 +1,6 @@
 import t from "tap";
 import { scalingVersion } from "../../../../src/model/state/index.ts";
+import { member, three } from "../../../scheduler/fake-store.ts";
 import type { Document, KubeHarness } from "../harness.ts";
 import { patch, pod, rows, workload } from "../workloads/manifests.ts";
 import { images, pendingText, settle, startWith, web, withImage } from "./pods.ts";
@@ -50,6 +51,17 @@ t.test("evictions through nodes with the same stale view spend a budget once", a
     api.run();
     t.equal(await evict(api, second), 201);
   }
+});
+
+t.test("the members of a Compose store are evicted in turn", async (t) => {
+  await using api = await startWith();
+  const specs = three.map((name) => member(name, { spec: { namespace: "default" } }));
+  api.cluster.submit({ kind: "put_services", specs, nowMs: api.cluster.now });
+  api.run();
+  const [first, second] = await api.list("Pod");
+  t.strictSame([await evict(api, first), await evict(api, second)], [201, 429]);
+  api.run();
+  t.equal(await evict(api, second), 201);
 });
 
 t.test("an unready pod of a broken budget is evicted only with AlwaysAllow", async (t) => {
