@@ -1,21 +1,31 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
-import { isScaledToZero, type JobRun, type Service, type Task } from "../model/state/index.ts";
+import {
+  isScaledToZero,
+  type JobRun,
+  type Service,
+  serviceKeyOf,
+  type Task,
+} from "../model/state/index.ts";
 import {
   findDeployedRevision,
   findRequiredJobRevision,
   hasSucceededSince,
+  isWithheld,
 } from "../model/state/migrations.ts";
+import { isInScope } from "../model/state/releases/migration-order.ts";
+import { isAtRelease, isOpen, type Release } from "../model/state/releases/release.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
+import { isUnderWay } from "./jobs/running-migration.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { hasServedBeforeIdle } from "./scale-to-zero.ts";
 import { isUpToDate } from "./scheduler-view.ts";
 import { isAwaitedByPeer } from "./store-turns.ts";
 
 /**
- * Returns the `depends_on` condition that blocks the first start of a service's newest revision, if
- * any. Once the revision has had a task, dependencies no longer block it.
+ * Returns what blocks the first start of a service's newest revision, if anything: a `depends_on`
+ * condition, or a migration of its release. Once the revision has had a task, nothing blocks it.
  */
 export function findUnmetDependency(
   draft: PlanDraft,
@@ -23,15 +33,66 @@ export function findUnmetDependency(
   service: Service,
 ): UnmetDependency | undefined {
   const { dependsOn = [] } = service.spec;
-  if (dependsOn.length === 0) return undefined;
+  const release = findUnfinishedRelease(draft, service);
+  if (dependsOn.length === 0 && release === undefined) return undefined;
   const isStarted = draft.allTasksOf(key).some((task) => isCurrentRevision(service, task));
   if (isStarted || hasServedBeforeIdle(service)) return undefined;
-  for (const each of [...dependsOn, ...listIndirectJobs(draft, service)]) {
+  const earlier = release && findEarlierMigration(draft, service, release);
+  if (earlier !== undefined) return earlier;
+  const implied = release ? listImpliedMigrations(service, release) : [];
+  for (const each of [...dependsOn, ...listIndirectJobs(draft, service), ...implied]) {
     const unmet = checkDependency(draft, service, each);
     if (unmet === undefined) continue;
     if (!isAwaitedByPeer(draft, key, dependencyKey(service, each))) return unmet;
   }
   return undefined;
+}
+
+/** The open release in which a service has yet to do its part. */
+function findUnfinishedRelease({ view }: PlanDraft, service: Service): Release | undefined {
+  const { release, member } = view.membership(serviceKeyOf(service.spec)) ?? {};
+  if (release === undefined || member === undefined || !isOpen(release)) return undefined;
+  return !member.isDone && isAtRelease(service, member) ? release : undefined;
+}
+
+/** The unfinished migrations of a release that are for the service's image. */
+function listImpliedMigrations({ spec }: Service, { members }: Release): readonly DependencySpec[] {
+  return members
+    .filter(({ precedes, isDone }) => precedes && !isDone && isInScope(precedes, spec))
+    .map(({ name }) => ({
+      service: name,
+      condition: "completed",
+      isRequired: true,
+      restart: false,
+    }));
+}
+
+/**
+ * A release waits for the migrations that were running when it began, or it could restart their
+ * database. A service that does not serve has nothing to lose, and may be what they wait for.
+ */
+function findEarlierMigration(
+  draft: PlanDraft,
+  { spec }: Service,
+  { awaits = [] }: Release,
+): UnmetDependency | undefined {
+  if (awaits.length === 0) return undefined;
+  const serves = (task: Task) => task.desired === "running" && draft.view.isReady(task);
+  if (!isJobMode(spec.mode) && !draft.allTasksOf(serviceKeyOf(spec)).some(serves)) return undefined;
+  for (const { job: name, run: number } of awaits) {
+    const key = serviceKey(spec.namespace, name);
+    const job = draft.view.service(key);
+    const run = job?.runs?.find((each) => each.number === number);
+    if (job && run && isUnderWay(draft, key, job, run)) return describeEarlierMigration(job, run);
+  }
+  return undefined;
+}
+
+export function describeEarlierMigration({ spec }: Service, { number }: JobRun): UnmetDependency {
+  return {
+    text: `the migration ${spec.name} of an earlier deploy to end (run ${number})`,
+    details: { dependency: spec.name, condition: "completed", earlierRun: number },
+  };
 }
 
 /**
@@ -62,10 +123,19 @@ export function dependencyRestartIndex(draft: PlanDraft, service: Service): numb
   const bound = (service.spec.dependsOn ?? []).filter(({ restart }) => restart);
   const indexes = bound.map((each) => {
     const other = draft.view.service(dependencyKey(service, each));
-    const updatedAtIndex = other?.revisions?.at(-1)?.index ?? 0;
+    const updatedAtIndex = other === undefined ? 0 : findLastUpdateIndex(other);
     return checkDependency(draft, service, each) === undefined ? updatedAtIndex : 0;
   });
   return Math.max(0, ...indexes);
+}
+
+/** A revision that went back before it began has restarted nothing, and neither has its rollback. */
+function findLastUpdateIndex({ revisions = [] }: Service): number {
+  const isVoid = (position: number) =>
+    revisions[position]?.skipsRun ||
+    revisions[position]?.hasNotRun ||
+    (revisions[position]?.cause === "failed" && revisions[position - 1]?.hasNotRun);
+  return revisions.findLast((_record, position) => !isVoid(position))?.index ?? 0;
 }
 
 function dependencyKey({ spec }: Service, { service }: DependencySpec): ServiceKey {
@@ -88,12 +158,24 @@ function checkDependency(
     return dependency.isRequired ? unmet(", but that service does not exist") : undefined;
   }
   if (isSwitchedOff(other.spec)) return undefined;
+  const { release, member } = draft.view.membership(key) ?? {};
+  const isSameRelease = release !== undefined && release === findUnfinishedRelease(draft, service);
+  if (isSameRelease && member && !isJobMode(other.spec.mode) && !isAtRelease(other, member))
+    return unmet(
+      `: it was rolled back, but this version was deployed with its revision ${member.revision}`,
+    );
   const run = newestRun(other);
   if (dependency.condition === "completed") {
     if (run?.state === "active") return unmet(` (run ${run.number})`);
     const required = findRequiredJobRevision(service, other);
     const hasMigrated = required === undefined || hasSucceededSince(other, required);
-    if (run?.state === "succeeded") {
+    if (run === undefined && isWithheld(other)) {
+      const earlier = other.runs?.find(({ state }) => state === "active");
+      if (earlier !== undefined) return describeEarlierMigration(other, earlier);
+      const restored = other.revisions?.at(-1)?.source ?? 0;
+      if (hasMigrated || required <= findDeployedRevision(other, restored)) return undefined;
+    }
+    if (run?.state === "succeeded" || (run === undefined && isWithheld(other))) {
       // The success of an older migration has not prepared the data for this version.
       if (hasMigrated || !isRedeployed(other)) return undefined;
       return unmet(
@@ -109,7 +191,7 @@ function checkDependency(
       run.state === "failed" ? { failedRun: run.number } : {},
     );
   }
-  if (run?.state === "succeeded") return undefined;
+  if (run?.state === "succeeded" || isWithheld(other)) return undefined;
   // It has served before, and the first connection wakes it.
   if (isScaledToZero(other)) return undefined;
   const tasks = draft

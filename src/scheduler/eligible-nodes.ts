@@ -12,9 +12,12 @@ export function eligibleNodes(
 }
 
 /** The number of tasks that a service should have. Ratios and percentages are based on it. */
-export function desiredTaskCount(view: SchedulerView, service: Service): number {
-  const { mode } = service.spec;
-  return mode.kind === "replicated"
-    ? desiredReplicas(service)
-    : eligibleNodes(view, service).length;
+export function desiredTaskCount(
+  view: SchedulerView,
+  service: Service,
+  { isAliveOnly = false } = {},
+): number {
+  if (service.spec.mode.kind === "replicated") return desiredReplicas(service);
+  return eligibleNodes(view, service).filter(({ status }) => !isAliveOnly || status === "alive")
+    .length;
 }

@@ -1,6 +1,12 @@
 // Accumulates the changes of one scheduling pass into an `update_tasks` command.
 
-import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import {
+  type NodeId,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+  type TaskId,
+} from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { StopCause } from "../model/reasons/stop-cause.ts";
@@ -20,7 +26,12 @@ import {
   tasksOnNode,
   templateResources,
 } from "../model/state/index.ts";
-import { recordResultFailure, recordStop } from "../model/state/stored-reasons.ts";
+import type { ReleaseFailure } from "../model/state/releases/release-commands.ts";
+import {
+  recordResultFailure,
+  recordStop,
+  wasStoppedAsFailed,
+} from "../model/state/stored-reasons.ts";
 import type { Explanations, PendingReplica } from "./explain/pending.ts";
 import { type NodeUsage, NodeUsages } from "./placement/node-usage.ts";
 import type { SchedulerView } from "./scheduler-view.ts";
@@ -68,6 +79,11 @@ export class PlanDraft {
   readonly #explanations = new Map<ServiceKey, PendingReplica[]>();
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficSwitch[] = [];
+  readonly #doneMembers: ServiceKey[] = [];
+  /** By namespace and number. Only the first failure of a release counts. */
+  readonly #releaseFailures = new Map<string, ReleaseFailure>();
+  /** The services that go back with their release, and so must not begin in the same entry. */
+  readonly #reverted = new Set<ServiceKey>();
   /** The active task filter, if any. */
   #filter: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
@@ -267,6 +283,24 @@ export class PlanDraft {
     this.#touch(service);
   }
 
+  /** Reports that a service has completed its part of its release. */
+  finishMember(service: ServiceKey): void {
+    this.#doneMembers.push(service);
+    this.#touch(service);
+  }
+
+  failRelease(failure: ReleaseFailure): void {
+    const { namespace } = splitServiceKey(failure.service);
+    const id = `${namespace} ${failure.release}`;
+    if (this.#releaseFailures.has(id)) return;
+    this.#releaseFailures.set(id, failure);
+    this.#touch(failure.service);
+    for (const name of failure.revert) {
+      this.#reverted.add(serviceKey(namespace, name));
+      this.#touch(serviceKey(namespace, name));
+    }
+  }
+
   /** Switches all traffic to this revision once the plan is committed. */
   switchTraffic(service: ServiceKey, revision: number): void {
     this.#traffic.push({ service, revision, atMs: this.view.now });
@@ -320,18 +354,36 @@ export class PlanDraft {
       const service: Service | undefined = this.view.service(key);
       if (service !== undefined) basedOn[key] = service.version;
     }
+    const proceeds = ({ service }: { readonly service: ServiceKey }) =>
+      !this.#reverted.has(service);
+    const traffic = this.#traffic.filter(proceeds);
+    const runs = this.#runs.filter(proceeds);
+    const failures = [...this.#releaseFailures.values()];
+    const releases = { done: this.#doneMembers, failures, atMs: this.view.untrackedNow };
     return {
       kind: "update_tasks",
       basedOn,
-      create: this.#create,
-      stop: this.#stop,
+      create: this.#create.filter(proceeds),
+      stop: this.#listStops(),
       forget: this.#forget,
-      rollouts: this.#rollouts,
-      ...(this.#traffic.length === 0 ? {} : { traffic: this.#traffic }),
-      ...(this.#runs.length === 0 ? {} : { runs: this.#runs }),
+      rollouts: this.#rollouts.filter(proceeds),
+      ...(traffic.length === 0 ? {} : { traffic }),
+      ...(runs.length === 0 ? {} : { runs }),
+      ...(releases.done.length + failures.length === 0 ? {} : { releases }),
       ...(this.#results.length === 0 ? {} : { results: this.#results }),
       ...(this.#remove.length === 0 ? {} : { remove: this.#remove }),
     };
+  }
+
+  /** A service that goes back keeps its tasks for now, except those that have failed. */
+  #listStops(): UpdateTasks["stop"] {
+    const kept = new Set<TaskId>();
+    for (const service of this.#reverted) {
+      for (const task of this.#load(service).byId.values()) {
+        if (!wasStoppedAsFailed(task)) kept.add(task.id);
+      }
+    }
+    return this.#stop.filter(({ id }) => !kept.has(id));
   }
 
   #load(service: ServiceKey): ServiceTasks {

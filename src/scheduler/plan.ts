@@ -27,6 +27,7 @@ import { prepareSlots } from "./replicas.ts";
 import { planBlueGreen } from "./rollout/blue-green.ts";
 import { evaluateCanary } from "./rollout/canary.ts";
 import { planPods } from "./rollout/pod-rollout.ts";
+import { evaluateMember } from "./rollout/release.ts";
 import { evaluateRollout, reconcileSlots } from "./rollout/rollout.ts";
 import {
   defaultSchedulerSettings,
@@ -110,6 +111,7 @@ export function planService(draft: PlanDraft, key: ServiceKey): void {
 
 function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const { mode } = service.spec;
+  if (evaluateMember(draft, key, service)) return;
   if (isJobMode(mode)) {
     planJob(draft, key, service, mode);
     return;

@@ -25,6 +25,7 @@ import {
 import { runsAtMostOnce } from "../model/state/migrations.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { isDownStatus } from "../model/state/observations.ts";
+import { findMembership, type Membership } from "../model/state/releases/release.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
 import { isShuttingDown } from "../model/state/scheduling/shutdown.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
@@ -204,6 +205,11 @@ export class SchedulerView {
   service(key: ServiceKey): Service | undefined {
     const service = this.stateFor(key).services.get(key);
     return service && (this.#input.corrections?.services.apply(key, service) ?? service);
+  }
+
+  /** The newest release that has changed a service. */
+  membership(key: ServiceKey): Membership | undefined {
+    return findMembership(this.stateFor(key), key);
   }
 
   /** The committed tasks of a service, ordered by slot, then id. */

@@ -60,6 +60,7 @@ export type { VolumeList, VolumeStep, VolumeView } from "./storage/volumes.ts";
 export type { KeptVolume, NamespaceView, RemovalResult } from "./workloads/namespaces.ts";
 export type { PendingView, WhyView } from "./workloads/placement.ts";
 export type { WhatIfView } from "./workloads/plan.ts";
+export type { ReleaseView } from "./workloads/releases.ts";
 export type { RevisionView } from "./workloads/rollouts.ts";
 export type { JobView, RunView, ServiceView } from "./workloads/services.ts";
 export type { TaskView } from "./workloads/tasks.ts";

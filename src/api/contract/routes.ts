@@ -50,6 +50,7 @@ import type { routes as owners } from "./workloads/owners.ts";
 import type { routes as placement } from "./workloads/placement.ts";
 import type { routes as plan } from "./workloads/plan.ts";
 import type { routes as policies } from "./workloads/policies.ts";
+import type { routes as releases } from "./workloads/releases.ts";
 import type { routes as rollouts } from "./workloads/rollouts.ts";
 import type { routes as services } from "./workloads/services.ts";
 import type { routes as sources } from "./workloads/sources.ts";
@@ -97,6 +98,7 @@ type Resources = {
   settings: typeof settings;
   shutdown: typeof shutdown;
   registries: typeof registries;
+  releases: typeof releases;
   replication: typeof replication;
   rollouts: typeof rollouts;
   routeClasses: typeof routeClasses;

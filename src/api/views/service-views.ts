@@ -41,6 +41,7 @@ import {
 import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { findMembership } from "../../model/state/releases/release.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import { isVacating } from "../../model/state/scheduling/shutdown.ts";
 import {
@@ -119,6 +120,7 @@ export function serviceView(
     rollout: service.rollout,
     pauseCause: service.rollout === "paused" ? (service.pauseCause ?? "failed") : null,
     ...(isPaused && { rollout: "paused", pauseCause: "asked" }),
+    ...releaseFields(state, key),
     image: spec.template.image,
     ...(address && { address }),
     endpoints: listEndpoints(facts, service),
@@ -134,6 +136,14 @@ export function serviceView(
   const { nowMs = 0 } = facts;
   const viewTask = (task: Task) => taskView(facts, task);
   return { ...view, ...serviceStatus({ ...facts, nowMs }, { service, tasks, view, viewTask }) };
+}
+
+function releaseFields(state: ClusterState, key: ServiceKey): Pick<ServiceView, "release"> {
+  const membership = findMembership(state, key);
+  if (membership === undefined) return {};
+  const { number, outcome, failedService } = membership.release;
+  const isDone = membership.member.isDone === true;
+  return { release: { number, outcome, isDone, ...(failedService && { failedService }) } };
 }
 
 /**

@@ -1,21 +1,13 @@
 // The client side of `skein up`: deploys a manifest to the cluster.
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
-import type { AppliedChanges, RouteResponse, ServiceView } from "../../api/contract/index.ts";
-import {
-  awaitedJobsOf,
-  isJobMode,
-  type Manifest,
-  type ServiceSpec,
-} from "../../model/spec/index.ts";
+import type { RouteResponse, ServiceView } from "../../api/contract/index.ts";
+import { isJobMode, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
-import { findFailedJobs, rerunFailedJobs } from "./rerun-failed-jobs.ts";
-
-type Changes = AppliedChanges["changes"];
 
 export type DeployOptions = PrepareOptions & {
   /** False: without a quorum the deploy fails instead of being queued. */
@@ -54,19 +46,17 @@ export async function deploy(
   await checkExternalVolumes(context, services);
   const recreate = [...(options.recreate ?? []), ...(await findFailedServices(context, services))];
   const preparedAtMs = context.now();
-  const hasMigrations = services.some((spec) => awaitedJobsOf(spec).length > 0);
-  const deployed =
-    removeOrphans || recreate.length > 0 || hasMigrations
-      ? await client.call("listServices", { query: { namespace }, signal })
-      : [];
+  const deployed = removeOrphans
+    ? await client.call("listServices", { query: { namespace }, signal })
+    : [];
+  const restart = selectRestarts(context, services, recreate);
   const orphans = removeOrphans ? findOrphans(deployed, files) : [];
   if (orphans.length > 0 && !isDryRun) await options.confirmRemoval?.(orphans);
   const removed = orphans.map(({ name }) => ({ namespace, name }));
   const apply = (dryRun: boolean) =>
     client.call("applyServices", {
-      // A queued change is applied later, when this client is no longer there to restart services.
-      query: { queue: queue && recreate.length === 0 ? "true" : "false" },
-      body: { services, dryRun, pull, ...(removed.length > 0 && { remove: removed }) },
+      query: { queue: queue ? "true" : "false" },
+      body: { services, dryRun, pull, remove: orNothing(removed), restart: orNothing(restart) },
       signal,
     });
   // Nothing is stopped or adopted for services that the cluster would reject.
@@ -74,54 +64,27 @@ export async function deploy(
   const applied = await (takeover ? takeover(() => apply(false)) : apply(isDryRun));
   const verb = isDryRun ? "would remove" : "removed";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
-  const before = deployed.filter(({ name }) => recreate.includes(name));
-  const changes = await restartUnchanged(context, applied.changes, { before, isDryRun });
-  await rerunFailedJobs(context, findFailedJobs(deployed, services), { changes, isDryRun });
-  return { submitted: services, applied: { ...applied, changes }, removed, preparedAtMs };
+  return { submitted: services, applied, removed, preparedAtMs };
 }
 
-/**
- * Restarts the services in `before`, unless their changes already replace their containers. Jobs
- * are not run again, except for hooks.
- */
-export async function restartUnchanged(
-  { client, signal, note }: DeployContext,
-  changes: Changes,
-  { before, isDryRun }: { readonly before: readonly ServiceView[]; readonly isDryRun: boolean },
-): Promise<Changes> {
-  const restarted = new Map<Changes[number], Changes[number]>();
-  const findOld = ({ name }: Changes[number]) => before.find((each) => each.name === name);
-  // Each hook depends on those before it, and a service on all of them, so this is their start order.
-  const countDependencies = (change: Changes[number]) =>
-    findOld(change)?.spec.dependsOn?.length ?? 0;
-  for (const change of changes.toSorted((a, b) => countDependencies(a) - countDependencies(b))) {
-    const { namespace, name } = change;
-    const old = findOld(change);
-    const isPlainJob = old !== undefined && isJobMode(old.spec.mode) && old.spec.hook === undefined;
-    if (isPlainJob && old.job?.schedule === null && change.action === "none")
+function orNothing<Item>(items: Item[]): Item[] | undefined {
+  return items.length > 0 ? items : undefined;
+}
+
+/** The named services that get new containers. Jobs are not run again, except for hooks. */
+function selectRestarts(
+  { note }: DeployContext,
+  services: readonly ServiceSpec[],
+  names: readonly string[],
+) {
+  const restarts: { readonly namespace: string; readonly name: string }[] = [];
+  for (const { namespace, name, mode, hook, schedule } of services) {
+    if (!names.includes(name)) continue;
+    if (!isJobMode(mode) || hook !== undefined) restarts.push({ namespace, name });
+    else if (schedule === undefined)
       note(
-        `notice: ${name} is a job and is not run again. To run it: skein job run ${namespace}/${name}\n`,
+        `notice: ${name} is a job, and runs again only if it has changed. To run it: skein job run ${namespace}/${name}\n`,
       );
-    if (
-      old === undefined ||
-      old.spec.isStopped ||
-      isPlainJob ||
-      (change.revision ?? 0) > old.revision
-    )
-      continue;
-    const request = {
-      params: { namespace, name },
-      query: { queue: "false" },
-      body: { action: "restart" },
-      signal,
-    } as const;
-    const restart = isDryRun ? undefined : await client.call("steerService", request);
-    restarted.set(change, {
-      ...change,
-      ...restart?.changes[0],
-      action: "update",
-      details: [...change.details, "new containers"],
-    });
   }
-  return changes.map((change) => restarted.get(change) ?? change);
+  return restarts;
 }

@@ -13,6 +13,7 @@ import {
   placeholderValueCommands,
   type Service,
 } from "../../model/state/index.ts";
+import { releasesOf } from "../../model/state/releases/release.ts";
 
 /** @throws ApiError `not_found` */
 export function requireService({ state }: ClusterFacts, key: ServiceKey): Service {
@@ -30,6 +31,11 @@ export function withRevisions(
   ...changes: readonly Change[]
 ): Change[] {
   return changes.map((each) => withRevision(each, { services, index }));
+}
+
+/** The number of the release that the entry at `index` began in a namespace. */
+export function findReleaseNumber({ state }: ClusterFacts, namespace: string, index: number) {
+  return releasesOf(state, namespace).findLast((release) => release.index === index)?.number;
 }
 
 /** Adds the secrets and configs that a dry run of `command` has not stored. */

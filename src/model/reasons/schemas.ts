@@ -68,6 +68,8 @@ export const pendingReasonSchema = z.object({
     condition: z.enum(["started", "healthy", "completed"]).optional().catch(undefined),
     /** The number of the awaited job's last run, if it failed. */
     failedRun: integer,
+    /** The number of its run that an earlier deploy began, and that has to end first. */
+    earlierRun: integer,
   }),
 });
 

@@ -18,6 +18,11 @@ export function isJobMode(mode: ServiceSpec["mode"]): mode is JobMode {
   return mode.kind === "replicated-job" || mode.kind === "global-job";
 }
 
+/** Whether a service is a job of a Compose project that has no schedule. */
+export function runsOncePerRevision({ mode, schedule, batch }: ServiceSpec): boolean {
+  return isJobMode(mode) && schedule === undefined && batch === undefined;
+}
+
 /** The names of the jobs that must complete before a new revision of the service starts. */
 export function awaitedJobsOf({ dependsOn = [] }: ServiceSpec): readonly string[] {
   return dependsOn.filter(({ condition }) => condition === "completed").map((on) => on.service);

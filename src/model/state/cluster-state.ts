@@ -19,6 +19,7 @@ import type { Limits } from "./limits/limits.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
+import type { Releases } from "./releases/release.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
@@ -74,6 +75,10 @@ export type RevisionRecord = {
   readonly source?: number;
   /** The commit from which the namespace's Git source deployed it. */
   readonly commit?: string;
+  /** For an automatic rollback, the other service of its release that failed. */
+  readonly failedService?: string;
+  /** The job got this template back with its project. That undoes no work, so it does not run. */
+  readonly skipsRun?: true;
   /** The container ports that published ports and routes led to until then, where it changed them. */
   readonly replacedTargets?: Readonly<Record<string, number>>;
   /** The rollout failed, so the revision is never a default rollback target. */
@@ -236,6 +241,8 @@ export type ClusterState = {
   readonly expiredJobs?: readonly ExpiredJob[];
   /** Read through `limitsOf`. Absent until an admin changes one. */
   readonly limits?: Limits;
+  /** Read through `releasesOf`. Absent if there are none, and below cluster version 10. */
+  readonly releases?: Releases;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

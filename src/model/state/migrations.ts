@@ -5,7 +5,7 @@ import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
 import { isHookOf } from "../spec/one-off.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
-import { awaitedJobsOf, isJobMode } from "../spec/service-queries.ts";
+import { awaitedJobsOf, isJobMode, runsOncePerRevision } from "../spec/service-queries.ts";
 import type { ServiceSpec } from "../spec/service-spec.ts";
 import { atRevision } from "./at-revision.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "./cluster-state.ts";
@@ -18,6 +18,16 @@ const dependentsByJob = groupIndex(
   ({ spec }: Service) => awaitedJobsOf(spec).map((name) => serviceKey(spec.namespace, name)),
   (a, b) => (a.spec.name < b.spec.name ? -1 : 1),
 );
+
+/** Whether a service waits for a job to complete. A deploy never interrupts such a job. */
+export function isMigration(spec: ServiceSpec, { services }: Pick<ClusterState, "services">) {
+  return runsOncePerRevision(spec) && dependentsByJob(services).has(serviceKeyOf(spec));
+}
+
+/** Whether a job does not run for its current revision, with which its project went back. */
+export function isWithheld({ revisions }: Service): boolean {
+  return revisions?.at(-1)?.skipsRun === true;
+}
 
 /**
  * Whether a job's tasks must not be repeated, even if the cluster itself interrupts them. That
@@ -78,7 +88,10 @@ export function findSpecToSave(services: ClusterState["services"], job: Service)
 }
 
 /** The long-running services that wait for a job, directly or through other jobs. */
-function listWaitingServices(services: ClusterState["services"], job: Service): readonly Service[] {
+export function listWaitingServices(
+  services: ClusterState["services"],
+  job: Service,
+): readonly Service[] {
   const found = new Set([job]);
   // The loop also visits the entries that it adds.
   for (const { spec } of found) {

@@ -1,6 +1,6 @@
 // Computes what `plan` would, but plans only the services whose inputs have changed.
 
-import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import { type NodeId, type ServiceKey, serviceKey, type TaskId } from "../../lib/index.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
 import { isRehearsal } from "../../model/state/backups/rehearsal.ts";
 import {
@@ -15,6 +15,7 @@ import {
   tasksOnNode,
 } from "../../model/state/index.ts";
 import { statusesById } from "../../model/state/observations.ts";
+import type { Release } from "../../model/state/releases/release.ts";
 import type { PendingReplica } from "../explain/pending.ts";
 import { measureUsage, type NodeUsage } from "../placement/node-usage.ts";
 import { type Plan, planningOrder, planService, stopTasksWithLockedVolumes } from "../plan.ts";
@@ -26,6 +27,8 @@ import { StaleServices } from "./stale-services.ts";
 
 /** Work that can pause after each step. A step that planned a service yields its key. */
 export type Steps<Result = void> = Generator<ServiceKey | undefined, Result>;
+
+const noReleases = new Map<string, readonly Release[]>();
 
 /** How many services, and how many nodes, one resync covers. */
 const resyncCount = 50;
@@ -101,6 +104,22 @@ export class IncrementalPlanner {
     this.#stale.addReadersOf("services", key);
   }
 
+  #onReleasesChange(
+    namespace: string,
+    before: readonly Release[] = [],
+    after: readonly Release[] = [],
+  ): void {
+    for (const release of new Set(before).symmetricDifference(new Set(after))) {
+      const other = before.find(({ number }) => number === release.number);
+      // A member that is done reads only the outcome.
+      const isSameOutcome =
+        after.find((each) => each.number === other?.number)?.outcome === other?.outcome;
+      for (const { name, isDone } of release.members) {
+        if (!isDone || !other || !isSameOutcome) this.#onServiceChange(serviceKey(namespace, name));
+      }
+    }
+  }
+
   *#compareState(state: ClusterState): Steps {
     const last = this.#last.state;
     if (isRehearsal(state) !== isRehearsal(last)) this.#stale.addLeastRecent(Infinity);
@@ -111,6 +130,8 @@ export class IncrementalPlanner {
     yield;
     for (const { key } of diffMaps(tasksByNode(last), tasksByNode(state)))
       this.#staleUsages.add(key);
+    for (const change of diffMaps(last.releases ?? noReleases, state.releases ?? noReleases))
+      this.#onReleasesChange(change.key, change.before, change.after);
     for (const { key, before, after } of diffMaps(last.services, state.services)) {
       this.#onServiceChange(key);
       for (const { revision, nodeId } of tasksOf(state, key)) {

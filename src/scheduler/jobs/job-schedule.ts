@@ -2,9 +2,15 @@ import type { ServiceKey } from "../../lib/index.ts";
 import { lastDueMs, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
-import { findUnmetDependency, isCurrentRevision } from "../dependencies.ts";
+import { isMigration, isWithheld } from "../../model/state/migrations.ts";
+import {
+  describeEarlierMigration,
+  findUnmetDependency,
+  isCurrentRevision,
+} from "../dependencies.ts";
 import { explainDependency } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
+import { isUnderWay } from "./running-migration.ts";
 
 /**
  * Starts the job runs that are due: one per due time, or one per revision of an unscheduled job.
@@ -17,6 +23,12 @@ export function startDueRuns(
   service: Service,
 ): readonly JobRun[] {
   const runs = service.runs ?? [];
+  if (isWithheld(service)) {
+    const message = "The job went back with its project.";
+    const isAbandoned = (run: JobRun) =>
+      run.revision !== service.revision && !isUnderWay(draft, key, service, run);
+    return runs.map((run) => (isAbandoned(run) ? markReplaced(draft, key, run, message) : run));
+  }
   const isNew = !runs.some((run) => isCurrentRevision(service, run));
   const unmet = isNew ? findUnmetDependency(draft, key, service) : undefined;
   if (unmet !== undefined) {
@@ -37,6 +49,12 @@ function startRevision(
   const { revision, spec } = service;
   if (spec.batch && (runs.length > 0 || spec.batch.isSuspended)) return runs;
   if (runs.some((run) => run.revision === revision)) return runs;
+  const running = runs.find((run) => isUnderWay(draft, key, service, run));
+  if (running !== undefined && isMigration(spec, draft.view.state)) {
+    const wait = describeEarlierMigration(service, running);
+    draft.explain(explainDependency({ service: key, slot: 1 }, wait));
+    return runs;
+  }
   const message = `The job was changed (revision ${revision}).`;
   const ended = runs.map((run) => markReplaced(draft, key, run, message));
   return [...ended, startRun(draft, key, { ...nextRun(runs, service), trigger: "deploy" })];

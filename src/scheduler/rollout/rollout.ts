@@ -29,6 +29,7 @@ import { isDisplaced, type SlotState } from "../slots.ts";
 import { lostCode, wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
+import { failRollout } from "./release.ts";
 import {
   canTakeOver,
   createUpdateMonitor,
@@ -70,9 +71,7 @@ export function evaluateRollout(draft: PlanDraft, key: ServiceKey, service: Serv
   const total = canaryQuota(draft, key, service) ?? desiredTaskCount(draft.view, service);
   if (failingSlots.size === 0 || failingSlots.size / Math.max(1, total) <= maxFailureRatio)
     return false;
-  // Never roll back a rollback, which would loop.
-  const canRollBack = failureAction === "rollback" && service.rollout === "normal";
-  draft.setRollout(key, canRollBack ? "rolled_back" : "paused");
+  failRollout(draft, key, service);
   return true;
 }
 

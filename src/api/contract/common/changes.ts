@@ -26,6 +26,8 @@ export const changeSchema = z.object({
 export const appliedSchema = z.object({
   index: z.number(),
   changes: z.array(changeSchema),
+  /** The number of the release that the request began, if it concerned one namespace. */
+  release: z.number().optional(),
 });
 
 /** The response to a change that has no other result. */

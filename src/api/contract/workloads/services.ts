@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { releaseOutcomes } from "../../../model/reasons/release-codes.ts";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { hasPodSettings } from "../../../model/spec/pods/pod-settings.ts";
 import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
@@ -79,6 +80,16 @@ export const serviceViewSchema = z.object({
   rollout: z.enum(["normal", "paused", "rolled_back"]),
   /** Why the rollout is paused: failures, a canary, or a user's request (`asked`). */
   pauseCause: z.enum(["failed", "canary", "asked"]).nullable().default(null),
+  /** The newest release that has changed it. Absent for a Kubernetes workload or one-off command. */
+  release: z
+    .object({
+      number: z.number(),
+      outcome: z.enum(releaseOutcomes),
+      /** Whether this service has completed its part. */
+      isDone: z.boolean(),
+      failedService: z.string().optional(),
+    })
+    .optional(),
   image: z.string(),
   /** Its service address. Absent until all nodes are upgraded. */
   address: z.string().optional(),
@@ -150,7 +161,13 @@ export const routes = {
     method: "POST",
     path: "/v1/services",
     summary: "Create or update services",
-    query: queueQuery,
+    query: queueQuery.extend({
+      /** The Git commit of the deployed files, for the record of the release. */
+      commit: z
+        .string()
+        .regex(/^[0-9a-f]{7,64}(?:-dirty)?$/)
+        .optional(),
+    }),
     body: z.strictObject({
       services: z.array(requestedServiceSchema).min(1).max(1_000),
       /** Reports the changes without applying them. */
@@ -162,6 +179,8 @@ export const routes = {
        * is removed if the request is rejected.
        */
       remove: z.array(serviceParams).max(1_000).optional(),
+      /** Those of `services` that get new containers even if they are unchanged. */
+      restart: z.array(serviceParams).max(1_000).optional(),
       /** Overrides the services' pull policies for this request. */
       pull: z.enum(["always", "missing", "never"]).optional(),
       versions: expectedVersionsSchema,

@@ -1,6 +1,7 @@
 import { splitCommaList } from "../../../api/contract/common/queries.ts";
 import type { AuditRecordView, AuditView } from "../../../api/contract/index.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
+import { toActorView } from "../../../api/views/actor-view.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { parseOptionalTime } from "../../events/event-handlers.ts";
 import {
@@ -10,7 +11,6 @@ import {
   NewestEvents,
 } from "../../events/index.ts";
 import type { EventJournal } from "../../events/io/event-journal.ts";
-import { toActorView } from "../../events/io/events-backend.ts";
 import { type AuditSelection, isSelectedRecord } from "../index.ts";
 
 /** Returns the newest matching records in this node's audit log. */

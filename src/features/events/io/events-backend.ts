@@ -1,16 +1,16 @@
 // Validates event queries, runs them against the cluster's journals, and builds the API views.
 
 import {
-  type ActorView,
   ApiError,
   type EventsView,
   type EventView,
   type WhyView,
 } from "../../../api/contract/index.ts";
+import { toActorView } from "../../../api/views/actor-view.ts";
 import { findClosestMatch } from "../../../lib/did-you-mean.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { ServiceKey } from "../../../lib/index.ts";
-import type { Actor, ClusterState } from "../../../model/state/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventsBackend } from "../event-handlers.ts";
 import {
@@ -234,15 +234,5 @@ function eventView(event: ClusterEvent): EventView {
     ...(event.failure && { failure: event.failure }),
     ...(event.pending && { pending: event.pending }),
     ...(event.asker && { by: toActorView(event.asker) }),
-  };
-}
-
-export function toActorView({ tokenId, tokenName, from, node, source }: Actor): ActorView {
-  return {
-    tokenId: tokenId ?? null,
-    tokenName: tokenName ?? null,
-    from: from ?? null,
-    node: node || null,
-    ...(source && { source }),
   };
 }

@@ -9,6 +9,7 @@ import { type KeepClaims, namespaceHandlers } from "../namespace-handlers.ts";
 import { ownerHandlers } from "../owner-handlers.ts";
 import { planHandlers } from "../plan-handlers.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
+import { releaseHandlers } from "../release-handlers.ts";
 import { createDeployReview } from "../review/deploy-review.ts";
 import { rolloutHandlers } from "../rollout-handlers.ts";
 import { serviceHandlers } from "../service-handlers.ts";
@@ -42,6 +43,7 @@ export function startServices(
           }),
       }),
       ...bindHandlers(rolloutHandlers, deps),
+      ...bindHandlers(releaseHandlers, deps),
       ...bindHandlers(jobHandlers, deps),
       ...bindHandlers(taskHandlers, deps),
       ...bindHandlers(namespaceHandlers, deps),

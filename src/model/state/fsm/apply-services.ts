@@ -24,6 +24,7 @@ import {
 import { holdTraffic } from "../network/traffic.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
+import { addRedeploys, findInterruptedMigration } from "../releases/redeploys.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
@@ -39,21 +40,29 @@ import {
   clusterVersionOf,
   podSourceMinVersion,
   portTargetsMinVersion,
+  releasesMinVersion,
   stopOrderMinVersion,
 } from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 export function putServices(
   state: ClusterState,
-  { specs, nowMs, expected, onlyNew = false, remove }: CommandOf<"put_services">,
+  command: CommandOf<"put_services">,
   owner?: { readonly uid: string },
 ): ApplyResult {
+  const { specs, nowMs, expected, onlyNew = false, remove } = command;
   const foreign = specs.map((spec) => checkOwner(state, spec, owner?.uid)).find(Boolean);
   if (foreign !== undefined) return rejected(state, "conflict", foreign);
   const existing = specs.map(serviceKeyOf).find((key) => state.services.has(key));
   if (onlyNew && existing !== undefined) {
     const message = `Service ${existing} already exists. Choose another name, or remove it: skein rm ${existing}`;
     return rejected(state, "conflict", message);
+  }
+  const hasReleases = clusterVersionOf(state) >= releasesMinVersion && owner === undefined;
+  const migration = hasReleases ? findInterruptedMigration(state, command) : undefined;
+  if (migration !== undefined) {
+    const message = `This deploy would stop the migration ${migration}, which is running. Deploy again when it has ended, or cancel it: skein rm ${migration}`;
+    return rejected(state, "conflict", message, { reason: "migration_running" });
   }
   const removal = remove
     ? removeServices(state, {
@@ -73,7 +82,7 @@ export function putServices(
     if (changed !== undefined) return rejected(state, "conflict", changed);
     draft.set(key, next);
   }
-  const services = rerunHooks(state, draft.finish(), { specs, nowMs });
+  const services = (hasReleases ? addRedeploys : rerunHooks)(state, draft.finish(), command);
   const unavailable = checkPortsAllocated(allocated) ?? checkFrontendPorts(state, allocated);
   if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
@@ -86,8 +95,8 @@ export function putServices(
 }
 
 /**
- * As in Compose, the hooks of a service run again when a deploy replaces its containers, even if
- * they have not changed themselves. A new revision of a job starts a new run.
+ * Below cluster version 10, a deploy that replaces the containers of a service gives its hooks a new
+ * revision, which starts a new run.
  */
 function rerunHooks(
   before: ClusterState,

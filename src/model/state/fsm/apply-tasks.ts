@@ -11,6 +11,7 @@ import {
 } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findBarePodRecord } from "../objects/bare-pod.ts";
+import { applyReleaseProgress } from "../releases/apply-progress.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { findUndecidedMove } from "../scheduling/moves.ts";
 import { isVacating } from "../scheduling/shutdown.ts";
@@ -86,12 +87,10 @@ export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">
   if (!applyRunChanges(state, services, command.runs ?? [])) {
     return rejected(state, "stale", "The job run has already been started.");
   }
-  const after = pruneTemplates({
-    ...state,
-    tasks: tasks.finish(),
-    services: services.finish(),
-    volumeHomes,
-  });
+  const planned = { ...state, tasks: tasks.finish(), services: services.finish(), volumeHomes };
+  const released = command.releases ? applyReleaseProgress(planned, command.releases) : planned;
+  if (released === undefined) return rejected(state, "stale", "The release has already ended.");
+  const after = pruneTemplates(released);
   const ended = (command.remove ?? []).filter((key) => services.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });

@@ -16,6 +16,7 @@ import { keyCommandSchemas } from "../keys/key-commands.ts";
 import { limitsSchema } from "../limits/limits-schema.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
+import { releaseOriginSchema, releaseProgressSchema } from "../releases/release-commands.ts";
 import { groupCommandSchemas } from "../replication/group-commands.ts";
 import { schedulingCommandSchemas } from "../scheduling/scheduling-commands.ts";
 import { maxListeningPorts } from "../task.ts";
@@ -193,6 +194,8 @@ export const commandSchema = z.discriminatedUnion("kind", [
     kind: z.literal("put_services"),
     specs: z.array(serviceSpecSchema),
     remove: z.array(serviceKeySchema).optional(),
+    restart: z.array(serviceKeySchema).optional(),
+    release: releaseOriginSchema.optional(),
     onlyNew: z.boolean().optional(),
     nowMs: z.number(),
     expected: expectedSchema,
@@ -263,6 +266,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
       .optional(),
     runs: z.array(z.object({ service: serviceKeySchema, change: runChangeSchema })).optional(),
     results: z.array(z.object({ id: taskIdSchema, result: resultSchema })).optional(),
+    releases: releaseProgressSchema.optional(),
     remove: z.array(serviceKeySchema).optional(),
   }),
   z.object({

@@ -20,6 +20,7 @@ import type { RunChange, TaskResult } from "../job-run.ts";
 import type { KeyCommand } from "../keys/key-commands.ts";
 import type { LimitChanges } from "../limits/limits.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
+import type { ReleaseOrigin, ReleaseProgress } from "../releases/release-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
 import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type { StoredValueName, ValueBody, VersionFingerprint } from "../secrets/stored-values.ts";
@@ -105,6 +106,9 @@ export type Command =
       readonly onlyNew?: boolean;
       /** Removed in the same entry, so that a renamed service never exists beside its predecessor. */
       readonly remove?: readonly ServiceKey[];
+      /** The submitted services that get new containers even if their templates are unchanged. */
+      readonly restart?: readonly ServiceKey[];
+      readonly release?: ReleaseOrigin;
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }
@@ -195,6 +199,7 @@ export type Command =
       readonly remove?: readonly ServiceKey[];
       /** The results of finished tasks. */
       readonly results?: readonly { readonly id: TaskId; readonly result: TaskResult }[];
+      readonly releases?: ReleaseProgress;
     }
   /** Rolls back to the given revision, by default the previous one. */
   | {

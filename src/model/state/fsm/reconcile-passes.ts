@@ -5,6 +5,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { checkStateSize } from "../limits/check-state-size.ts";
 import { checkMeteredQuotas } from "../objects/metered-quota.ts";
+import { recordReleases } from "../releases/record-releases.ts";
 import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
@@ -42,6 +43,8 @@ const passes: readonly Pass[] = [
   reconcileTemplates,
   // A new current version revises the other services that mount it. The passes below read specs.
   (applied, { before, cause }) => reconcileStoredValues(before, cause, applied),
+  // After stored values, whose revisions are a part of the release.
+  (applied, { before, command }) => recordReleases(before, command, applied),
   // After objects and stored values, because it allocates for the services as they leave them.
   (applied, { before, cause }) => reconcileAddresses(before, cause, applied),
   // Before claims, protection and owners, which read the records that it creates.

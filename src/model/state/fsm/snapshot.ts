@@ -10,6 +10,7 @@ import type { Limits } from "../limits/limits.ts";
 import type { AddressTable } from "../network/address-table.ts";
 import type { PodEdits } from "../objects/pod-edits.ts";
 import { objectKey, type StoredObject } from "../objects/stored-object.ts";
+import type { Releases } from "../releases/release.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
@@ -65,6 +66,7 @@ type StoredState = {
   readonly restrictedNamespaces?: readonly string[];
   readonly objects?: readonly StoredObject[];
   readonly podEdits?: Entries<PodEdits>;
+  readonly releases?: Entries<Releases>;
   readonly keyring?: ClusterState["keyring"];
   readonly keyHolders?: ClusterState["keyHolders"];
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
@@ -140,6 +142,7 @@ function toStoredState(state: ClusterState, digest: StoredDigest | undefined): S
     ...(state.keyring && { keyring: state.keyring }),
     ...(state.keyHolders && { keyHolders: state.keyHolders }),
     ...(state.podEdits && { podEdits: [...state.podEdits] }),
+    ...(state.releases && { releases: [...state.releases] }),
     ...(digest === undefined ? {} : { digest }),
   };
 }
@@ -197,6 +200,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.keyring && { keyring: stored.keyring }),
     ...(stored.keyHolders && { keyHolders: stored.keyHolders }),
     ...(stored.podEdits && { podEdits: persistentMap(stored.podEdits) }),
+    ...(stored.releases && { releases: persistentMap(stored.releases) }),
     ...(stored.limits && { limits: stored.limits }),
     ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),

@@ -3,6 +3,7 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
+import { refersTo } from "../../spec/host-references.ts";
 import { type ServiceSpec, withoutPin } from "../../spec/index.ts";
 import { atRevision } from "../at-revision.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
@@ -135,13 +136,4 @@ export function belongTogether(a: ServiceSpec, b: ServiceSpec): boolean {
 /** Turns `minio1`, `minio-2` and `minio-c` into `minio`. */
 function withoutNumbering(name: string): string {
   return name.replace(/[-_.]?\d+|[-_.][a-z]$/g, "");
-}
-
-/** Whether the command or a variable of `spec` has the host name of `other` as a word. */
-function refersTo({ template }: ServiceSpec, other: ServiceSpec): boolean {
-  const { entrypoint = [], command = [], environment } = template;
-  const words = [...entrypoint, ...command, ...Object.values(environment)].flatMap((text) =>
-    text.split(/[^\w-]+/),
-  );
-  return words.some((word) => word === other.name || word === other.template.hostname);
 }

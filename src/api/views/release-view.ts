@@ -1,0 +1,41 @@
+import { formatIsoTime } from "../../lib/format-time.ts";
+import { serviceKey } from "../../lib/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import { type Release, releasesOf } from "../../model/state/releases/release.ts";
+import type { ReleaseView } from "../contract/workloads/releases.ts";
+import { toActorView } from "./actor-view.ts";
+
+export function releaseViews(state: ClusterState, namespace: string): ReleaseView[] {
+  return releasesOf(state, namespace)
+    .map((release) => releaseView(state, namespace, release))
+    .reverse();
+}
+
+function releaseView({ services }: ClusterState, namespace: string, release: Release): ReleaseView {
+  const { number, index, atMs, endedAtMs, cause, source, promotedFrom, by, commit } = release;
+  const { outcome, failedService, members, removed = [] } = release;
+  return {
+    number,
+    index,
+    createdAt: formatIsoTime(atMs),
+    endedAt: endedAtMs === undefined ? undefined : formatIsoTime(endedAtMs),
+    cause,
+    source,
+    promotedFrom,
+    by: by && withoutAddress(toActorView(by)),
+    commit,
+    outcome,
+    failedService,
+    services: members.map(({ name, revision, previous, isDone, isStopped, exception }) => {
+      const template = services.get(serviceKey(namespace, name))?.templates.get(revision);
+      const image = template?.image ?? "";
+      return { name, revision, previous, image, isDone: isDone === true, isStopped, exception };
+    }),
+    removed: [...removed],
+  };
+}
+
+/** Viewers read releases, and only the audit log shows where a request came from. */
+function withoutAddress({ from: _from, ...actor }: ReturnType<typeof toActorView>) {
+  return actor;
+}

@@ -1,0 +1,25 @@
+// The codes in the record of a release. They are stored, and served by the API.
+
+/**
+ * - `failed`: a service has failed, and nothing could go back. It still succeeds if that recovers.
+ * - `superseded`: another change took over its services before it ended.
+ */
+export const releaseOutcomes = [
+  "active",
+  "succeeded",
+  "failed",
+  "rolled_back",
+  "superseded",
+] as const;
+
+/** `earlier` stands for what ran before the namespace's first record, so that a rollback can name it. */
+export const releaseCauses = ["deploy", "secret", "rollback", "promotion", "earlier"] as const;
+
+/**
+ * Why a service is not on the same side as the others.
+ * - `database`: it has run a new image on its data.
+ * - `failure_action`: its own setting forbids an automatic rollback.
+ * - `changed`: a user has rolled it back by itself.
+ */
+export const releaseExceptions = ["database", "failure_action", "changed"] as const;
+export type ReleaseException = (typeof releaseExceptions)[number];

@@ -1,0 +1,109 @@
+// The revisions that a deploy adds although a template is unchanged: restarts and reruns.
+
+import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
+import { awaitedJobsOf, runsOncePerRevision } from "../../spec/service-queries.ts";
+import type { ServiceSpec } from "../../spec/service-spec.ts";
+import type { CommandOf } from "../apply-result.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { addRevision, markOutgoingRevision } from "../fsm/apply-rollback.ts";
+import {
+  findDeployedRevision,
+  findHooks,
+  hasSucceededSince,
+  isMigration,
+  isWithheld,
+} from "../migrations.ts";
+import { sameValue } from "../same-value.ts";
+import { tasksOf } from "../task-indexes.ts";
+
+type Services = ClusterState["services"];
+type Put = CommandOf<"put_services">;
+
+/** Adds the restarts and reruns of a deploy to the services as its specs leave them. */
+export function addRedeploys(before: ClusterState, after: Services, command: Put): Services {
+  if (command.release?.source !== undefined) return markRestored(before, after, command);
+  const { specs, restart = [], nowMs } = command;
+  const services = editMap(after);
+  const isRevised = (key: ServiceKey) =>
+    before.services.get(key)?.revision !== services.get(key)?.revision;
+  const redeploy = (key: ServiceKey, cause: "submitted" | "restart") => {
+    const service = services.get(key);
+    if (service === undefined || isRevised(key) || service.spec.isStopped) return;
+    const record = { index: before.index, atMs: nowMs, cause };
+    const next = addRevision(markOutgoingRevision(before, service), service.spec.template, record);
+    services.set(key, { ...next, updatedAtMs: nowMs, rollout: "normal" });
+  };
+  const submitted = new Set(specs.map(serviceKeyOf));
+  for (const key of restart) if (submitted.has(key)) redeploy(key, "restart");
+  for (const key of listOwedRuns(before, specs)) redeploy(key, "submitted");
+  // As in Compose, the hooks of a service run again when a deploy replaces its containers.
+  for (const spec of specs.filter((each) => isRevised(serviceKeyOf(each)))) {
+    for (const hook of findHooks(after, spec)) redeploy(serviceKeyOf(hook.spec), "submitted");
+  }
+  return services.finish();
+}
+
+/**
+ * The jobs that a deploy of these specs runs although they are unchanged, as `docker compose up`
+ * does: a migration that has failed, and a job that a failed release kept from running. The cluster
+ * never repeats them by itself.
+ */
+export function listOwedRuns(
+  state: ClusterState,
+  specs: readonly ServiceSpec[],
+): readonly ServiceKey[] {
+  const submitted = new Map(specs.map((spec) => [serviceKeyOf(spec), spec]));
+  const keys = new Set(submitted.keys());
+  for (const [key, spec] of submitted) {
+    if (sameValue(state.services.get(key)?.spec.template, spec.template)) continue;
+    for (const job of awaitedJobsOf(spec)) keys.add(serviceKey(spec.namespace, job));
+  }
+  return [...keys].filter((key) => {
+    const job = state.services.get(key);
+    if (job === undefined || !runsOncePerRevision(submitted.get(key) ?? job.spec)) return false;
+    if (isWithheld(job)) return hasNeverSucceeded(job);
+    const run = job.runs?.findLast(({ revision }) => revision === job.revision);
+    return run?.state === "failed" && isMigration(job.spec, state);
+  });
+}
+
+function hasNeverSucceeded(job: Service): boolean {
+  // A release goes back only to a revision that has run, whose runs may have left the history.
+  if (job.revisions?.at(-1)?.source !== undefined) return false;
+  return !hasSucceededSince(job, findDeployedRevision(job, job.revision));
+}
+
+/** Records the new revisions of a project's rollback as rollbacks. No job runs for them. */
+function markRestored(before: ClusterState, after: Services, { specs, release }: Put): Services {
+  const services = editMap(after);
+  for (const spec of specs) {
+    const key = serviceKeyOf(spec);
+    const service = services.get(key);
+    const record = service?.revisions?.at(-1);
+    const source = release?.revisions?.[spec.name];
+    if (!service?.revisions || record?.index !== before.index || source === undefined) continue;
+    const skipsRun = runsOncePerRevision(spec) && ({ skipsRun: true } as const);
+    const revisions = service.revisions.with(-1, {
+      ...record,
+      cause: "rollback",
+      source,
+      ...skipsRun,
+    });
+    services.set(key, { ...service, revisions });
+  }
+  return services.finish();
+}
+
+/** Finds a running migration that a deploy would stop, because it removes the job or its mode. */
+export function findInterruptedMigration(
+  state: ClusterState,
+  { specs, remove = [] }: Put,
+): ServiceKey | undefined {
+  const converted = specs.filter((spec) => !runsOncePerRevision(spec)).map(serviceKeyOf);
+  return [...remove, ...converted].find((key) => {
+    const job = state.services.get(key);
+    if (job === undefined || !isMigration(job.spec, state)) return false;
+    return tasksOf(state, key).some(({ desired, result }) => desired === "running" && !result);
+  });
+}

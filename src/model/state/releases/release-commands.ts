@@ -1,0 +1,37 @@
+// The parts of `put_services` and `update_tasks` that concern releases.
+
+import { z } from "zod";
+import { releaseExceptions } from "../../reasons/release-codes.ts";
+import { serviceKeySchema } from "../fsm/id-schemas.ts";
+
+/** What the state machine cannot know about the release that a `put_services` begins. */
+export const releaseOriginSchema = z.object({
+  commit: z.string().max(80).optional(),
+  promotedFrom: z.string().max(128).optional(),
+  /** Makes it a rollback to this release. */
+  source: z.int().positive().optional(),
+  /** For a rollback, the revision whose template each spec restores, by the service's name. */
+  revisions: z.record(z.string(), z.int().positive()).optional(),
+  /** For a rollback, the services that it leaves on the newer side. */
+  databases: z.array(z.string()).optional(),
+});
+
+const releaseFailureSchema = z.object({
+  /** The member that has failed. */
+  service: serviceKeySchema,
+  release: z.int().positive(),
+  /** The members that go back. If there are none, the release stays open. */
+  revert: z.array(z.string()).readonly(),
+  exceptions: z.array(z.object({ name: z.string(), reason: z.enum(releaseExceptions) })).readonly(),
+});
+
+/** The scheduler's decisions about releases. */
+export const releaseProgressSchema = z.object({
+  done: z.array(serviceKeySchema).readonly(),
+  failures: z.array(releaseFailureSchema).readonly(),
+  atMs: z.number(),
+});
+
+export type ReleaseOrigin = Readonly<z.infer<typeof releaseOriginSchema>>;
+export type ReleaseFailure = Readonly<z.infer<typeof releaseFailureSchema>>;
+export type ReleaseProgress = Readonly<z.infer<typeof releaseProgressSchema>>;

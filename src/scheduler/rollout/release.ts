@@ -1,0 +1,192 @@
+// Drives releases: reports each member that is done, and ends a release at its first failure.
+// See docs/design/scheduling.md#releases.
+
+import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import type { ReleaseException } from "../../model/reasons/release-codes.ts";
+import { isJobMode, runsOncePerRevision } from "../../model/spec/service-queries.ts";
+import { activeRolloutSpec, type Service, serviceKeyOf } from "../../model/state/index.ts";
+import { isWithheld } from "../../model/state/migrations.ts";
+import { hasSwitchedTraffic } from "../../model/state/network/traffic.ts";
+import {
+  isAtRelease,
+  isOpen,
+  isUpdate,
+  type Membership,
+  type ReleaseMember,
+} from "../../model/state/releases/release.ts";
+import { findUnmetDependency } from "../dependencies.ts";
+import { desiredTaskCount } from "../eligible-nodes.ts";
+import { isFailing, isSkippedByRollout } from "../failures.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { isUpToDate } from "../scheduler-view.ts";
+import { findRollbackObstacle } from "./rollback-obstacle.ts";
+
+/** A new service often exits until the others that started with it are ready. */
+const firstStartGraceMs = 30_000;
+
+/**
+ * Reports a member of an open release that is done or has failed. The failures of an update come
+ * from `evaluateRollout` instead. Returns whether the release goes back.
+ */
+export function evaluateMember(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
+  const membership = draft.view.membership(key);
+  if (membership === undefined) return false;
+  const { release, member } = membership;
+  if (!isOpen(release) || member.isDone) return false;
+  if (isDone(draft, service, member)) draft.finishMember(key);
+  else if (release.outcome === "active" && hasFailed(draft, service, membership))
+    return failRelease(draft, service, membership);
+  return false;
+}
+
+/** Ends a rollout whose new tasks have failed, together with its release. */
+export function failRollout(draft: PlanDraft, key: ServiceKey, service: Service): void {
+  const membership = draft.view.membership(key);
+  if (membership && mayFailRelease(draft, service, membership)) {
+    const goesBack = failRelease(draft, service, membership);
+    if (goesBack && findException(draft, service, membership) === undefined) return;
+  }
+  // Never roll back a rollback, which would loop.
+  const canRollBack =
+    service.rollout === "normal" && findRollbackObstacle(draft, service) === undefined;
+  draft.setRollout(key, canRollBack ? "rolled_back" : "paused");
+}
+
+/** A blue-green update can still fail after its release, for as long as it keeps the old tasks. */
+function mayFailRelease(draft: PlanDraft, service: Service, { release, member }: Membership) {
+  if (!isAtRelease(service, member) || member.previous === member.revision) return false;
+  if (release.outcome !== "succeeded") return release.outcome === "active";
+  return (
+    activeRolloutSpec(service).strategy?.kind === "blue-green" &&
+    draft.runningTasks(serviceKeyOf(service.spec)).some((task) => task.revision < member.revision)
+  );
+}
+
+function isDone(draft: PlanDraft, service: Service, member: ReleaseMember): boolean {
+  const { view } = draft;
+  const { spec } = service;
+  const key = serviceKeyOf(spec);
+  if (runsOncePerRevision(spec))
+    return isWithheld(service) || findLastRun(service)?.state === "succeeded";
+  if (spec.isStopped || !isAtRelease(service, member)) return true;
+  if (isJobMode(spec.mode)) return findUnmetDependency(draft, key, service) === undefined;
+  if (service.rollout === "paused" || !hasSwitchedTraffic(service)) return false;
+  const { monitorMs, strategy } = activeRolloutSpec(service);
+  const isGlobal = spec.mode.kind === "global";
+  const served = new Set<unknown>();
+  for (const task of draft.runningTasks(key)) {
+    if (!view.isAlive(task.nodeId)) continue;
+    if (!isUpToDate(service, task.revision)) {
+      if (strategy?.kind === "blue-green") continue;
+      return false;
+    }
+    const sinceMs = view.readySinceMs(task);
+    const hasCompleted = view.status(task)?.phase === "completed";
+    if (sinceMs !== undefined && !hasCompleted) draft.wakeAt(sinceMs + monitorMs);
+    const isStable = view.hasBeenReadyFor(task, hasCompleted ? 0 : monitorMs);
+    if (isStable || isSkippedByRollout(view, service, task))
+      served.add(isGlobal ? task.nodeId : task.slot);
+  }
+  const total = desiredTaskCount(view, service, { isAliveOnly: true });
+  const tolerated = Math.floor(total * activeRolloutSpec(service).maxFailureRatio);
+  const failing = tolerated === 0 ? 0 : countFailingSlots(draft, service, 0);
+  return served.size + (failing <= tolerated ? failing : 0) >= total;
+}
+
+function findLastRun({ runs = [], revision }: Service) {
+  return runs.findLast((run) => run.revision === revision);
+}
+
+function hasFailed(draft: PlanDraft, service: Service, membership: Membership): boolean {
+  const { spec, runs = [] } = service;
+  if (isJobMode(spec.mode)) {
+    if (spec.schedule !== undefined) return false;
+    // The deploy was made without knowing that the migration before it would fail.
+    const awaited = membership.release.awaits?.find(({ job }) => job === spec.name);
+    const run = findLastRun(service) ?? runs.find(({ number }) => number === awaited?.run);
+    return run?.state === "failed";
+  }
+  if (service.rollout === "paused") return service.pauseCause === "failed";
+  const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
+  const tasks = draft.tasksOf(serviceKeyOf(spec));
+  if (failureAction === "continue") {
+    if (!areOthersDone(draft, service, membership)) return false;
+  } else if (tasks.some((task) => !isUpToDate(service, task.revision))) return false;
+  const failing = countFailingSlots(draft, service, firstStartGraceMs);
+  return failing / Math.max(1, desiredTaskCount(draft.view, service)) > maxFailureRatio;
+}
+
+/** Whether only members with `failure_action: continue` are unfinished. */
+function areOthersDone({ view }: PlanDraft, { spec }: Service, { release }: Membership): boolean {
+  return release.members.every(({ name, isDone }) => {
+    const other = isDone ? undefined : view.service(serviceKey(spec.namespace, name));
+    return other === undefined || activeRolloutSpec(other).failureAction === "continue";
+  });
+}
+
+/** Counts the slots that do not serve, and that have a failing task older than `graceMs`. */
+function countFailingSlots(draft: PlanDraft, service: Service, graceMs: number): number {
+  const { view } = draft;
+  const { mode, template } = service.spec;
+  const tasks = draft
+    .tasksOf(serviceKeyOf(service.spec))
+    .filter((task) => task.revision === service.revision && task.held === undefined);
+  const slots = Map.groupBy(tasks, (task) => (mode.kind === "global" ? task.nodeId : task.slot));
+  const waitMs = template.restart.condition === "none" ? 0 : graceMs;
+  let count = 0;
+  for (const slot of slots.values()) {
+    const failing = slot.filter((task) => isFailing(view, service, task));
+    if (failing.length === 0) continue;
+    if (slot.some((task) => task.desired === "running" && view.isReady(task))) continue;
+    const dueAtMs = Math.min(...failing.map(({ createdAtMs }) => createdAtMs)) + waitMs;
+    draft.wakeAt(dueAtMs);
+    if (view.hasPassed(dueAtMs)) count += 1;
+  }
+  return count;
+}
+
+/** Returns whether the release goes back. It does not if no running service could, as in a first deploy. */
+function failRelease(draft: PlanDraft, failed: Service, { release }: Membership): boolean {
+  const { namespace } = failed.spec;
+  const revert: string[] = [];
+  const exceptions: { readonly name: string; readonly reason: ReleaseException }[] = [];
+  let hasOldSide = false;
+  for (const member of release.cause === "rollback" ? [] : release.members) {
+    const { name, previous, revision } = member;
+    const key = serviceKey(namespace, name);
+    const service = draft.view.service(key);
+    const isTakenOver = draft.view.membership(key)?.release !== release;
+    if (service === undefined || isTakenOver || previous === revision) continue;
+    const reason = findException(draft, service, { release, member }, service !== failed);
+    if (reason !== undefined) exceptions.push({ name, reason });
+    else revert.push(name);
+    hasOldSide ||= !reason && isUpdate(member) && !runsOncePerRevision(service.spec);
+  }
+  const goesBack = hasOldSide && activeRolloutSpec(failed).failureAction !== "continue";
+  const service = serviceKeyOf(failed.spec);
+  const own = exceptions.filter(({ name }) => name === failed.spec.name);
+  draft.failRelease({
+    service,
+    release: release.number,
+    revert: goesBack ? revert : [],
+    exceptions: goesBack ? exceptions : own,
+  });
+  return goesBack;
+}
+
+/** Why a member stays on the new side. One that has not begun never does, unless it has failed. */
+function findException(
+  draft: PlanDraft,
+  service: Service,
+  { member }: Membership,
+  mayNotHaveBegun = false,
+): ReleaseException | undefined {
+  if (!isAtRelease(service, member)) return "changed";
+  if (isJobMode(service.spec.mode)) return undefined;
+  const { previous = 0 } = member;
+  const tasks = draft.view.committedTasks(serviceKeyOf(service.spec));
+  // An old task that is stopped for its successor is a beginning too, but has changed no data.
+  const hasBegun = member.isDone || tasks.some(({ revision }) => revision > previous);
+  if (mayNotHaveBegun && !hasBegun) return undefined;
+  return findRollbackObstacle(draft, service, member);
+}
