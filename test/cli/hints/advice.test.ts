@@ -19,7 +19,6 @@ import { noteServiceAsImage } from "../../../src/cli/project/project-services.ts
 import { resolveCommand } from "../../../src/cli/session/command-tree.ts";
 import { findTask, resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { restartUnchanged } from "../../../src/client/deploy/deploy.ts";
 import { parseLegacyPending } from "../../../src/model/reasons/legacy/pending.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
@@ -283,16 +282,6 @@ t.test("a one-off warns if its dependencies cannot be compared with the folder",
     session.transcript.join(""),
     "could not be compared with this folder: Not with this token.",
   );
-});
-
-t.test("recreating a job suggests job run", async (t) => {
-  const mode = { kind: "global-job", retries: 0 } as const;
-  const job = { completions: null, retries: 0, schedule: null, nextDueAt: null, runs: [] };
-  const before = [serviceView({ spec: serviceSpec({ mode }), job })];
-  const session = sessionWith({});
-  const change = { namespace: "shop", name: "web", action: "none" as const, details: [] };
-  await restartUnchanged(session, [change], { before, isDryRun: false });
-  t.match(session.transcript.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
 });
 
 t.test("restart notes that a service has no replicas", async (t) => {

@@ -100,6 +100,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   setPolicy: "admin",
   removePolicy: "admin",
   listPolicyViolations: "admin",
+  listReleases: { role: "viewer", scoped: ({ namespace }) => ({ params: { namespace } }) },
   setQuota: "admin",
   removeNamespace: {
     role: "deploy",
