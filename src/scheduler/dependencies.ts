@@ -34,10 +34,11 @@ export function findUnmetDependency(
 ): UnmetDependency | undefined {
   const { dependsOn = [] } = service.spec;
   const release = findUnfinishedRelease(draft, service);
-  if (dependsOn.length === 0 && release === undefined) return undefined;
+  const runs = release ? (release.awaits ?? []) : listRunsOfUndoneRelease(draft, service);
+  if (dependsOn.length + runs.length === 0 && release === undefined) return undefined;
   const isStarted = draft.allTasksOf(key).some((task) => isCurrentRevision(service, task));
   if (isStarted || hasServedBeforeIdle(service)) return undefined;
-  const earlier = release && findEarlierMigration(draft, service, release);
+  const earlier = findEarlierMigration(draft, service, runs);
   if (earlier !== undefined) return earlier;
   const implied = release ? listImpliedMigrations(service, release) : [];
   for (const each of [...dependsOn, ...listIndirectJobs(draft, service), ...implied]) {
@@ -53,6 +54,19 @@ function findUnfinishedRelease({ view }: PlanDraft, service: Service): Release |
   const { release, member } = view.membership(serviceKeyOf(service.spec)) ?? {};
   if (release === undefined || member === undefined || !isOpen(release)) return undefined;
   return !member.isDone && isAtRelease(service, member) ? release : undefined;
+}
+
+/** The active runs of the migrations with which a service has gone back. */
+function listRunsOfUndoneRelease({ view }: PlanDraft, { spec, revisions }: Service) {
+  if (revisions?.at(-1)?.cause !== "failed") return [];
+  const release = view.membership(serviceKeyOf(spec))?.release;
+  if (release?.outcome !== "rolled_back") return [];
+  const runs = [...(release.awaits ?? [])];
+  for (const { name: job, precedes } of release.members) {
+    const last = precedes && view.service(serviceKey(spec.namespace, job))?.runs?.at(-1);
+    if (last?.state === "active") runs.push({ job, run: last.number });
+  }
+  return runs;
 }
 
 /** The unfinished migrations of a release that are for the service's image. */
@@ -74,7 +88,7 @@ function listImpliedMigrations({ spec }: Service, { members }: Release): readonl
 function findEarlierMigration(
   draft: PlanDraft,
   { spec }: Service,
-  { awaits = [] }: Release,
+  awaits: NonNullable<Release["awaits"]>,
 ): UnmetDependency | undefined {
   if (awaits.length === 0) return undefined;
   const serves = (task: Task) => task.desired === "running" && draft.view.isReady(task);

@@ -37,9 +37,10 @@ t.test("x-failover.after is the time after which a task is replaced", async (t) 
     const cluster = singleReplica(failover);
     cluster.setMember(currentNode(cluster), "failed");
     const from = cluster.now;
+    const before = cluster.commands.length;
     let replacedAt = 0;
     cluster.run(150_000, () => {
-      if (replacedAt === 0 && cluster.commands.length > 1) replacedAt = cluster.now;
+      if (replacedAt === 0 && cluster.commands.length > before) replacedAt = cluster.now;
     });
     const tookMs = replacedAt - from;
     t.ok(tookMs >= afterMs && tookMs < afterMs + 1_000, `${tookMs} for ${afterMs}`);

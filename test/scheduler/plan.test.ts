@@ -237,7 +237,7 @@ t.test("node failures and returns", async (t) => {
   t.test("a failed node's tasks are replaced after five seconds, not before", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"]);
     cluster.put();
-    cluster.run(3_000);
+    cluster.run(10_000);
     cluster.setMember("n2", "failed");
     t.notOk(cluster.plan());
     t.equal(cluster.lastPlan.nextWakeMs, cluster.now + 5_000);

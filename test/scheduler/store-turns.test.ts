@@ -1,4 +1,5 @@
 import t from "tap";
+import { releasesOf } from "../../src/model/state/releases/release.ts";
 import { listStorePeers } from "../../src/model/state/volumes/store-members.ts";
 import { whatIf } from "../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../builders.ts";
@@ -149,9 +150,9 @@ for (const names of [three, ["db1", "db2"]]) {
         store.deploy({ image: "db:2", spec });
         t.equal(store.fewestUp(), names.length - 1);
         t.equal(countKept(before, store), names.length - 1);
-        t.match(store.waitOf("db2"), {
-          reason: "member_update_failed",
-          details: { dependency: "db1" },
+        t.has(releasesOf(store.state, "shop").at(-1), {
+          outcome: "rolled_back",
+          failedService: "db1",
         });
 
         store.deploy({ image: "db:3" });
@@ -162,6 +163,18 @@ for (const names of [three, ["db1", "db2"]]) {
     }
   }
 }
+
+t.test("without releases, the other members wait after a failure", (t) => {
+  const store = new Store(three, {
+    behaviourOf: (image) => (image === "db:2" ? "fails" : "serves"),
+  });
+  const { releases: _none, ...state } = store.state;
+  store.state = { ...state, rules: 9 };
+  store.deploy({ image: "db:2" });
+  t.equal(store.fewestUp(), 2);
+  t.match(store.waitOf("db2"), { reason: "member_update_failed", details: { dependency: "db1" } });
+  t.end();
+});
 
 t.test("a failed change of variables reaches one member, and a retry all", (t) => {
   let isBroken = true;

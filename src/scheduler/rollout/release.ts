@@ -12,8 +12,10 @@ import {
   isOpen,
   isUpdate,
   type Membership,
+  type Release,
   type ReleaseMember,
 } from "../../model/state/releases/release.ts";
+import type { ReleaseFailure } from "../../model/state/releases/release-commands.ts";
 import { findUnmetDependency } from "../dependencies.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
 import { isFailing, isSkippedByRollout } from "../failures.ts";
@@ -33,18 +35,33 @@ export function evaluateMember(draft: PlanDraft, key: ServiceKey, service: Servi
   if (membership === undefined) return false;
   const { release, member } = membership;
   if (!isOpen(release) || member.isDone) return false;
-  if (isDone(draft, service, member)) draft.finishMember(key);
-  else if (release.outcome === "active" && hasFailed(draft, service, membership))
-    return failRelease(draft, service, membership);
-  return false;
+  if (isDone(draft, service, member)) {
+    draft.finishMember(key);
+    return false;
+  }
+  if (release.outcome !== "active") return false;
+  const hasOwnFailure = hasFailed(draft, service, membership);
+  if (!hasOwnFailure && !followsFailedRun(service, release)) return false;
+  const failure = planFailure(draft, service, membership);
+  const goesBack = failure.revert.length > 0;
+  if (hasOwnFailure || goesBack) draft.failRelease(failure);
+  return goesBack;
+}
+
+/** Whether a migration was deployed without knowing that its run before would fail. */
+function followsFailedRun(job: Service, { awaits = [] }: Release): boolean {
+  const awaited = awaits.find((each) => each.job === job.spec.name);
+  const last = job.runs?.at(-1);
+  return last?.state === "failed" && last.number === awaited?.run;
 }
 
 /** Ends a rollout whose new tasks have failed, together with its release. */
 export function failRollout(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const membership = draft.view.membership(key);
   if (membership && mayFailRelease(draft, service, membership)) {
-    const goesBack = failRelease(draft, service, membership);
-    if (goesBack && findException(draft, service, membership) === undefined) return;
+    const failure = planFailure(draft, service, membership);
+    draft.failRelease(failure);
+    if (failure.revert.includes(service.spec.name)) return;
   }
   // Never roll back a rollback, which would loop.
   const canRollBack =
@@ -98,14 +115,8 @@ function findLastRun({ runs = [], revision }: Service) {
 }
 
 function hasFailed(draft: PlanDraft, service: Service, membership: Membership): boolean {
-  const { spec, runs = [] } = service;
-  if (isJobMode(spec.mode)) {
-    if (spec.schedule !== undefined) return false;
-    // The deploy was made without knowing that the migration before it would fail.
-    const awaited = membership.release.awaits?.find(({ job }) => job === spec.name);
-    const run = findLastRun(service) ?? runs.find(({ number }) => number === awaited?.run);
-    return run?.state === "failed";
-  }
+  const { spec } = service;
+  if (isJobMode(spec.mode)) return !spec.schedule && findLastRun(service)?.state === "failed";
   if (service.rollout === "paused") return service.pauseCause === "failed";
   const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
   const tasks = draft.tasksOf(serviceKeyOf(spec));
@@ -145,8 +156,8 @@ function countFailingSlots(draft: PlanDraft, service: Service, graceMs: number):
   return count;
 }
 
-/** Returns whether the release goes back. It does not if no running service could, as in a first deploy. */
-function failRelease(draft: PlanDraft, failed: Service, { release }: Membership): boolean {
+/** Chooses the members that go back. None do if no running service could, as in a first deploy. */
+function planFailure(draft: PlanDraft, failed: Service, { release }: Membership): ReleaseFailure {
   const { namespace } = failed.spec;
   const revert: string[] = [];
   const exceptions: { readonly name: string; readonly reason: ReleaseException }[] = [];
@@ -165,13 +176,12 @@ function failRelease(draft: PlanDraft, failed: Service, { release }: Membership)
   const goesBack = hasOldSide && activeRolloutSpec(failed).failureAction !== "continue";
   const service = serviceKeyOf(failed.spec);
   const own = exceptions.filter(({ name }) => name === failed.spec.name);
-  draft.failRelease({
+  return {
     service,
     release: release.number,
     revert: goesBack ? revert : [],
     exceptions: goesBack ? exceptions : own,
-  });
-  return goesBack;
+  };
 }
 
 /** Why a member stays on the new side. One that has not begun never does, unless it has failed. */
@@ -179,7 +189,7 @@ function findException(
   draft: PlanDraft,
   service: Service,
   { member }: Membership,
-  mayNotHaveBegun = false,
+  mayNotHaveBegun: boolean,
 ): ReleaseException | undefined {
   if (!isAtRelease(service, member)) return "changed";
   if (isJobMode(service.spec.mode)) return undefined;

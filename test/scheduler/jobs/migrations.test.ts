@@ -2,6 +2,7 @@
 
 import t from "tap";
 import { assert, nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
+import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
 import { findSpecToSave, runsAtMostOnce } from "../../../src/model/state/migrations.ts";
 import { parseValid } from "../../compose/parse.ts";
@@ -72,9 +73,16 @@ function control(shop: FakeCluster, action: "restart" | "stop" | "start"): void 
   shop.run(90_000);
 }
 
+/** Without releases nothing goes back by itself, and an upgraded cluster may be in that state. */
+function createClusterWithoutReleases(): FakeCluster {
+  const shop = createCluster();
+  shop.state = { ...shop.state, rules: releasesMinVersion - 1 };
+  return shop;
+}
+
 /** Version 1 serves, and version 2 waits for its failed migration. */
 function afterFailedMigration(): FakeCluster {
-  const shop = createCluster();
+  const shop = createClusterWithoutReleases();
   deploy(shop, withJob("web:1", "tool:1"));
   deploy(shop, withJob("web:2", "bad:2"));
   return shop;
@@ -202,13 +210,13 @@ t.test("a running migration", async (t) => {
     t.equal(countTasks(), 1);
   });
 
-  t.test("has stopped before a changed one starts", async (t) => {
+  t.test("has ended before a changed one starts", async (t) => {
     const { shop, countTasks } = start();
     submit(shop, withJob("web:1", "tool:2"));
     shop.plan();
     t.equal(countTasks(), 1);
     shop.run(60_000);
-    t.strictSame(runsOf(shop, "migrate"), ["replaced", "succeeded"]);
+    t.strictSame(runsOf(shop, "migrate"), ["succeeded", "succeeded"]);
   });
 });
 
@@ -253,7 +261,6 @@ t.test("the steps of `pre_start`", async (t) => {
     t.strictSame(runsOf(shop, second), ["succeeded"]);
     t.strictSame(imagesOf(shop), oldVersion);
     t.throws(() => rollBack(shop, first), /Roll back the service: skein rollback shop\/web/);
-    rollBack(shop, "web");
     control(shop, "stop");
     control(shop, "start");
     t.strictSame(imagesOf(shop), oldVersion, "the second step does not block the old version");
@@ -284,7 +291,6 @@ t.test("a backup pairs a service with its own migration", async (t) => {
   const hooked = createCluster();
   deploy(hooked, withHooks("web:1"));
   deploy(hooked, withHooks("web:2", "bad:2"));
-  rollBack(hooked, "web");
   t.strictSame(restore(hooked), oldVersion, "a failed hook does not block the old version");
 
   const migrated = createCluster();

@@ -222,7 +222,7 @@ const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
 
 const otherFields = {
   "is relative to a checked field":
-    /(?:params|services|scale|load|remove)\.name$|\.(?:versions|within|container|snapshot)$|^reach body\.(?:host|task)$|^storageWarnings query\.service$/,
+    /(?:params|services|scale|load|remove|restart)\.name$|\.(?:versions|within|container|snapshot)$|^reach body\.(?:host|task)$|^storageWarnings query\.service$/,
   "selects among rows that are filtered by namespace":
     /^(?:list\w+|watch\w*|whyThen|whyUrl) query\.(?:service|object|action|by|reason|of|topics|after|url)$/,
   "describes the client's own project": /^planTakeover body\.(?:only|directory|paths)\b/,
@@ -230,7 +230,7 @@ const otherFields = {
     /^whatIf body\.takeover\.adoptions\.|VolumeBackups? body\.(?:from|secret|credentials)$/,
   "selects among the backups of a checked volume": /VolumeBackup body\.(?:id|replica|lineage)$/,
   "names a node": /\.(?:node|kill|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
-  "is content, or its digest": /\.(?:digests?|diffId|commit\.id|data|labels|platform)$/,
+  "is content, or its digest": /\.(?:digests?|diffId|commit|commit\.id|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,
   "is a time or a search text": /query\.(?:since|removedSince|until|at|match)$/,
 };
