@@ -15,7 +15,7 @@ import {
   isWithheld,
 } from "../model/state/migrations.ts";
 import { isInScope } from "../model/state/releases/migration-order.ts";
-import { isAtRelease, isOpen, type Release } from "../model/state/releases/release.ts";
+import { isAtRelease, isHalted, isOpen, type Release } from "../model/state/releases/release.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
 import { isUnderWay } from "./jobs/running-migration.ts";
 import type { PlanDraft } from "./plan-draft.ts";
@@ -173,6 +173,8 @@ function checkDependency(
   }
   if (isSwitchedOff(other.spec)) return undefined;
   const { release, member } = draft.view.membership(key) ?? {};
+  // `depends_on` is no part of a template, so it still names what only the newer side has.
+  if (member?.isStopped && isHalted(other.spec) && isRedeployed(service)) return undefined;
   const isSameRelease = release !== undefined && release === findUnfinishedRelease(draft, service);
   if (isSameRelease && member && !isJobMode(other.spec.mode) && !isAtRelease(other, member))
     return unmet(

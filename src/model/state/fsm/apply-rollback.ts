@@ -193,7 +193,8 @@ export function templatesBefore({
 }: Service): readonly (readonly [number, TaskTemplate])[] {
   const skipped = new Set(
     revisions
-      .filter(({ hasFailed, hasNotRun }) => hasFailed || hasNotRun)
+      // A new job that went back with its project had no template to restore.
+      .filter((each) => each.hasFailed || each.hasNotRun || (each.skipsRun && !each.source))
       .map((each) => each.revision),
   );
   return [...templates]

@@ -24,6 +24,7 @@ import {
 import { holdTraffic } from "../network/traffic.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
+import { findOutrunDatabase } from "../releases/database-revision.ts";
 import { addRedeploys, findInterruptedMigration } from "../releases/redeploys.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
@@ -63,6 +64,11 @@ export function putServices(
   if (migration !== undefined) {
     const message = `This deploy would stop the migration ${migration}, which is running. Deploy again when it has ended, or cancel it: skein rm ${migration}`;
     return rejected(state, "conflict", message, { reason: "migration_running" });
+  }
+  const database = findOutrunDatabase(state, command);
+  if (database !== undefined) {
+    const message = `The database ${database} has begun its update in the meantime. Run the rollback again.`;
+    return rejected(state, "conflict", message);
   }
   const removal = remove
     ? removeServices(state, {

@@ -13,6 +13,7 @@ import {
   type Release,
   type ReleaseMember,
   releasesOf,
+  withHalt,
 } from "./release.ts";
 import type { ReleaseFailure, ReleaseProgress } from "./release-commands.ts";
 
@@ -109,9 +110,7 @@ function revert(
   const { spec } = service;
   const template = previous === undefined ? undefined : service.templates.get(previous);
   if (template === undefined && !runsOncePerRevision(spec)) {
-    const stopped = spec.schedule
-      ? { ...spec, schedule: { ...spec.schedule, isSuspended: true } }
-      : { ...spec, isStopped: true as const };
+    const stopped = withHalt(spec, true);
     services.set(key, { ...service, spec: stopped, version: index, updatedAtMs: atMs });
     return true;
   }

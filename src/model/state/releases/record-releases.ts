@@ -10,15 +10,16 @@ import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
-import { templatesBefore } from "../fsm/apply-rollback.ts";
 import { clusterVersionOf, releasesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
+import { findPrevious } from "./database-revision.ts";
 import { orderMigrations } from "./migration-order.ts";
 import {
   completeIfDone,
   findMembership,
   isAtRelease,
+  isHalted,
   isOpen,
   isUpdate,
   type Release,
@@ -270,12 +271,20 @@ function buildMember(
   takenOver: ReleaseMember | undefined,
 ): ReleaseMember {
   const { spec, revision } = service;
-  const old = before.services.get(serviceKey(spec.namespace, spec.name));
-  const member = { name: spec.name, revision, sinceMs: command.nowMs };
-  if (old?.revision === revision) {
-    const isStopped = chooseCause(command) === "rollback" && spec.isStopped && !old.spec.isStopped;
-    return { ...member, previous: revision, isDone: true, ...(isStopped && { isStopped }) };
-  }
+  const key = serviceKey(spec.namespace, spec.name);
+  const old = before.services.get(key);
+  const isStopped =
+    chooseCause(command) === "rollback" && isHalted(spec) && old && !isHalted(old.spec);
+  const member = {
+    name: spec.name,
+    revision,
+    sinceMs: command.nowMs,
+    ...(isStopped && { isStopped }),
+  };
+  // The side that runs lacks a service that a release has stopped, so it joins as a new one.
+  const wasLeftOut = old && isHalted(old.spec) && findMembership(before, key)?.member.isStopped;
+  if (wasLeftOut && !isHalted(spec) && chooseCause(command) !== "rollback") return member;
+  if (old?.revision === revision) return { ...member, previous: revision, isDone: true };
   const done = isWithheld(service) && ({ isDone: true } as const);
   const isContinued =
     takenOver !== undefined &&
@@ -285,11 +294,4 @@ function buildMember(
     ? takenOver
     : { ...member, previous: findPrevious(service) };
   return { ...member, sinceMs, ...(previous && { previous }), ...done };
-}
-
-/** The data of a database fits the last image that has run on it, even one that then failed. */
-function findPrevious(service: Service): number | undefined {
-  const { spec, revision, revisions = [] } = service;
-  if (!isDatabase(spec.template)) return templatesBefore(service)[0]?.[0];
-  return revisions.findLast((each) => each.revision < revision && !each.hasNotRun)?.revision;
 }

@@ -74,20 +74,31 @@ function hasNeverSucceeded(job: Service): boolean {
   return !hasSucceededSince(job, findDeployedRevision(job, job.revision));
 }
 
-/** Records the new revisions of a project's rollback as rollbacks. No job runs for them. */
-function markRestored(before: ClusterState, after: Services, { specs, release }: Put): Services {
+/**
+ * Records the new revisions of a project's rollback as rollbacks. No job runs for them. A job whose
+ * template stays gets one too, or the run that it still owes would start later.
+ */
+function markRestored(before: ClusterState, after: Services, command: Put): Services {
+  const { specs, release, nowMs } = command;
+  const { index } = before;
   const services = editMap(after);
   for (const spec of specs) {
     const key = serviceKeyOf(spec);
-    const service = services.get(key);
-    const record = service?.revisions?.at(-1);
-    const source = release?.revisions?.[spec.name];
-    if (!service?.revisions || record?.index !== before.index || source === undefined) continue;
+    let service = services.get(key);
+    if (service === undefined) continue;
     const skipsRun = runsOncePerRevision(spec) && ({ skipsRun: true } as const);
+    if (skipsRun && service.revision === before.services.get(key)?.revision) {
+      const record = { index, atMs: nowMs, cause: "rollback" } as const;
+      const next = addRevision(markOutgoingRevision(before, service), spec.template, record);
+      service = { ...next, updatedAtMs: nowMs };
+    }
+    const record = service.revisions?.at(-1);
+    if (!service.revisions || record?.index !== index) continue;
+    const source = release?.revisions?.[spec.name];
     const revisions = service.revisions.with(-1, {
       ...record,
       cause: "rollback",
-      source,
+      ...(source && { source }),
       ...skipsRun,
     });
     services.set(key, { ...service, revisions });

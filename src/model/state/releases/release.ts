@@ -7,6 +7,7 @@ import type {
   releaseCauses,
   releaseOutcomes,
 } from "../../reasons/release-codes.ts";
+import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { Actor } from "../audit-record.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { findDeployedRevision } from "../migrations.ts";
@@ -106,6 +107,18 @@ export function isAtRelease(service: Service, { revision }: ReleaseMember): bool
   return (
     findDeployedRevision(service, service.revision) === findDeployedRevision(service, revision)
   );
+}
+
+/** Whether a service is stopped, or its schedule suspended. */
+export function isHalted({ schedule, isStopped }: ServiceSpec): boolean {
+  return (schedule ? schedule.isSuspended : isStopped) === true;
+}
+
+/** Stops or starts a service. For a scheduled job, that concerns its schedule. */
+export function withHalt(spec: ServiceSpec, shouldHalt: boolean): ServiceSpec {
+  if (spec.schedule) return { ...spec, schedule: { ...spec.schedule, isSuspended: shouldHalt } };
+  const { isStopped: _before, ...started } = spec;
+  return shouldHalt ? { ...spec, isStopped: true } : started;
 }
 
 /** Ends an open release once all its members are done. */

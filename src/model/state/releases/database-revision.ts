@@ -1,0 +1,64 @@
+// Keeps the rollback of a project from putting a database back on an image older than its data.
+
+import type { ServiceKey } from "../../../lib/index.ts";
+import { isDatabase } from "../../spec/database.ts";
+import { isJobMode } from "../../spec/service-queries.ts";
+import type { CommandOf } from "../apply-result.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { markOutgoingRevision, templatesBefore } from "../fsm/apply-rollback.ts";
+import { imagesOf } from "../image-prefetch.ts";
+import { sameValue } from "../same-value.ts";
+import { tasksOf } from "../task-indexes.ts";
+import { findMembership } from "./release.ts";
+
+/** The data of a database fits the last image that has run on it, even one that then failed. */
+export function findPrevious(service: Service): number | undefined {
+  const { spec, revision, revisions = [] } = service;
+  if (!isDatabase(spec.template)) return templatesBefore(service)[0]?.[0];
+  return revisions.findLast((each) => each.revision < revision && !each.hasNotRun)?.revision;
+}
+
+/**
+ * The revision on which a database must stay, because it has run an image that `target` lacks.
+ * Undefined if the service may return to `target`.
+ */
+export function findDatabaseRevision(
+  state: ClusterState,
+  service: Service,
+  target: number,
+): number | undefined {
+  const { spec, templates, revision, revisions = [] } = service;
+  const wanted = templates.get(target);
+  if (wanted === undefined || isJobMode(spec.mode) || !isDatabase(spec.template)) return undefined;
+  if (sameValue(wanted, spec.template)) return undefined;
+  const before = revisions.findLast((each) => each.revision < revision && !each.hasNotRun);
+  const last = before === undefined || mayHaveBegun(state, service) ? revision : before.revision;
+  const template = templates.get(last);
+  if (template === undefined) return revision;
+  return imagesOf(template).isSubsetOf(imagesOf(wanted)) ? undefined : last;
+}
+
+/** Any task counts, since the replicated state does not say whether its container has started. */
+function mayHaveBegun(state: ClusterState, service: Service): boolean {
+  const { spec, templates } = service;
+  const key = serviceKeyOf(spec);
+  const tasks = tasksOf(state, key);
+  if (tasks.some(({ revision }) => sameValue(templates.get(revision), spec.template))) return true;
+  // Between the stop of its old task and the start of the new one, only the release knows.
+  const member = findMembership(state, key)?.member;
+  if (member?.revision === service.revision && !member.isDone && !spec.isStopped) return false;
+  return !markOutgoingRevision(state, service).revisions?.at(-1)?.hasNotRun;
+}
+
+/** Finds a database that has begun its update since the rollback was planned, which keeps its version. */
+export function findOutrunDatabase(
+  state: ClusterState,
+  { specs, release }: CommandOf<"put_services">,
+): ServiceKey | undefined {
+  const outrun = specs.find((spec) => {
+    const service = state.services.get(serviceKeyOf(spec));
+    const target = release?.revisions?.[spec.name];
+    return service && target && findDatabaseRevision(state, service, target) !== undefined;
+  });
+  return outrun && serviceKeyOf(outrun);
+}
