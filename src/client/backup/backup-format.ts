@@ -23,9 +23,9 @@ import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 /**
  * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
  * protected volumes and automation records; 5 reserved and assigned ports, and restricted namespaces.
- * Format 6 added the settings of release 0.5. Every backup is written in the newest format.
+ * Formats 6 and 7 added the settings of releases 0.5 and 0.6. Every backup is written in the newest format.
  */
-export const newestFormat = 6;
+export const newestFormat = 7;
 /** Far larger than the backup of any real cluster. */
 export const maxFileBytes = 256 * 1024 * 1024;
 

@@ -1,6 +1,8 @@
 // Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
+import { compareWithRelease, currentRelease } from "../../lib/releases.ts";
+import { withoutDatabaseRollback } from "../../model/spec/database.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
 import { checkBackupSecrets } from "./check-backup-secrets.ts";
 import { checkTargetCluster } from "./check-cluster.ts";
@@ -41,7 +43,7 @@ export async function prepareDeploy(
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   const services = await uploadDependencies(context, manifest, options);
   return {
-    services,
+    services: await adaptToDaemon(context, services),
     adoptions: steps?.adoptions ?? [],
     takeover: options.isDryRun
       ? undefined
@@ -49,6 +51,17 @@ export async function prepareDeploy(
         (<Result>(apply: () => Promise<Result>) =>
           takeOver(context, { namespace: source.namespace, steps }, apply)),
   };
+}
+
+/** The previous release rejects the field, and rolls a database back without it. */
+async function adaptToDaemon(
+  { client, signal }: DeployContext,
+  services: ServiceSpec[],
+): Promise<ServiceSpec[]> {
+  if (!services.some(({ rollsBackDatabase }) => rollsBackDatabase)) return services;
+  const { version } = await client.call("status", { signal, skipValidation: true });
+  const isOlder = compareWithRelease(version, currentRelease) < 0;
+  return isOlder ? services.map(withoutDatabaseRollback) : services;
 }
 
 /**

@@ -92,7 +92,7 @@ export const updateKeys: SectionSchema = {
   failure_action: supported(
     choice(failureActions),
     "pause",
-    "What happens when too many new tasks fail. Default `rollback`: restores the previous revision, and the command reports why. With `pause`, the remaining old tasks keep running. (Docker's default is `pause`.)",
+    "What happens when too many new tasks fail. Default `rollback`: restores the previous revision, and the command reports why. A database that has run a new image pauses instead, unless `rollback` is written. With `pause`, the remaining old tasks keep running. (Docker's default is `pause`.)",
   ),
   max_failure_ratio: supported(
     { kind: "number", minimum: 0, maximum: 1 },

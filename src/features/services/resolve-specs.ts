@@ -1,5 +1,7 @@
 import { withSecretsRestored } from "../../api/views/hide-secrets.ts";
+import { withoutDatabaseRollback } from "../../model/spec/database.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
+import { clusterVersionOf, releasesMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import { pinValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
@@ -19,7 +21,10 @@ export async function resolveSpecs(
   pinOptions: SharedPinOptions,
   removed: readonly ServiceSpec[] = [],
 ) {
-  const restored = withSecretsRestored(submitted, facts().state);
+  // An unchanged file must stay deployable until every node is upgraded.
+  const hasReleases = clusterVersionOf(facts().state) >= releasesMinVersion;
+  const storable = hasReleases ? submitted : submitted.map(withoutDatabaseRollback);
+  const restored = withSecretsRestored(storable, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
   const options: SharedPinOptions = { ...pinOptions, pinnedBuilds: new Map() };
   const pinned = await withPinnedImages(specs, facts().state, { pin, ...options });

@@ -333,7 +333,7 @@ export const specRules: FieldRules<ServiceSpec> = {
     },
   },
   rollback: rolloutRules,
-  ...allow("onlyReportsHealth"),
+  ...allow("onlyReportsHealth", "rollsBackDatabase"),
   failover: allow("afterMs", "reconnect", "isFenced"),
   balance: allow(
     "strategy",

@@ -1,44 +1,86 @@
 // Recognizes a database server from its spec. A newer version may convert the files on its first
-// start, after which the older one cannot read them.
+// start, after which the older one cannot read them. `apply` reads the result, so a change of it
+// needs a new cluster version.
 
 import { repositoryOf } from "./images/image-reference.ts";
 import { findDatabaseName } from "./network/database-ports.ts";
 import { containersOf } from "./pod.ts";
-import type { MountSpec, TaskTemplate } from "./service-spec.ts";
+import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
+
+type Container = ReturnType<typeof containersOf>[number]["template"];
 
 const products =
-  "postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|elasticsearch|opensearch|clickhouse|cassandra|scylla|couchdb|influxd?b?|neo4j|cockroach(?:db)?|etcd|mssql";
-const variants = "server|community|enterprise|ha|stack|galera|oss|\\d[\\w.]*";
+  "postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
+const variants =
+  "server|community|enterprise|ha|stack|galera|xtradb|cluster|repmgr|sharded|oss|\\d[\\d.]*";
 
 /** Matches `mariadb` and `mongodb-community-server`, but not `mongo-express` or `postgres-backup`. */
-const serverName = new RegExp(`^(?:[\\w.]+[-_])*(?:${products})(?:[-_]?(?:${variants}))*$`);
+const serverName = new RegExp(`(?:^|[-_])(?:${products})[\\d.]*(?:[-_](?:${variants}))*$`);
+/** Images that have a database's name or port, but none of its files. */
+const toolName =
+  /(?:^|[-_])(?:pgbouncer|pgpool2?|pgcat|proxysql|maxscale|haproxy|nginx|proxy|router|sentinel|memcached|exporter|backup|wait|zabbix)(?:[-_]|$)/;
+const clientProgram =
+  /^(?:psql|pg_dump(?:all)?|pg_restore|mysql(?:dump)?|mariadb(?:-dump)?|mongo(?:sh|dump|restore)?|(?:redis|valkey)-(?:cli|sentinel)|clickhouse-client|cqlsh|etcdctl)$/;
 const dataDirectory = new RegExp(
-  `^(?:/data/db|(?:/var/lib|/var/opt|/bitnami|/usr/share)/(?:${products}))(?:/|$)`,
+  `^(?:/data/db|(?:/var/lib|/var/opt|/bitnami)/(?:${products})|/usr/share/(?:${products})/data)(?:/|$)`,
 );
+/** Files often mount settings, sockets and logs without `:ro`. */
+const otherDirectory = /^\/(?:etc|run|tmp|var\/run|var\/log|docker-entrypoint-initdb\.d)(?:\/|$)/;
 
 /**
  * Whether a container of the template keeps a database on storage that outlives it. The images of
  * databases declare a volume, so their name is enough. Other evidence needs a writable mount.
  */
 export function isDatabase(template: TaskTemplate): boolean {
-  return containersOf(template).some(({ template: container }) => {
-    const { image, entrypoint = [], command = [], exposedPorts, mounts } = container;
-    const [program] = [...entrypoint, ...command];
-    if (isServerName(repositoryOf(image))) return true;
-    const written = mounts.filter(isPersistent);
-    if (written.length === 0) return false;
-    return (
-      written.some(({ target }) => dataDirectory.test(target)) ||
-      (program !== undefined && isServerName(program)) ||
-      exposedPorts.some((port) => findDatabaseName(port) !== undefined)
-    );
-  });
+  return containersOf(template).some((container) => keepsDatabase(container.template));
 }
 
-function isServerName(path: string): boolean {
-  return serverName.test(path.slice(path.lastIndexOf("/") + 1));
+/** Removes the setting that a cluster with nodes of the previous release cannot store. */
+export function withoutDatabaseRollback(spec: ServiceSpec): ServiceSpec {
+  const { rollsBackDatabase, ...rest } = spec;
+  return rollsBackDatabase ? rest : spec;
 }
 
-function isPersistent({ kind, readOnly }: MountSpec): boolean {
-  return kind !== "tmpfs" && !readOnly;
+function keepsDatabase(container: Container): boolean {
+  const { image, exposedPorts, mounts } = container;
+  const written = mounts.filter(mayHoldData);
+  if (written.some(({ target }) => dataDirectory.test(target))) return true;
+  const repository = repositoryOf(image);
+  const name = repository.endsWith("mssql/server") ? "mssql" : baseName(repository);
+  if (toolName.test(name) || hasDisabledPersistence(container)) return false;
+  const programs = listPrograms(container);
+  const startsServer = programs.some((each) => serverName.test(each) && !clientProgram.test(each));
+  const startsImage = startsServer || programs.some((each) => each.includes("entrypoint"));
+  if (!startsImage && programs.some((each) => clientProgram.test(each))) return false;
+  if (serverName.test(name)) return true;
+  const hasPort = exposedPorts.some((port) => findDatabaseName(port) !== undefined);
+  return written.length > 0 && (startsServer || hasPort);
+}
+
+/** Its data directory is in memory, or it is a Redis that writes neither snapshots nor a log. */
+function hasDisabledPersistence({ mounts, command = [] }: Container): boolean {
+  const isInMemory = mounts.some(
+    ({ kind, target }) => kind === "tmpfs" && (target === "/data" || dataDirectory.test(target)),
+  );
+  if (isInMemory) return !mounts.some(mayHoldData);
+  const optionOf = (name: string) => command.find((_, at) => command[at - 1] === name);
+  return optionOf("--save") === "" && optionOf("--appendonly") !== "yes";
+}
+
+/** The program that a container starts, or the first word of each command in its shell script. */
+function listPrograms({ entrypoint = [], command = [] }: Container): readonly string[] {
+  const [program = "", ...parameters] = [...entrypoint, ...command];
+  if (!/^(?:ba|a|da)?sh$/.test(baseName(program))) return [baseName(program)];
+  const isPrefix = (word: string) => /^(?:exec|do|then|else|if|until|while|!|\w+=.*)?$/.test(word);
+  return parameters
+    .flatMap((script) => script.split(/[;&|\n]/))
+    .map((line) => baseName(line.split(/\s+/).find((word) => !isPrefix(word)) ?? ""));
+}
+
+function baseName(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1);
+}
+
+function mayHoldData({ kind, readOnly, target }: MountSpec): boolean {
+  return kind !== "tmpfs" && !readOnly && !otherDirectory.test(target);
 }

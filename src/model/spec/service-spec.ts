@@ -517,6 +517,11 @@ export const serviceSpecSchema = z.strictObject({
    * this restarts nothing.
    */
   onlyReportsHealth: optionalTrue,
+  /**
+   * The file has `failure_action: rollback` for a database. By default, one that has run a new
+   * image stays on it.
+   */
+  rollsBackDatabase: optionalTrue,
   /** Checked only while a revision has no tasks. Changing them restarts nothing. */
   dependsOn: z.array(dependencySpec).optional(),
   /**

@@ -20,6 +20,7 @@ export function findRollbackObstacle(
   member?: ReleaseMember,
 ): ReleaseException | undefined {
   if (activeRolloutSpec(service).failureAction !== "rollback") return "failure_action";
+  if (service.spec.rollsBackDatabase) return undefined;
   const previous = member ? member.previous : templatesBefore(service)[0]?.[0];
   const old = previous === undefined ? undefined : service.templates.get(previous);
   const { template } = service.spec;

@@ -19,6 +19,7 @@ import type { ApiTransport } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { newestFormat } from "../../../src/client/backup/backup-format.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -249,7 +250,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
   const directory = t.testdir();
   await takeBackup(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
-  const newer = { ...JSON.parse(whole), skeinBackup: 7, checksum: undefined };
+  const newer = { ...JSON.parse(whole), skeinBackup: newestFormat + 1, checksum: undefined };
   const hash = createHash("sha256").update(JSON.stringify(newer)).digest("hex");
   const files = {
     "truncated.json": whole.slice(0, -100),
@@ -269,7 +270,9 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "list.json": /it is not a backup/,
     "text.json": /or not a backup file/,
     "utf16.json": /it is not UTF-8 text. If a program has .* converted it, undo that/,
-    "newer.json": /newer version of Skein \(format 7; this version reads up to 6\)/,
+    "newer.json": new RegExp(
+      `newer version of Skein .format ${newestFormat + 1}; this version reads up to ${newestFormat}`,
+    ),
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,
   };

@@ -1,3 +1,4 @@
+import { isDatabase } from "../../../model/spec/database.ts";
 import { defaultsToStopFirst } from "../../../model/spec/default-update-order.ts";
 import { omitEmpty } from "../../../model/spec/diff/omit-defaults.ts";
 import { balanceLocalities, balanceStrategies } from "../../../model/spec/limits.ts";
@@ -26,7 +27,7 @@ export function compileReplacement(
     readonly position: Position;
     readonly diagnostics: Diagnostics;
   },
-): Pick<ServiceSpec, "update" | "rollback" | "failover" | "balance"> {
+): Pick<ServiceSpec, "update" | "rollsBackDatabase" | "rollback" | "failover" | "balance"> {
   const failover = compileFailover(section, { kind, template, diagnostics });
   const declared = section.child("x-update")?.tree("strategy");
   const strategyName = declared?.kind === "scalar" ? declared.text : undefined;
@@ -44,8 +45,14 @@ export function compileReplacement(
       "with `network_mode: host`, a new task cannot bind the ports that the old one still holds";
     diagnostics.problem(deploy?.position ?? position, message, "write `order: stop-first`");
   }
+  const rollsBackDatabase =
+    deploy?.child("update_config")?.has("failure_action") &&
+    rolling.failureAction === "rollback" &&
+    !kind.endsWith("-job") &&
+    isDatabase(template);
   return {
     update: { ...rolling, ...(strategy && { strategy }) },
+    ...(rollsBackDatabase && { rollsBackDatabase }),
     ...(rollback && { rollback }),
     ...(failover && { failover }),
     ...compileBalance(section),

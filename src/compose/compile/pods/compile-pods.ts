@@ -1,3 +1,4 @@
+import { withoutDatabaseRollback } from "../../../model/spec/database.ts";
 import { maxPodContainers } from "../../../model/spec/limits.ts";
 import { isJobMode, isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { PodContainer, TaskTemplate } from "../../../model/spec/service-spec.ts";
@@ -68,7 +69,12 @@ export function compilePod(
     },
   );
   const extensions = collectExtensions(main, [...runsFirst, ...sidecars]);
-  const { extensions: _own, rollback: _rollback, failover: _failover, ...rest } = spec;
+  const {
+    extensions: _own,
+    rollback: _rollback,
+    failover: _failover,
+    ...rest
+  } = withoutDatabaseRollback(spec);
   return {
     ...main.compiled,
     ports: longRunning.flatMap(({ ports }) => ports),

@@ -144,6 +144,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   addIngressFields(fields, spec);
   addNetworkFields(fields, spec);
   set("update", { ...spec.update, strategy: undefined, ...renderStrategy(spec) });
+  set("failed update of the database", spec.rollsBackDatabase && "rolls back");
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);

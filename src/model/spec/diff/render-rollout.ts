@@ -9,7 +9,8 @@ import { omitDefault, omitEmpty } from "./omit-defaults.ts";
 type Keys = Readonly<Record<string, Json>>;
 
 /** `deploy.update_config` */
-export function renderUpdate({ update, template, failover }: ServiceSpec): Keys {
+export function renderUpdate(spec: ServiceSpec): Keys {
+  const { update, template, failover, rollsBackDatabase } = spec;
   const order = defaultsToStopFirst(template, failover, update.strategy?.kind)
     ? "stop-first"
     : "start-first";
@@ -18,7 +19,9 @@ export function renderUpdate({ update, template, failover }: ServiceSpec): Keys 
     delay: omitDefault(update.delayMs, 0, durationLiteral),
     order: omitDefault(update.order, order),
     monitor: omitDefault(update.monitorMs, 5_000, durationLiteral),
-    failure_action: omitDefault(update.failureAction, "rollback"),
+    failure_action: rollsBackDatabase
+      ? update.failureAction
+      : omitDefault(update.failureAction, "rollback"),
     max_failure_ratio: omitDefault(update.maxFailureRatio, 0),
   });
 }

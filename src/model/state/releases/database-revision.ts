@@ -3,6 +3,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
 import { isJobMode } from "../../spec/service-queries.ts";
+import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { markOutgoingRevision, templatesBefore } from "../fsm/apply-rollback.ts";
@@ -11,10 +12,15 @@ import { sameValue } from "../same-value.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findMembership } from "./release.ts";
 
+/** Whether a failed release leaves a service on an image that it has run. A job is only a client. */
+export function keepsNewData({ mode, template, rollsBackDatabase }: ServiceSpec): boolean {
+  return !isJobMode(mode) && !rollsBackDatabase && isDatabase(template);
+}
+
 /** The data of a database fits the last image that has run on it, even one that then failed. */
 export function findPrevious(service: Service): number | undefined {
   const { spec, revision, revisions = [] } = service;
-  if (!isDatabase(spec.template)) return templatesBefore(service)[0]?.[0];
+  if (!keepsNewData(spec)) return templatesBefore(service)[0]?.[0];
   return revisions.findLast((each) => each.revision < revision && !each.hasNotRun)?.revision;
 }
 

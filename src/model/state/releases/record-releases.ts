@@ -4,7 +4,6 @@
 import { serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { diffMaps, editMap } from "../../../lib/persistent-map.ts";
-import { isDatabase } from "../../spec/database.ts";
 import { oneOffOrigin } from "../../spec/one-off.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
@@ -13,7 +12,7 @@ import { type ClusterState, compareText, type Service } from "../cluster-state.t
 import { clusterVersionOf, releasesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
-import { findPrevious } from "./database-revision.ts";
+import { findPrevious, keepsNewData } from "./database-revision.ts";
 import { orderMigrations } from "./migration-order.ts";
 import {
   completeIfDone,
@@ -289,7 +288,7 @@ function buildMember(
   const isContinued =
     takenOver !== undefined &&
     takenOver.previous !== takenOver.revision &&
-    !isDatabase(spec.template);
+    !keepsNewData(spec);
   const { previous, sinceMs } = isContinued
     ? takenOver
     : { ...member, previous: findPrevious(service) };

@@ -13,6 +13,7 @@ import { createContentBudget } from "../../../../client/deploy/secrets/content-b
 import { toolEnvironment } from "../../../../lib/io/run-tool.ts";
 import { systemClock } from "../../../../lib/io/system.ts";
 import { formatBytes } from "../../../../lib/units.ts";
+import { withoutDatabaseRollback } from "../../../../model/spec/database.ts";
 import {
   type FileSpec,
   isLocalMount,
@@ -50,7 +51,8 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
   // Sealing is no input, so that it does not update a service that an earlier release has deployed.
   const services = manifest.services.map((spec, position) => {
     const inputs = [
-      spec,
+      // Nor is this setting, which matters only to an update that has another cause.
+      withoutDatabaseRollback(spec),
       listImages([spec]).map((image) => digests.get(image)),
       listValues(manifest, spec).map(describe),
       mounts
