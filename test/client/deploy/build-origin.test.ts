@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { parseImageInspection } from "../../../src/agent/runtime/io/image-fingerprint.ts";
@@ -27,7 +27,7 @@ case "$1 $2" in
   image*)
     [ -e "$engine/image" ] || { echo "No such image" >&2; exit 1; }
     printf '[${JSON.stringify({ ...inspect("%s"), Metadata: { LastTagTime: "2026-01-01T00:%02d:00Z" } })}]' \\
-      $(cat "$engine/image" "$engine/image") $(wc -l < "$engine/builds") ;;
+      $(cat "$engine/image" "$engine/image") $(cat "$engine/builds" "$engine/tags" | wc -l) ;;
 esac
 `;
 
@@ -41,7 +41,7 @@ type Deploy = Partial<PrepareOptions> & {
 
 /** A folder at the version `released`, whose file names the image that it builds. */
 function openProject(t: Test, { hasGit = true } = {}) {
-  const root = t.testdir({ engine: {}, shop: { "compose.yaml": file } });
+  const root = t.testdir({ engine: { tags: "" }, shop: { "compose.yaml": file } });
   const [engine, folder] = [join(root, "engine"), join(root, "shop")];
   writeFileSync(join(engine, "docker"), docker, { mode: 0o755 });
   const environment = {
@@ -79,6 +79,8 @@ function openProject(t: Test, { hasGit = true } = {}) {
     };
     const call = async (name: string) => {
       assert(name in routes, `the test serves ${name}`);
+      // A node that shares the engine gives the image a tag of its own.
+      if (name === "offerImage") appendFileSync(join(engine, "tags"), "\n");
       return routes[name];
     };
     notes.length = 0;
@@ -215,4 +217,18 @@ t.test("without a record, an image that only another namespace runs is built aga
   forget();
   t.equal(await up("prod"), "released");
   t.match(notes(), "needs a build, because the local web is that of staging");
+});
+
+t.test("after the user builds the merged branch again, production gets it", async (t) => {
+  for (const flags of [{}, { build: false }]) {
+    await t.test(JSON.stringify(flags), async (t) => {
+      const { up, onBranch, run, commit } = openProject(t);
+      await up("prod");
+      await onBranch(() => up("staging", { build: true }));
+      commit("first");
+      commit("untested");
+      run("docker", "buildx", "build");
+      t.equal(await up("prod", flags), "untested");
+    });
+  }
 });

@@ -18,12 +18,13 @@ import {
 import { UserState } from "../user-state.ts";
 import { findBuildCommit, hasUncommittedChanges } from "./build-commit.ts";
 import type { ImageBuilder } from "./builder.ts";
-import type { LocalVariant } from "./docker-command.ts";
+import { findLocalVariants, type LocalVariant } from "./docker-command.ts";
 import { readAge } from "./keep-newer-build.ts";
 
 const originSchema = z.object({
-  /** Identifies the build. Even a build from the cache changes it. */
-  stamp: z.string(),
+  id: z.string(),
+  /** A later time means that the user has built the same content again, perhaps for another use. */
+  builtAtMs: z.number().optional(),
   namespace: z.string(),
   /** Absent if the build needed no cluster. */
   clusterId: z.string().optional(),
@@ -39,8 +40,10 @@ type Target = Pick<Origin, "namespace" | "clusterId">;
 export type ForeignBuild = {
   /** Completes "the local image …". */
   readonly reason: string;
+  /** False if it may just as well be the wanted code, which a build then reproduces. */
+  readonly isCertain: boolean;
   /** What the namespace runs under that name, if it should keep that instead of building. */
-  readonly own: ContainerImage | undefined;
+  readonly own?: ContainerImage | undefined;
 };
 
 /** Records and checks for which namespace the local images of a project were built. */
@@ -61,23 +64,34 @@ export class BuildOrigins {
   async build(build: BuildSpec, options: { isQuiet?: boolean } = {}) {
     const source = await this.#readSource(build);
     const variants = await this.#builder.build(build, options);
-    if (variants[0] !== undefined)
-      this.#write(build, { stamp: stampOf(variants[0]), ...this.#target, ...source });
+    if (variants[0] !== undefined) {
+      const { id, builtAtMs } = variants[0];
+      this.#write(build, { id, builtAtMs, ...this.#target, ...source });
+    }
     return variants;
   }
 
-  /** Records that this namespace deploys an image, unless its origin is known. */
-  async claim(build: BuildSpec, local: LocalVariant): Promise<void> {
-    if (this.#read(build, local) !== undefined) return;
+  /** Records that this namespace has deployed an image. Call it after the upload. */
+  async recordDeploy(build: BuildSpec, local: LocalVariant): Promise<void> {
+    const known = this.#read(build, local);
+    const isCurrent = known !== undefined && known.builtAtMs === local.builtAtMs;
+    const origin = isCurrent ? known : await this.#claim(build, local);
+    // A node that shares the engine tags the image, which the engine dates like a build.
+    const [tagged] = await findLocalVariants(this.#context, build.image, []);
+    if (tagged?.id === local.id) this.#write(build, { ...origin, builtAtMs: tagged.builtAtMs });
+  }
+
+  /** The origin of an image that the user has built for no namespace. */
+  async #claim(build: BuildSpec, local: LocalVariant): Promise<Origin> {
     const context = this.#context;
+    const origin = { id: local.id, ...this.#target };
     const directory = this.#builder.findDirectory(build);
+    if (directory === undefined) return origin;
     const ageMs = (await readAge(context, local)) ?? 0;
     const commit =
-      directory === undefined
-        ? undefined
-        : ((await findBuildCommit(context, directory, ageMs)) ??
-          (await findBuildCommit(context, directory, 0)));
-    this.#write(build, { stamp: stampOf(local), ...this.#target, commit: commit?.id });
+      (await findBuildCommit(context, directory, ageMs)) ??
+      (await findBuildCommit(context, directory, 0));
+    return { ...origin, commit: commit?.id };
   }
 
   /** Returns undefined if the namespace may deploy the local image. */
@@ -107,11 +121,12 @@ export class BuildOrigins {
     }
     if (origin !== undefined) {
       const where = isThisCluster ? origin.namespace : `${origin.namespace} in another cluster`;
-      return { reason: `was built for ${where}, ${difference}`, own };
+      const reason = `was built for ${where}, ${difference}`;
+      const isCertain = origin.builtAtMs === local.builtAtMs;
+      return { reason, isCertain, own: isCertain ? own : undefined };
     }
     if (users.size === 0) return undefined;
-    // Nothing is known of its source. It may be the wanted code, which a build then reproduces.
-    return { reason: `is that of ${[...users].join(", ")}`, own: undefined };
+    return { reason: `is that of ${[...users].join(", ")}`, isCertain: false };
   }
 
   /**
@@ -141,14 +156,10 @@ export class BuildOrigins {
   #read({ image }: BuildSpec, local: LocalVariant): Origin | undefined {
     const text = this.#state.read(image, "image");
     const origin = text === undefined ? undefined : originSchema.safeParse(JSON.parse(text)).data;
-    return origin?.stamp === stampOf(local) ? origin : undefined;
+    return origin?.id === local.id ? origin : undefined;
   }
 
   #write({ image }: BuildSpec, origin: Origin): void {
     this.#state.write(image, "image", JSON.stringify(origin));
   }
-}
-
-function stampOf({ id, builtAtMs = 0 }: LocalVariant): string {
-  return `${id} ${builtAtMs}`;
 }

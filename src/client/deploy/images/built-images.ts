@@ -71,13 +71,13 @@ export async function withBuiltImages(
     });
     pins.set(image, newer ?? pinned);
     if (newer !== undefined || options.isDryRun) continue;
-    if (!needsBuild && local[0] !== undefined) await origins.claim(build, local[0]);
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {
       const notices = await uploadImage(context, image, { ...variant, isBuilt });
       if (build.keys.platforms.length === 1) continue;
       for (const notice of notices) context.note(`warning: ${notice}\n`);
     }
+    if (variants[0] !== undefined) await origins.recordDeploy(build, variants[0]);
   }
   return { ...manifest, services: manifest.services.map((spec) => withPins(spec, pins)) };
 }
@@ -133,7 +133,9 @@ async function decideBuild(
   const fitting = found.filter((variant) => fitsAny(variant, platforms));
   const usable = (await builder.usesVariants(build)) ? fitting : fitting.slice(0, 1);
   if (options.build ?? policy === "build") return { local: usable, needsBuild: true };
-  const foreign = usable[0] && (await origins.findForeign(build, usable[0]));
+  const suspect = usable[0] && (await origins.findForeign(build, usable[0]));
+  // Whoever forbids a build has asked for the local image, unless that is certainly the wrong one.
+  const foreign = suspect?.isCertain || options.build !== false ? suspect : undefined;
   const local = foreign === undefined ? usable : [];
   const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
   const hasImage = local.length > 0 || foreign?.own !== undefined;
