@@ -48,7 +48,9 @@ async function listFormerNames(
   const { environment, workingDirectory } = session;
   const history = new DeploymentHistory(environment);
   const place = { folder: resolve(workingDirectory, files.projectPath ?? ""), clusterId };
-  if (history.originOf({ ...place, namespace }) === "here") return [];
+  const origin = history.originOf({ ...place, namespace });
+  // The name is not new, also if the folder is a fresh checkout.
+  if (origin === "here" || origin === "gone") return [];
   const names = new Map<string, FormerName>();
   if (!(await isNamespaceChosen(session, flags, { files, namespace }))) {
     // A CI runner deletes each checkout, so there a folder that is gone was not moved.

@@ -153,3 +153,12 @@ t.test("anonymous volumes, synced folders and volumes on a node that is down cou
   cluster.unanswered = [{ node: "n2" }];
   await t.rejects(deploy(), refusal);
 });
+
+t.test("after down, a fresh checkout deploys a name that it has had before", async (t) => {
+  const { deploy, root, cluster } = openProject(t, `name: shop\n${database}`);
+  await deploy();
+  await deploy("shop", { namespace: "staging" });
+  cluster.specs = [];
+  renameSync(join(root, "shop"), join(root, "job-2"));
+  t.equal(await deploy("job-2"), "shop");
+});
