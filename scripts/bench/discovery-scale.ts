@@ -115,7 +115,7 @@ async function deploy(testbed: ClusterTestbed): Promise<void> {
       ]),
     );
     await writeFile(file, JSON.stringify({ name: `p${project}`, services }));
-    await runOn(testbed, 1, testbed.skein, "up", "--detach", "-f", file);
+    await runOn(testbed, 1, testbed.skein, "up", "--no-wait", "-f", file);
     // Starting all projects at once would starve the voters on a small host.
     await untilRunning(testbed, (project + 1) * servicesEach);
     testbed.log(`scale, project ${project + 1} of ${projects} runs`);

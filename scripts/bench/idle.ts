@@ -195,7 +195,7 @@ async function runTasks(
     return list.filter(({ status }) => status === "ready").length === nodes.length;
   });
   started.defer(async () => void (await first.skein("down", "-f", file)));
-  const up = await first.skein("up", "--detach", "-f", file);
+  const up = await first.skein("up", "--no-wait", "-f", file);
   if (up.status !== 0) throw new UnableToRun(`The deployment was rejected: ${up.stderr.trim()}`);
   await until(`${count} tasks run`, signal, async () => {
     const list = (await first.get<readonly ServiceView[]>("/v1/services")) ?? [];

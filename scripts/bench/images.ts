@@ -102,7 +102,7 @@ async function measureSkein(testbed: Testbed, image: string): Promise<number> {
     JSON.stringify({ name: "bench", services: { web } }),
   );
   const seconds = await measureSeconds(testbed, async () => {
-    await shell(testbed, 1, `${skein} up --detach`);
+    await shell(testbed, 1, `${skein} up --no-wait`);
     await until(testbed, "the image runs", async (api) => {
       const [service] = await api.call("listServices", { signal });
       return service?.running === receivers.length;

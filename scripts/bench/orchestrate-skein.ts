@@ -34,7 +34,7 @@ export async function startSkein(
   const nodes = (host = 1) => api(host).call("listNodes", { signal });
   const up = async (spec: BenchService) => {
     await writeFile(file, compose(spec));
-    await skein("up", "-d", "-f", file);
+    await skein("up", "--no-wait", "-f", file);
   };
   const side: Orchestrator = {
     name: "ours",

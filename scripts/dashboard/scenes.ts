@@ -44,7 +44,7 @@ export const scenes: readonly Scene[] = [
     begin: async (shop) => {
       const environment = { DELAY_MS: "90", FAILS: "0.4", PAY_URL: "https://pay.example/v2" };
       const deploy = { update_config: { order: "start-first", monitor: "2s", delay: "1h" } };
-      await shop.change("shop/checkout", { version: "2.4.0", environment, deploy }, "-d");
+      await shop.change("shop/checkout", { version: "2.4.0", environment, deploy }, "--no-wait");
       await shop.runTraffic(40);
     },
     views: {
@@ -52,7 +52,7 @@ export const scenes: readonly Scene[] = [
       logs: "logs/shop/checkout / 5 0 2",
       rollback: "service/shop/checkout u",
     },
-    end: (shop) => shop.change("shop/checkout", {}, "-d"),
+    end: (shop) => shop.change("shop/checkout", {}, "--no-wait"),
   },
   {
     name: "pending",
@@ -60,19 +60,19 @@ export const scenes: readonly Scene[] = [
       await shop.change(
         "shop/search",
         { replicas: 7, deploy: { placement: { max_replicas_per_node: 1 } } },
-        "-d",
+        "--no-wait",
       );
       await shop.waitForAlerts(hasAlertFor("service/shop/search"));
     },
     views: { ...listViews("shop/search", "n2"), scale: "why/shop/search = 5" },
-    end: (shop) => shop.change("shop/search", {}, "-d"),
+    end: (shop) => shop.change("shop/search", {}, "--no-wait"),
   },
   {
     name: "crash-loop",
     begin: async (shop) => {
       const deploy = { update_config: { order: "stop-first", failure_action: "continue" } };
       const environment = { NEEDS: "SMTP_URL" };
-      await shop.change("shop/mailer", { version: "1.4.0", environment, deploy }, "-d");
+      await shop.change("shop/mailer", { version: "1.4.0", environment, deploy }, "--no-wait");
       await shop.waitForAlerts(hasAlertFor("service/shop/mailer"));
     },
     views: {
@@ -80,7 +80,7 @@ export const scenes: readonly Scene[] = [
       logs: "logs/shop/mailer",
       stop: "service/shop/mailer x",
     },
-    end: (shop) => shop.change("shop/mailer", {}, "-d"),
+    end: (shop) => shop.change("shop/mailer", {}, "--no-wait"),
   },
   {
     name: "lost-node",

@@ -42,7 +42,7 @@ function connect(t: Test, kube: KubeHarness, files: Parameters<Test["testdir"]>[
       note: (text) => /^warning: \S+:/.test(text) && output.push(text),
       print: (text) => output.push(text),
     });
-    await command(session, { file: [file], detach: true, ...flags });
+    await command(session, { file: [file], wait: false, ...flags });
     return output.join("");
   };
 }

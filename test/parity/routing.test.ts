@@ -98,7 +98,7 @@ testParity([
         namespaces: ["default"],
         warnings: [],
         sinceMs: 0,
-        result: {},
+        printResult: () => undefined,
         waitTimeoutMs: undefined,
         follow: async () => serviceViews(deps.facts()),
       });

@@ -141,7 +141,7 @@ export async function checkKind(
     (await operator.json<ServiceView[]>("skein ls")).map((each) => `${each.version}`).join();
   const setUp = async () => {
     await operator.must("skein down --if-deployed -n shop");
-    await operator.must("skein up -d");
+    await operator.must("skein up --no-wait");
     if (after !== undefined) await operator.must(after);
     await operator.until<ServiceView[]>("skein ls", ([first]) => !!first && isReady(first));
     return await state();
@@ -167,7 +167,9 @@ export async function checkKind(
     if (unsupported.test(suggestion) || /[<>]/.test(suggestion)) continue;
     // `up` would wait forever for a job that never ends.
     const waits = kind === "job that runs" && /^skein up\b/.test(suggestion);
-    const { status, output } = await run(waits ? suggestion.replace(" up", " up -d") : suggestion);
+    const { status, output } = await run(
+      waits ? suggestion.replace(" up", " up --no-wait") : suggestion,
+    );
     if (status === 0) good.push(suggestion);
     else
       problems.push(

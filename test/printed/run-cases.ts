@@ -58,7 +58,7 @@ async function deployDuplicates(operator: Operator, cases: readonly CommandCase[
     file,
     speedUp(JSON.stringify({ name: "staging", services: Object.fromEntries(duplicates) })),
   );
-  await operator.must(`skein up -d -f ${file}`);
+  await operator.must(`skein up --no-wait -f ${file}`);
 }
 
 async function deploy(
@@ -78,7 +78,7 @@ async function deploy(
     isOnlyRead ? manifest : speedUp(manifest),
   );
   if (isFirst) return;
-  await operator.must("skein up -d");
+  await operator.must("skein up --no-wait");
   await settle(operator);
 }
 

@@ -39,7 +39,7 @@ const offSite = [
 ];
 const scaling =
   "services: {web: {image: web, ports: ['8080:80'], x-autoscale: {min: 1, max: 20, concurrency: 20}}}";
-const update = "skein up -d -f compose.yaml -f production.yaml";
+const update = "skein up --no-wait -f compose.yaml -f production.yaml";
 const oneShot = "services: {web: {image: example/once:1, restart: 'no'}}";
 const built = "services: {web: {build: ./web}}";
 
@@ -317,7 +317,7 @@ const changeSituations: readonly Situation[] = (
     {
       pattern: /^skein rollback (?:shop\/web )?--to /,
       isFirst: true,
-      before: ["skein up -d", steps.settle, update, steps.settle],
+      before: ["skein up --no-wait", steps.settle, update, steps.settle],
     },
     {
       pattern: /^skein rollback /,

@@ -40,7 +40,7 @@ export async function startSkeinAgent(options: MeasurementOptions): Promise<Agen
     submit: (name, image, replicas) => {
       const services = { task: { image, deploy: { replicas } } };
       writeFileSync(file, JSON.stringify({ name, services }));
-      return skein("up", "-d", "-f", file);
+      return skein("up", "--no-wait", "-f", file);
     },
     stop: (name) => skein("-n", name, "scale", "-d", "task=0"),
   };

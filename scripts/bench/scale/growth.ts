@@ -39,7 +39,7 @@ export async function measureGrowth(options: MeasurementOptions) {
     return (await cluster.countRunningTasks()) === tasks;
   };
   const deploy = async (revision: number) => {
-    await cluster.deploy(cluster.last, createSleepers(tasks, revision), "--detach");
+    await cluster.deploy(cluster.last, createSleepers(tasks, revision), "--no-wait");
     await cluster.until("all tasks run", () => runsOnly(revision));
   };
   await runStep(`deploy ${tasks} tasks`, () => deploy(firstRevision));

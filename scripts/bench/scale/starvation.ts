@@ -25,7 +25,7 @@ export async function measureStarvation(options: MeasurementOptions) {
   const cluster = await DaemonCluster.create(options);
   await cluster.grow();
   const tasks = tasksPerNode * size;
-  await cluster.deploy(cluster.last, createSleepers(tasks, revision), "--detach");
+  await cluster.deploy(cluster.last, createSleepers(tasks, revision), "--no-wait");
   await cluster.until("all tasks run", async () => (await cluster.countRunningTasks()) === tasks);
   const listTaskIds = async () =>
     (await cluster.last.client.call("listTasks", { query: {}, signal })).map(({ id }) => id);

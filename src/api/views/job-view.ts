@@ -8,6 +8,7 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
+import { isWithheld } from "../../model/state/migrations.ts";
 import { runFailureOf } from "../../model/state/stored-reasons.ts";
 import type { JobView, RunView } from "../contract/workloads/services.ts";
 
@@ -27,6 +28,7 @@ export function jobView(
     retries: mode.retries,
     schedule: schedule === undefined ? null : { ...schedule },
     nextDueAt: nextDue(state, service, nowMs),
+    ...(isWithheld(service) && { skipsRun: true }),
     runs,
   };
 }

@@ -42,8 +42,9 @@ function addUp(program: Command): void {
       program.command("up").description("deploy a Compose file or Kubernetes manifests"),
     )
       .argument("[SERVICE...]", "only these and their dependencies")
-      .option("-d, --detach", "return when it is accepted")
-      .option("--wait", "wait until all services run, even with -d")
+      .option("-d, --detach", "accepted as in Compose; it waits all the same")
+      .option("--wait", "wait until the deploy has succeeded or failed; this is the default")
+      .option("--no-wait", "return when it is accepted")
       .option(
         "--wait-timeout <DURATION>",
         "stop waiting after this long; 60 means 60s",

@@ -1,9 +1,9 @@
 // What `skein up` reports after it has submitted a Compose file or Kubernetes manifests.
 
 import type { ServiceView } from "../../api/contract/index.ts";
-import { codeOf } from "../../lib/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
 import { describeAddresses, formatPortWarnings } from "../output/format-addresses.ts";
-import { type Session, show } from "../session/session.ts";
+import type { Session } from "../session/session.ts";
 import { withWaitTimeout } from "../session/wait-timeout.ts";
 import { awaitCertificates } from "./await-certificates.ts";
 import { printWarnings } from "./print-warnings.ts";
@@ -19,39 +19,61 @@ type Submitted = {
   /** The warnings that were printed already. */
   readonly warnings: readonly string[];
   readonly sinceMs: number;
-  /** The JSON output, to which the services are added. */
-  readonly result: object;
   readonly waitTimeoutMs: number | undefined;
   readonly follow: (session: Session) => Promise<readonly ServiceView[]>;
+  /** Prints the output. After a failure there are neither ready services nor addresses. */
+  readonly printResult: (
+    ready: readonly ServiceView[] | undefined,
+    addresses: string,
+  ) => Promise<void> | void;
 };
 
-/** Waits for the rollout, then prints the addresses and what may keep clients from them. */
+/** The failures after which the cluster can say what its services run. */
+const rolloutFailures = ["failed", "timed_out", "not_placeable", "conflict"];
+
+type Check = (session: Session) => Promise<void>;
+
+/** Waits for the rollout, then prints the result and what may keep clients from the services. */
 export async function awaitAndReport(session: Session, submitted: Submitted): Promise<void> {
-  const { namespaces, routeObjects, waitTimeoutMs = 0, follow } = submitted;
-  const reportEvents = async (hasFailed: boolean) => {
-    const { services, sinceMs } = submitted;
-    for (const namespace of namespaces)
-      await warnOfEvents(session, { namespace, services, sinceMs, hasFailed });
-  };
+  const { namespaces, routeObjects, waitTimeoutMs = 0, follow, printResult } = submitted;
   const running = await withWaitTimeout(session, waitTimeoutMs, follow).catch(
     async (error: unknown) => {
-      if (["failed", "timed_out", "not_placeable"].includes(codeOf(error) ?? ""))
-        await reportEvents(true);
-      // Missing service discovery may be the cause.
-      if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
-        for (const namespace of namespaces) await warnOfMissingDiscovery(session, namespace);
+      await reportFailure(session, submitted, codeOf(error) ?? "");
       throw error;
     },
   );
   const services = await awaitCertificates(session, running, routeObjects);
-  const status = await session.client.call("status", { signal: session.signal });
-  show(session, { ...submitted.result, services }, () => describeAddresses(services, status));
+  const [status, warnings] = await Promise.all([
+    session.client.call("status", { signal: session.signal }),
+    collectWarnings(session, [
+      ...listEventChecks(submitted, false),
+      ...namespaces.map(
+        (namespace): Check =>
+          (quiet) =>
+            warnOfStorage(quiet, { namespace }, submitted.warnings),
+      ),
+      ...namespaces.flatMap(listNetworkChecks),
+    ]),
+  ]);
+  await printResult(services, describeAddresses(services, status));
   // The tasks are running, so these are only warnings.
   for (const warning of formatPortWarnings(services, status)) session.note(`warning: ${warning}\n`);
-  await reportEvents(false);
-  for (const namespace of namespaces)
-    await warnOfStorage(session, { namespace }, submitted.warnings);
-  await warnOfNetwork(session, namespaces);
+  for (const warning of warnings) session.note(warning);
+}
+
+async function reportFailure(session: Session, submitted: Submitted, code: string): Promise<void> {
+  if (!rolloutFailures.includes(code)) return;
+  if (code !== "conflict")
+    for (const check of listEventChecks(submitted, true)) await check(session);
+  // Missing service discovery may be the cause.
+  if (code === "failed" || code === "timed_out")
+    for (const namespace of submitted.namespaces) await warnOfMissingDiscovery(session, namespace);
+  try {
+    await submitted.printResult(undefined, "");
+  } catch (error) {
+    // The failure of the rollout matters more.
+    session.note(`warning: could not list what the services run: ${messageOf(error)}\n`);
+  }
 }
 
 /** The part of the report that needs no running task. */
@@ -59,12 +81,43 @@ export async function warnOfNetwork(
   session: Session,
   namespaces: readonly string[],
 ): Promise<void> {
+  const warnings = await collectWarnings(session, namespaces.flatMap(listNetworkChecks));
+  for (const warning of warnings) session.note(warning);
+}
+
+/** Runs checks at the same time, and returns their notes in the order of the checks. */
+async function collectWarnings(
+  session: Session,
+  checks: readonly Check[],
+): Promise<readonly string[]> {
+  const collect = async (check: Check) => {
+    const notes: string[] = [];
+    await check({ ...session, note: (text) => void notes.push(text) });
+    return notes;
+  };
+  return (await Promise.all(checks.map(collect))).flat();
+}
+
+function listEventChecks(
+  { namespaces, services, sinceMs }: Submitted,
+  hasFailed: boolean,
+): readonly Check[] {
+  return namespaces.map(
+    (namespace) => (session) => warnOfEvents(session, { namespace, services, sinceMs, hasFailed }),
+  );
+}
+
+function listNetworkChecks(namespace: string): readonly Check[] {
+  return [
+    (session) => warnOfBlockedPorts(session, namespace),
+    (session) => warnOfMissingDiscovery(session, namespace),
+  ];
+}
+
+async function warnOfBlockedPorts(session: Session, namespace: string): Promise<void> {
   const { client, signal } = session;
-  for (const namespace of namespaces) {
-    const blocked = client.call("blockedPorts", { params: { namespace }, signal });
-    await printWarnings(session, `the firewalls for the ports of ${namespace}`, blocked);
-    await warnOfMissingDiscovery(session, namespace);
-  }
+  const blocked = client.call("blockedPorts", { params: { namespace }, signal });
+  await printWarnings(session, `the firewalls for the ports of ${namespace}`, blocked);
 }
 
 async function warnOfMissingDiscovery(session: Session, namespace: string): Promise<void> {

@@ -12,7 +12,12 @@ export async function followNamespaces(session: Session, all: readonly Change[])
     if (byNamespace.size > 1) session.note(`namespace ${namespace}:\n`);
     const names = new Set(changes.map(({ name }) => name));
     try {
-      await followRollout(session, names, { namespace, isUpdate: true, changes });
+      await followRollout(session, names, {
+        namespace,
+        isUpdate: true,
+        changes,
+        joinsReleases: true,
+      });
     } catch (error) {
       failures.push(error);
       // Continue with other namespaces after a failed rollout, but not after other errors.

@@ -1,13 +1,21 @@
 // The client side of `skein up`: deploys a manifest to the cluster.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DeployContext } from "../../api/client/deploy-context.ts";
 import type { RouteResponse, ServiceView } from "../../api/contract/index.ts";
+import { hasReason } from "../../api/contract/problem.ts";
+import { backoffMs } from "../../lib/async.ts";
 import { isJobMode, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
 import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
+import { findProjectCommit } from "./project-commit.ts";
+
+const migrationBackoff = { initialMs: 250, maxMs: 3_000 };
+/** Git usually needs less, but may take seconds in a large checkout. */
+const commitWaitMs = 30;
 
 export type DeployOptions = PrepareOptions & {
   /** False: without a quorum the deploy fails instead of being queued. */
@@ -41,6 +49,15 @@ export async function deploy(
   const { client, signal, note } = context;
   const { namespace } = manifest;
   const { isDryRun, files, pull, removeOrphans, queue = true } = options;
+  using stack = new DisposableStack();
+  const lookup = stack.adopt(new AbortController(), (controller) => controller.abort());
+  const gitSignal = AbortSignal.any([signal, lookup.signal]);
+  const foundCommit = isDryRun
+    ? Promise.resolve(undefined)
+    : findProjectCommit({ ...context, signal: gitSignal }, files).catch((error: unknown) => {
+        if (!gitSignal.aborted) throw error;
+        return undefined;
+      });
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
@@ -53,18 +70,59 @@ export async function deploy(
   const orphans = removeOrphans ? findOrphans(deployed, files) : [];
   if (orphans.length > 0 && !isDryRun) await options.confirmRemoval?.(orphans);
   const removed = orphans.map(({ name }) => ({ namespace, name }));
-  const apply = (dryRun: boolean) =>
+  const submit = (dryRun: boolean, commit?: string) =>
     client.call("applyServices", {
-      query: { queue: queue ? "true" : "false" },
+      query: { queue: queue ? "true" : "false", commit },
       body: { services, dryRun, pull, remove: orNothing(removed), restart: orNothing(restart) },
       signal,
     });
+  const retry = createMigrationRetry(context);
+  const preview = () => retry(() => submit(true));
+  const commit = await awaitCommit(
+    foundCommit,
+    async () =>
+      removed.length > 0 || (await preview()).changes.some(({ action }) => action !== "none"),
+  );
+  const apply = () => (isDryRun ? submit(true) : retry(() => submit(false, commit)));
   // Nothing is stopped or adopted for services that the cluster would reject.
-  if (takeover) await apply(true);
-  const applied = await (takeover ? takeover(() => apply(false)) : apply(isDryRun));
+  if (takeover) await preview();
+  const applied = await (takeover ? takeover(apply) : apply());
   const verb = isDryRun ? "would remove" : "removed";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
   return { submitted: services, applied, removed, preparedAtMs };
+}
+
+/** Waits for a slow Git only if the deploy will make a release that records the commit. */
+async function awaitCommit(
+  found: Promise<string | undefined>,
+  hasChanges: () => Promise<boolean>,
+): Promise<string | undefined> {
+  const isFound = await Promise.race([
+    found.then(() => true),
+    sleep(commitWaitMs, false, { ref: false }),
+  ]);
+  return isFound || (await hasChanges()) ? await found : undefined;
+}
+
+/** Returns a function that repeats a request for as long as it would stop a running migration. */
+function createMigrationRetry({ note, signal }: DeployContext) {
+  let retries = 0;
+  return async <Result>(request: () => Promise<Result>): Promise<Result> => {
+    for (;;) {
+      try {
+        return await request();
+      } catch (error) {
+        if (!hasReason(error, "migration_running")) throw error;
+        if (retries === 0) note(describeMigrationWait(error.details?.service));
+      }
+      await sleep(backoffMs(retries, migrationBackoff), undefined, { signal });
+      retries += 1;
+    }
+  };
+}
+
+function describeMigrationWait(job = "JOB"): string {
+  return `waiting for the migration ${job} to end, because this deploy would stop it. To cancel the migration: skein rm ${job}\n`;
 }
 
 function orNothing<Item>(items: Item[]): Item[] | undefined {

@@ -4,7 +4,7 @@ import type { JobView, ServiceView, TaskView } from "../../api/contract/index.ts
 
 export function formatRolloutProgress(service: ServiceView): string {
   const { desired, running, updated, standby, completed, stopping, job } = service;
-  if (job !== null) return formatJobProgress(job, running);
+  if (job !== null) return formatJobProgress({ ...service, job });
   const old = running - updated;
   const parts = [
     service.isAsleep ? "scaled to zero until the next request" : `${updated}/${desired} running`,
@@ -17,8 +17,10 @@ export function formatRolloutProgress(service: ServiceView): string {
   return parts.join(", ");
 }
 
-function formatJobProgress({ runs, completions, nextDueAt }: JobView, running: number): string {
+function formatJobProgress({ job, running, revision }: ServiceView & { job: JobView }): string {
+  const { runs, completions, nextDueAt, skipsRun } = job;
   const run = runs.at(-1);
+  if (skipsRun && run?.revision !== revision) return "rolled back, does not run again";
   if (run === undefined) return nextDueAt === null ? "waiting" : `next run at ${nextDueAt}`;
   const total = completions === null ? "" : ` of ${completions}`;
   const failed = run.failed === 0 ? "" : `, ${run.failed} failed`;

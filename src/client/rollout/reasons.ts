@@ -40,8 +40,9 @@ export class ReasonDeduplicator {
   }
 }
 
-function pendingKey({ reason, details: { dependency, failedRun, volume } }: PendingReason): string {
-  return [reason, dependency, failedRun, volume].join();
+function pendingKey({ reason, details }: PendingReason): string {
+  const { dependency, failedRun, earlierRun, volume } = details;
+  return [reason, dependency, failedRun, earlierRun, volume].join();
 }
 
 function problemKey({ message, failure }: TaskProblem): string {

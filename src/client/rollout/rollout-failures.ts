@@ -16,6 +16,9 @@ const maxOutputLines = 10;
 const maxOutputLineLength = 500;
 const outputTimeoutMs = 5_000;
 
+/** Events are timestamped by the clocks of their nodes. */
+export const clockSkewMs = 5_000;
+
 /** Selects the events that belong to the rollout being followed. */
 export type FailureFilter = {
   readonly since: Date;
@@ -33,16 +36,9 @@ export async function explainRolloutFailure(
   const { namespace, name, updated, desired } = service;
   const key = `${namespace}/${name}`;
   const withEvents = async (summary: string) => {
-    const failures = await findFailures(context, service, filter);
-    // The most recent distinct causes. A manual pause has none.
-    const causes = [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
-    const hasNoOutput =
-      verdict.reason === "Paused" ||
-      (failures.length > 0 &&
-        failures.every(({ reason }) => reason === "StartFailed" || reason === "Pending"));
-    // Only `--since` finds the logs of tasks that have been removed.
-    const logs = hasNoOutput ? "" : `; for their output: skein logs ${key} --since 1h`;
-    return new ServiceError(name, "failed", [summary + logs, ...causes].join("\n  "));
+    const mayHaveOutput = verdict.reason !== "Paused";
+    const text = await describeFailedTasks(context, service, summary, filter, { mayHaveOutput });
+    return new ServiceError(name, "failed", text);
   };
   const haltedError = (how: string) =>
     withEvents(`The update of ${name} ${how}. See: skein events ${key}`);
@@ -68,7 +64,11 @@ export async function explainRolloutFailure(
         `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}`,
       );
     case "JobFailed":
-      return await failedRunError(context, service, verdict.run);
+      return new ServiceError(
+        name,
+        "failed",
+        (await describeFailedRun(context, service, verdict.run)) + formatRunAgainRemedy(service),
+      );
     case "DependencyFailed":
       return dependencyFailedError(service, verdict.job);
     case "Unschedulable":
@@ -82,6 +82,29 @@ export async function explainRolloutFailure(
       return new ServiceError(name, "timed_out", summary + formatNextSteps(service, verdict.tasks));
     }
   }
+}
+
+/** Adds the causes in the events of a service's tasks to a summary. */
+export async function describeFailedTasks(
+  context: RolloutContext,
+  service: ServiceView,
+  summary: string,
+  filter: FailureFilter,
+  { mayHaveOutput } = { mayHaveOutput: true },
+): Promise<string> {
+  const { namespace, name } = service;
+  const failures = await findFailures(context, service, filter);
+  // The most recent distinct causes. A manual pause has none.
+  const causes = [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
+  const hasNeverStarted =
+    failures.length > 0 &&
+    failures.every(({ reason }) => reason === "StartFailed" || reason === "Pending");
+  // Only `--since` finds the logs of tasks that have been removed.
+  const logs =
+    mayHaveOutput && !hasNeverStarted
+      ? `; for their output: skein logs ${namespace}/${name} --since 1h`
+      : "";
+  return [summary + logs, ...causes].join("\n  ");
 }
 
 /** The error for a service that depends on a failed job, which reports its own cause. */
@@ -149,11 +172,17 @@ function describePendingEnd({ reason, pending }: PendingVerdict): string {
   return `they start once its ${has("awaiting_claim") ? "claims" : "dependencies"} are ready`;
 }
 
-async function failedRunError(
+function formatRunAgainRemedy({ namespace, name, spec }: ServiceView): string {
+  if (runsOnlyOnce(spec)) return `\n${runOnceAgainRemedy}`;
+  return spec.removedAtEnd ? "" : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
+}
+
+/** Describes a failed run, with its output. */
+export async function describeFailedRun(
   context: RolloutContext,
   service: ServiceView,
   run: RunView,
-): Promise<ServiceError> {
+): Promise<string> {
   const { client, signal } = context;
   const { namespace, name, spec } = service;
   // The tasks only refine the message, so a failure to list them is ignored.
@@ -164,18 +193,14 @@ async function failedRunError(
   const logs = hasNoLogs ? "" : ` See: skein logs ${namespace}/${name}`;
   const reason = run.message.replace(/\.$/, "");
   const summary = `Run ${run.number} of ${name} failed: ${reason}.${logs}`;
-  if (runsOnlyOnce(spec))
-    return new ServiceError(name, "failed", `${summary}\n${runOnceAgainRemedy}`);
-  const again = spec.removedAtEnd
-    ? ""
-    : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
+  if (runsOnlyOnce(spec)) return summary;
   // Whoever follows a one-off command has seen its output.
   const isShown = spec.removedAtEnd === true || spec.template.startsAttached === true;
   const output = hasNoLogs || isShown ? [] : await readLastOutput(context, service, run);
   // The run's message has room for a short output.
   const isQuoted = output.every((line) => run.message.includes(line.trim()));
   const quoted = isQuoted ? "" : output.map((line) => `\n  | ${line}`).join("");
-  return new ServiceError(name, "failed", summary + quoted + again);
+  return summary + quoted;
 }
 
 /** The last lines of a run. They only refine the message, so it may end up with fewer or none. */

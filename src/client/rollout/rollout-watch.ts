@@ -2,41 +2,34 @@
 
 import type { Change, ServiceView } from "../../api/contract/index.ts";
 import {
-  isUnready,
+  failureGraceMs,
   pendingGraceMs,
   type RolloutEvidence,
   type RolloutVerdict,
   rolloutVerdict,
 } from "../../api/views/rollout/verdict.ts";
-import { formatElapsed } from "../../lib/units.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { ConflictWatch, type ScaleTarget } from "./conflict-watch.ts";
 import type { RolloutContext } from "./context.ts";
 import { ConversionWatch } from "./conversion-watch.ts";
-import { formatRolloutProgress, formatUnreadyTask } from "./format-progress.ts";
+import { ServiceError } from "./errors.ts";
+import type { ProgressReporter } from "./progress-reporter.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
-import { ReasonDeduplicator } from "./reasons.ts";
-import { explainRolloutFailure, type FailureFilter } from "./rollout-failures.ts";
+import { listExceptions } from "./release-failures.ts";
+import { type EndedRelease, type ReleaseOptions, ReleaseWatch } from "./release-watch.ts";
+import { clockSkewMs, explainRolloutFailure, type FailureFilter } from "./rollout-failures.ts";
 import { StabilityWatch } from "./stability-watch.ts";
 import { StallWatch } from "./stall-watch.ts";
 
-/** A process that crashes at once is briefly running, so services must stay ready for this long. */
+/**
+ * A process that crashes at once is briefly running, so a service that becomes ready must stay
+ * so for this long, unless the leader has monitored it.
+ */
 const settledForMs = 1_000;
 
-/** After this long without output, the unready tasks are listed; repeats are less frequent. */
-const silentForMs = 10_000;
-const repeatAfterMs = 30_000;
-const maxListedTasks = 5;
-
-/** Events are timestamped by the clocks of their nodes. */
-const clockSkewMs = 5_000;
-
-export type FollowOptions = {
-  readonly namespace: string;
+export type FollowOptions = ReleaseOptions & {
   /** Whether this command started an update, so that a halted rollout is its failure. */
   readonly isUpdate: boolean;
-  /** The accepted changes. If absent, the revisions in the first view are followed. */
-  readonly changes?: readonly Change[];
   /** The job run to follow. Defaults to the run of the current revision. */
   readonly run?: { readonly name: string; readonly number: number };
   /** Set if only the replica count was changed. */
@@ -48,66 +41,81 @@ export class RolloutWatch {
   readonly #context: RolloutContext;
   readonly #names: ReadonlySet<string>;
   readonly #options: FollowOptions;
-  readonly #startedAt: number;
-  readonly #shown = new Map<string, string>();
+  readonly #progress: ProgressReporter;
   readonly #failedJobs = new Set<string>();
-  readonly #unreverted = new Set<string>();
-  readonly #reasons = new ReasonDeduplicator();
   readonly #stall: StallWatch;
   readonly #stability: StabilityWatch;
   readonly #conversions: ConversionWatch;
   readonly #quorum: QuorumWatch;
   readonly #conflicts: ConflictWatch;
+  readonly #releases: ReleaseWatch;
   readonly #failureFilter: FailureFilter;
+  /** When each service became ready. Minus infinity if it has been ready in every view. */
+  readonly #settledAt = new Map<string, number | undefined>();
   #progressedAt: number;
-  #settledAt: number | undefined;
-  #silentUntil = 0;
+  #unsettledAt: number | undefined;
 
-  /** The caller removes services from `names` to stop following them. */
-  constructor(context: RolloutContext, names: ReadonlySet<string>, options: FollowOptions) {
+  /** The caller removes services from `names` to stop following them. Their releases add others. */
+  constructor(
+    context: RolloutContext,
+    names: Set<string>,
+    options: FollowOptions,
+    progress: ProgressReporter,
+  ) {
     this.#context = context;
     this.#names = names;
     this.#options = options;
-    this.#startedAt = context.now();
-    this.#progressedAt = this.#startedAt;
+    this.#progress = progress;
+    this.#progressedAt = context.now();
     this.#stall = new StallWatch(context, options.namespace);
     const { namespace, changes = [] } = options;
     const unchanged = [...names].filter((name) =>
       changes.every((change) => change.name !== name || change.action === "none"),
     );
-    const note = (service: string, text: string) => this.note(service, text);
+    const note = (service: string, text: string) => this.#progress.note(service, text);
     this.#stability = new StabilityWatch(context, { namespace, unchanged, note });
     this.#conversions = new ConversionWatch(context, note);
     this.#quorum = new QuorumWatch(context);
+    this.#releases = new ReleaseWatch(context, names, options);
     const conflicts = new ConflictWatch(names, changes);
     this.#conflicts = conflicts;
     this.#failureFilter = {
-      since: new Date(this.#startedAt - clockSkewMs),
+      since: new Date(context.now() - clockSkewMs),
       revisionOf: (service) => (options.isUpdate ? conflicts.followedRevision(service) : undefined),
     };
   }
 
   /**
-   * Whether all services are ready and stable.
+   * Judges a view of the namespace. It is `done` when all followed services are ready and stable.
    * @throws ServiceError for the first that has failed, or RolloutError `no_quorum`.
    */
-  async check(services: readonly ServiceView[]): Promise<boolean> {
-    const now = this.#context.now();
-    if (!this.#conflicts.isCurrent(services)) {
+  async check(all: readonly ServiceView[]): Promise<"done" | "waiting" | EndedRelease> {
+    if (!this.#conflicts.isCurrent(all)) {
       await this.#checkUnseen();
-      return false;
+      return "waiting";
     }
-    for (const service of services) this.#showProgress(service);
+    const ended = await this.#releases.check(all);
+    if (ended !== undefined) return ended;
+    return (await this.#checkServices(all)) ? "done" : "waiting";
+  }
+
+  async #checkServices(all: readonly ServiceView[]): Promise<boolean> {
+    const now = this.#context.now();
+    const services = all.filter(({ name }) => this.#names.has(name));
+    for (const service of services) {
+      const hasChanged = this.#progress.show(service, (reason) => this.#isReportedByJob(reason));
+      if (hasChanged) this.#progressedAt = now;
+    }
     const unsettled: ServiceView[] = [];
     for (const service of services) {
       if ((await this.#evaluate(service)).reason === "InProgress") unsettled.push(service);
     }
     this.#checkOtherChanges(services);
-    if (unsettled.length > 0) this.#settledAt = undefined;
+    this.#markUnsettled(unsettled);
     // Without a quorum nothing progresses, and a view that looks settled may be stale.
     if (!(await this.#quorum.check())) return false;
     const conversion = await this.#conversions.check(this.#options.isUpdate ? services : []);
-    if (conversion !== "done") this.#settledAt = undefined;
+    if (conversion !== "done") this.#markUnsettled(services);
     // It stops the tasks for as long as the data takes to copy.
     if (conversion === "converting") {
       this.#progressedAt = now;
@@ -115,26 +123,49 @@ export class RolloutWatch {
       return false;
     }
     const areStable = await this.#monitorStarts(services);
+    const settled = services.filter((each) => !unsettled.includes(each));
+    // Nothing shows whether a view has the new replica count yet.
+    const firstSettledAt = this.#options.scaled === undefined ? Number.NEGATIVE_INFINITY : now;
+    for (const { name } of settled) {
+      const before = this.#settledAt.getOrInsert(name, firstSettledAt);
+      this.#settledAt.set(name, before ?? now);
+    }
     if (unsettled.length > 0) {
-      await this.#checkPending(unsettled);
+      await this.#checkPending(unsettled, all);
       const stalls = await this.#stall.check(services);
       for (const service of unsettled)
         await this.#evaluate(service, { stall: stalls.get(service.name) });
-      await this.#reportUnreadyTasks(unsettled);
+      await this.#progress.reportUnreadyTasks(unsettled);
       return false;
     }
-    this.#settledAt ??= now;
-    if (!areStable || now - this.#settledAt < settledForMs) return false;
-    for (const service of services) notePause(this.#context, service);
+    if (!this.#areReleasesDone(services) || !areStable || conversion !== "done") return false;
+    const isFresh = (service: ServiceView) =>
+      !this.#releases.isDone(service) &&
+      now - (this.#settledAt.get(service.name) ?? now) < settledForMs;
+    if (services.some(isFresh)) return false;
+    for (const service of services) this.#progress.notePause(service);
     return true;
   }
 
-  /** Prints a progress line. */
-  note(name: string, text: string): void {
+  #markUnsettled(services: readonly ServiceView[]): void {
+    for (const { name } of services) this.#settledAt.set(name, undefined);
+    if (services.length > 0) this.#unsettledAt = this.#context.now();
+  }
+
+  /** @throws ServiceError if all services look ready, but the leader does not come to agree. */
+  #areReleasesDone(services: readonly ServiceView[]): boolean {
     const now = this.#context.now();
-    this.#silentUntil = now + silentForMs;
-    const elapsed = formatElapsed(now - this.#startedAt);
-    this.#context.note(`${elapsed}  ${name}: ${text}\n`);
+    this.#unsettledAt ??= now;
+    const readyForMs = now - this.#unsettledAt;
+    const awaited = services.filter((each) => this.#releases.isAwaited(each));
+    const overdue = awaited.find(({ spec }) => readyForMs > spec.update.monitorMs + failureGraceMs);
+    if (overdue === undefined) return awaited.length === 0;
+    const { namespace, name, release } = overdue;
+    throw new ServiceError(
+      name,
+      "timed_out",
+      `Release ${release?.number} timed out: ${name} is ready, but has not completed its part. The release continues. See: skein why ${namespace}/${name}`,
+    );
   }
 
   async #checkUnseen(): Promise<void> {
@@ -145,54 +176,11 @@ export class RolloutWatch {
     await this.#conflicts.checkUnseen(now(), () => client.call("listServices", { query, signal }));
   }
 
-  #showProgress(service: ServiceView): void {
-    const text = formatRolloutProgress(service);
-    if (this.#shown.get(service.name) !== text) {
-      this.#shown.set(service.name, text);
-      this.#progressedAt = this.#context.now();
-      this.note(service.name, text);
-    }
-    // After a scale-down, old pending reasons remain until the leader plans again.
-    const isFull = service.running >= service.desired && service.updated >= service.desired;
-    const pending = isFull
-      ? []
-      : (service.pendingReasons ?? []).filter((each) => !this.#isReportedByJob(each));
-    for (const reason of this.#reasons.takeNew(service, pending)) this.note(service.name, reason);
-  }
-
   /** A followed job reports its own failure. */
   #isReportedByJob({ details: { dependency = "", failedRun } }: PendingReason): boolean {
     return (
       failedRun !== undefined && (this.#names.has(dependency) || this.#failedJobs.has(dependency))
     );
-  }
-
-  /**
-   * Reports the rollback of another command's update, or the old tasks would be taken for the new.
-   */
-  #noteRollback({ name, rollout }: ServiceView): void {
-    if (rollout !== "rolled_back") this.#unreverted.add(name);
-    else if (this.#unreverted.delete(name))
-      this.note(name, "its update was rolled back: the previous version is running");
-  }
-
-  async #reportUnreadyTasks(unsettled: readonly ServiceView[]): Promise<void> {
-    const { client, signal, now } = this.#context;
-    if (now() < this.#silentUntil) return;
-    // For a job, only the tasks of its latest run matter.
-    const runs = new Map(unsettled.map(({ name, job }) => [name, job?.runs.at(-1)?.number]));
-    const query = { namespace: this.#options.namespace };
-    const tasks = await client.call("listTasks", { query, signal });
-    const waiting = tasks.filter(
-      (task) =>
-        runs.has(task.service) &&
-        (task.run === null || task.run === runs.get(task.service)) &&
-        isUnready(task),
-    );
-    for (const task of waiting.slice(0, maxListedTasks)) {
-      this.note(`${task.name} on ${task.node}`, formatUnreadyTask(task));
-    }
-    this.#silentUntil = now() + repeatAfterMs;
   }
 
   /** @throws ServiceError if the verdict is a failure. */
@@ -204,6 +192,7 @@ export class RolloutWatch {
       ignoresHalt: !isUpdate || wasRolledBackEarlier(service, changes),
       failedJobs: this.#failedJobs,
     });
+    if (await this.#releases.defers(service, verdict)) return { reason: "InProgress" };
     if (verdict.reason === "JobFailed") this.#failedJobs.add(service.name);
     const failure = await explainRolloutFailure(
       this.#context,
@@ -211,42 +200,54 @@ export class RolloutWatch {
       verdict,
       this.#failureFilter,
     );
-    if (failure !== undefined) throw failure;
-    return verdict;
+    if (failure === undefined) return verdict;
+    const release = await this.#releases.findFailedBy(service.name);
+    const exceptions = release === undefined ? [] : listExceptions(service.namespace, release);
+    throw new ServiceError(service.name, failure.code, [failure.message, ...exceptions].join("\n"));
   }
 
   #checkOtherChanges(services: readonly ServiceView[]): void {
     const { isUpdate, scaled } = this.#options;
     if (isUpdate) this.#conflicts.compare(services);
-    else for (const service of services) this.#noteRollback(service);
+    else for (const service of services) this.#progress.noteRollback(service);
     if (scaled !== undefined) this.#conflicts.compareReplicas(services, scaled);
   }
 
   /** Whether all new tasks have stayed up for their `monitor` period. */
   async #monitorStarts(services: readonly ServiceView[]): Promise<boolean> {
     let areStable = true;
-    for (const service of services) {
-      const { isStable, restarted } = await this.#stability.check(service);
+    const monitored = services.filter((each) => !this.#releases.hasMonitored(each));
+    for (const [service, { isStable, restarted }] of await this.#stability.check(monitored)) {
       areStable &&= isStable;
       if (restarted === undefined) continue;
       await this.#evaluate(service, { unstable: [restarted] });
       const { name, node, message } = restarted;
-      this.note(service.name, `${name} on ${node} was restarted${message && `: ${message}`}`);
+      this.#progress.note(
+        service.name,
+        `${name} on ${node} was restarted${message && `: ${message}`}`,
+      );
     }
     return areStable;
   }
 
-  async #checkPending(unsettled: readonly ServiceView[]): Promise<void> {
+  async #checkPending(
+    unsettled: readonly ServiceView[],
+    all: readonly ServiceView[],
+  ): Promise<void> {
     const { client, signal } = this.#context;
     if (this.#context.now() - this.#progressedAt <= pendingGraceMs) return;
     const names = new Set(unsettled.map(({ name }) => name));
-    // A service is not stuck while it waits for a followed dependency or member of its store, or
-    // for an old task to drain.
+    const isAwaitable = ({ details: { dependency = "", earlierRun } }: PendingReason) =>
+      earlierRun !== undefined ||
+      names.has(dependency) ||
+      all.some(({ name, job, running }) => name === dependency && job !== null && running > 0);
+    // A service is not stuck while it waits for a followed dependency or member of its store, for a
+    // running job, or for an old task to drain.
     const stuck = unsettled.filter(
       ({ pending, pendingReasons = [], stopping, spec }) =>
         pending.length > 0 &&
         stopping === 0 &&
-        !pendingReasons.some(({ details }) => names.has(details.dependency ?? "")) &&
+        !pendingReasons.some(isAwaitable) &&
         !spec.dependsOn?.some(({ service }) => names.has(service)),
     );
     if (stuck.length === 0) return;
@@ -265,17 +266,4 @@ function wasRolledBackEarlier(service: ServiceView, changes: readonly Change[] =
   if (service.rollout !== "rolled_back" || change === undefined) return false;
   const { action, revision } = change;
   return revision === undefined ? action === "none" : service.revision <= revision;
-}
-
-function notePause({ note }: RolloutContext, service: ServiceView): void {
-  const { namespace, name } = service;
-  const { reason } = rolloutVerdict(service);
-  const resumeCommand = `skein rollout resume ${namespace}/${name}`;
-  if (reason === "UpdateFailed") {
-    note(`The update of ${name} failed and is paused. For remedies: skein status\n`);
-  } else if (reason === "Paused") {
-    note(`The update of ${name} is paused. To continue: ${resumeCommand}\n`);
-  } else if (reason === "CanaryReady") {
-    note(`The canary of ${name} is healthy. To continue the rollout: ${resumeCommand}\n`);
-  }
 }

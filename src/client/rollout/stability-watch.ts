@@ -40,7 +40,8 @@ export type StabilityWatchOptions = {
 
 /**
  * Monitors new tasks as an update would, since a process that crashes after a second is briefly
- * running. Monitoring is skipped if older tasks already run the same revision.
+ * running. Monitoring is skipped if older tasks already run the same revision. For a member of a
+ * release the leader decides when the period is over, and this only reports restarts.
  */
 export class StabilityWatch {
   readonly #context: RolloutContext;
@@ -48,6 +49,8 @@ export class StabilityWatch {
   readonly #periods = new Map<string, MonitorPeriod>();
   /** Unchanged services that were fully up in every view. */
   readonly #untouched: Set<string>;
+  /** The tasks of the namespace, fetched at most once per view. */
+  #tasks: readonly TaskView[] | undefined;
 
   constructor(context: RolloutContext, options: StabilityWatchOptions) {
     this.#context = context;
@@ -55,8 +58,15 @@ export class StabilityWatch {
     this.#untouched = new Set(options.unchanged);
   }
 
-  /** Call it with every view of the service. */
-  async check(service: ServiceView): Promise<Monitoring> {
+  /** Call it with every view of the services. */
+  async check(services: readonly ServiceView[]): Promise<ReadonlyMap<ServiceView, Monitoring>> {
+    this.#tasks = undefined;
+    const results = new Map<ServiceView, Monitoring>();
+    for (const service of services) results.set(service, await this.#checkService(service));
+    return results;
+  }
+
+  async #checkService(service: ServiceView): Promise<Monitoring> {
     const { name, updated, desired, job, rollout } = service;
     if (job !== null || rollout === "paused") return { isStable: true };
     if (updated < desired) {
@@ -111,8 +121,10 @@ export class StabilityWatch {
   /** Lists the tasks of the current revision that should be running. */
   async #listTasks({ name, revision }: ServiceView): Promise<readonly TaskView[]> {
     const { client, signal } = this.#context;
-    const query = { namespace: this.#options.namespace, service: name };
-    const tasks = await client.call("listTasks", { query, signal });
-    return tasks.filter((task) => task.desired === "running" && task.revision === revision);
+    const query = { namespace: this.#options.namespace };
+    this.#tasks ??= await client.call("listTasks", { query, signal });
+    return this.#tasks.filter(
+      (task) => task.service === name && task.desired === "running" && task.revision === revision,
+    );
   }
 }

@@ -1,10 +1,14 @@
 // Waits for the rollouts of a deploy to finish.
 
 import type { ServiceView } from "../../api/contract/index.ts";
+import { messageOf } from "../../lib/index.ts";
 import { withTicks } from "../../lib/io/with-ticks.ts";
 import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError, ServiceError } from "./errors.ts";
+import { ProgressReporter } from "./progress-reporter.ts";
+import { describeReleaseCause, describeRollback, supersededError } from "./release-failures.ts";
+import type { EndedRelease } from "./release-watch.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
 
 /** A failure is printed early only if the wait continues for longer than this. */
@@ -12,17 +16,20 @@ const earlyReportDelayMs = 3_000;
 
 /**
  * Waits until the rollout of each service has completed or failed, and reports every step to `note`.
- * @throws RolloutError with the failures of all services.
+ * If their release goes back, it waits for that too.
+ * @throws RolloutError with the failures of all services, or with the one that ended their release.
  */
 export async function waitForRollout(
   context: RolloutContext,
   names: ReadonlySet<string>,
   options: FollowOptions,
+  progress = new ProgressReporter(context, options.namespace),
 ): Promise<readonly ServiceView[]> {
   const remaining = new Set(names);
+  const expiring = new Set<string>();
   const failures: ServiceError[] = [];
   const unreported = new Map<ServiceError, number>();
-  const watch = new RolloutWatch(context, remaining, options);
+  const watch = new RolloutWatch(context, remaining, options, progress);
   const done = new AbortController();
   const signal = AbortSignal.any([context.signal, done.signal]);
   const query = { namespace: options.namespace };
@@ -32,16 +39,22 @@ export async function waitForRollout(
     newest = all ?? newest;
     // A busy daemon may be slow to send its first view. That says nothing about the services.
     if (newest === undefined) continue;
-    const services = newest.filter(({ name }) => remaining.has(name));
-    for (const { name } of services.filter(isAboutToExpire)) remaining.delete(name);
+    for (const { name } of newest.filter(isAboutToExpire)) {
+      if (remaining.delete(name)) expiring.add(name);
+    }
     // The final error repeats these, but it may be a long way off.
     for (const [error, failedAt] of unreported) {
       if (context.now() - failedAt < earlyReportDelayMs) continue;
       unreported.delete(error);
-      watch.note(error.service, error.message.replace(/\n.*/s, ""));
+      progress.note(error.service, error.message.replace(/\n.*/s, ""));
     }
     try {
-      if (!(await watch.check(services))) continue;
+      const result = await watch.check(newest);
+      if (result === "waiting") continue;
+      if (result !== "done") {
+        done.abort();
+        throw await explainEnd(context, result, newest, { namespace: options.namespace, progress });
+      }
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
       failures.push(error);
@@ -51,12 +64,42 @@ export async function waitForRollout(
     }
     const failure = combineErrors(failures);
     if (failure !== undefined) throw failure;
-    return services;
+    return newest.filter(({ name }) => remaining.has(name) || expiring.has(name));
   }
   throw new RolloutError(
     "unreachable",
     "The daemon is shutting down. The accepted change continues. See: skein ls",
   );
+}
+
+/** Builds the error for a release that did not succeed, once its services have gone back. */
+async function explainEnd(
+  context: RolloutContext,
+  ended: EndedRelease,
+  services: readonly ServiceView[],
+  { namespace, progress }: { readonly namespace: string; readonly progress: ProgressReporter },
+): Promise<RolloutError> {
+  const { release } = ended;
+  if (release.outcome !== "rolled_back") return supersededError(namespace, ended);
+  const cause = await describeReleaseCause(context, release, services);
+  const lines = [...cause, describeRollback(namespace, release)];
+  const reverted = services.filter(({ name, job, release: current }) => {
+    const member = release.services.find((each) => each.name === name);
+    return job === null && current?.number === release.number && member?.exception === undefined;
+  });
+  if (reverted.length === 0) return new RolloutError("failed", lines.join("\n"));
+  progress.note(`release ${release.number}`, `${release.failedService} failed; rolling back`);
+  const names = new Set(reverted.map(({ name }) => name));
+  try {
+    await waitForRollout(context, names, { namespace, isUpdate: false }, progress);
+  } catch (error) {
+    if (context.signal.aborted) {
+      context.note(`${lines.join("\n")}\n`);
+      throw error;
+    }
+    lines.push(`The rollback has not completed. ${messageOf(error)}`);
+  }
+  return new RolloutError("failed", lines.join("\n"));
 }
 
 /** Whether it is a Job that has succeeded and will delete itself, which is no conflict. */

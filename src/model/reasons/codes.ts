@@ -119,7 +119,7 @@ export const errorCodes = {
 export type ErrorReason = keyof typeof errorCodes;
 
 export type ErrorDetails = {
-  /** The service that was submitted. */
+  /** The service that was submitted, or the migration that is running. */
   readonly service?: string | undefined;
   /** The service that has the address. */
   readonly owner?: string | undefined;

@@ -471,7 +471,7 @@ async function shopToRename(t: Test) {
   const workingDirectory = t.testdir();
   const deploy = (name: string, services: object, flags: object = {}) => {
     writeFileSync(join(workingDirectory, "compose.yaml"), JSON.stringify({ name, services }));
-    const options = { detach: true, removeOrphans: true, registryAuth: false, ...flags };
+    const options = { wait: false, removeOrphans: true, registryAuth: false, ...flags };
     return up(quietSession(client, { workingDirectory }), options);
   };
   const web = { image: "web:1", ports: ["8080:80"], "x-ingress": ["shop.test:80"] };

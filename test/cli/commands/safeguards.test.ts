@@ -393,7 +393,7 @@ t.test("removal reports as kept only the volumes that exist", async (t) => {
   t.match(await run(silent), "never_made on n2", "unless a node is unreachable");
 });
 
-t.test("ps and up -d point out services that are not running", async (t) => {
+t.test("ps and up --no-wait point out services that are not running", async (t) => {
   const web = serviceView();
   const listServices = [{ ...web, spec: { ...web.spec, isStopped: true } }];
   const listing = sessionWith({}, { listServices, listTasks: [] });
@@ -401,7 +401,7 @@ t.test("ps and up -d point out services that are not running", async (t) => {
   t.strictSame(listing.notes, ["stopped: shop/web\n"]);
   const changes = [{ action: "create", namespace: "shop", name: "web", details: [] }];
   const detached = sessionWith({}, { applyServices: { changes, others: [], notices: [] } });
-  await up(detached, { detach: true, registryAuth: false });
+  await up(detached, { wait: false, registryAuth: false });
   t.match(detached.notes.at(-1), "may not be running yet");
 });
 
@@ -421,7 +421,7 @@ t.test("up prints its target, and asks if the folder, project or cluster differs
       { workingDirectory: join(directory, folder, "shop"), environment, ask },
       { status: { ...status, clusterId }, applyServices: { changes: [], others: [], notices: [] } },
     );
-    const end = await up(session, { detach: true, registryAuth: false }).then(
+    const end = await up(session, { wait: false, registryAuth: false }).then(
       () => "done",
       messageOf,
     );

@@ -97,7 +97,7 @@ async function recordChanges(command: (session: Session) => Promise<void>): Prom
 }
 
 const upWith = (options: Parameters<typeof up>[1], ...names: string[]) =>
-  recordChanges((session) => up(session, { detach: true, ...options }, names));
+  recordChanges((session) => up(session, { wait: false, ...options }, names));
 
 t.test("up with names submits them and their dependencies, and removes nothing", async (t) => {
   t.equal(await upWith({}, "web"), "apply api db web");
@@ -111,7 +111,7 @@ t.test("the variables for orphans work like the flag, and exclude each other", a
   const run = async (environment: Session["environment"], command?: "down") => {
     const notes: string[] = [];
     const { session, done } = cluster({ environment, note: (text) => notes.push(text) });
-    await (command === "down" ? down(session, {}) : up(session, { detach: true }));
+    await (command === "down" ? down(session, {}) : up(session, { wait: false }));
     return { changes: done.join("; "), notes: notes.join("") };
   };
   const removes = { COMPOSE_REMOVE_ORPHANS: "1" };
@@ -134,7 +134,7 @@ t.test("up refuses a second copy of a project whose env file now names it", asyn
       deployedIn.map((namespace) => serviceView({ namespace, name: "db", image: "a" }));
     const existing = deployedIn.map((namespace) => volume(`${namespace}_d`));
     answers["listVolumes"] = () => ({ volumes: existing, unanswered: [] });
-    await up(session, { detach: true });
+    await up(session, { wait: false });
     return done;
   };
   await t.rejects(run(["deploy"]), {
@@ -152,7 +152,7 @@ t.test("up refuses an external volume only if it is known to be missing", async 
     const fake = cluster({ note: (text) => notes.push(text) });
     fake.answers["listVolumes"] = () => ({ volumes: [volume("their")], unanswered });
     fake.answers["getVolume"] = () => Promise.reject(new ApiError("not_found", "Not found."));
-    return { ...fake, notes, deploy: () => up(fake.session, { detach: true }, ["db"]) };
+    return { ...fake, notes, deploy: () => up(fake.session, { wait: false }, ["db"]) };
   };
   const missing = withTypo();
   const message = /external volume "theirs" was not found on any node. Did you mean "their"/;
@@ -272,7 +272,7 @@ t.test("up offers to stop Compose's containers, and stops them after a dry run",
     });
     responses["takeOver"] = () => done.push("stop");
     responses["listServices"] = () => [];
-    await up(session, { detach: true, ...flags }, ["db"]).catch(({ code }) => done.push(code));
+    await up(session, { wait: false, ...flags }, ["db"]).catch(({ code }) => done.push(code));
     return done.join("; ");
   };
   t.equal(await upWith({}, async () => "y"), "apply db; stop; apply db");

@@ -37,7 +37,7 @@ async function collectWarnings(t: Test, others: readonly string[], text = file) 
     workingDirectory,
     note: (line) => line.includes(" in cluster ") || notes.push(line),
   });
-  await up(session, { detach: true });
+  await up(session, { wait: false });
   const upWarnings = notes.splice(0);
   await up(session, { dryRun: true });
   t.strictSame(notes.splice(0), upWarnings, "a dry run warns the same");

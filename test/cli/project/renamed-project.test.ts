@@ -56,7 +56,7 @@ function openProject(t: Test, text = database) {
     write: (path: string, content: string) => writeFileSync(join(root, path), content),
     /** Returns the namespace that was deployed. */
     deploy: async (folder = "shop", overrides: Partial<Session> = {}, flags = {}) => {
-      await up(open(folder, overrides), { detach: true, registryAuth: false, ...flags });
+      await up(open(folder, overrides), { wait: false, registryAuth: false, ...flags });
       return cluster.specs.at(-1)?.namespace;
     },
   };

@@ -59,7 +59,7 @@ const refusedAliases = ["delete deploy web", "service rm web", "rollout restart 
 
 /** These act on the folder's project, on the cluster, or on an object that they name in full. */
 const others = [
-  "up -d --remove-orphans",
+  "up --no-wait --remove-orphans",
   "down -v -y --remove-orphans",
   "restart",
   "stop -y",

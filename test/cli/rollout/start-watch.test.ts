@@ -85,7 +85,7 @@ t.test("a crash loop fails, even if the task is running at every poll", async (t
 
 t.test("a version that ran before is not watched again", async (t) => {
   const { seconds } = await follow(always(up), () => ({ ...running, createdAtIndex: 3 }));
-  t.equal(seconds, 1);
+  t.equal(seconds, 0);
 });
 
 t.test("an unchanged service is watched only if it has not yet proved stable", async (t) => {
@@ -93,7 +93,7 @@ t.test("an unchanged service is watched only if it has not yet proved stable", a
   const old = { ...running, createdAt: new Date(-60_000).toISOString() };
   const secondsOf = async (task: TaskView, views = always(up)) =>
     (await follow(views, () => task, changes)).seconds;
-  t.equal(await secondsOf(old), 1);
+  t.equal(await secondsOf(old), 0);
   t.equal(await secondsOf(running), 5, "just created");
   t.equal(await secondsOf({ ...old, restarts: 2 }), 5, "it has crashed before");
   t.equal(await secondsOf(old, [down, ...always(up)]), 6, "it only just came up");

@@ -212,7 +212,7 @@ t.test("up keeps a rotated value of a Kubernetes Secret, but other clients do no
     const client = { call, transport } as unknown as ApiClient;
     const session = quietSession(client, { note: write, print: write });
     const files = [{ name: "db.yaml", text: JSON.stringify(object) }];
-    await upKubernetes(session, { detach: true, ...flags }, { files, names: [] });
+    await upKubernetes(session, { wait: false, ...flags }, { files, names: [] });
     return output;
   };
   const readDeployed = async () => {

@@ -88,7 +88,7 @@ export class AlertCluster implements AsyncDisposable {
     this.#namespaces.add(name);
     const file = join(this.directory, `${name}.yaml`);
     writeFileSync(file, JSON.stringify({ name, services, ...rest }));
-    await this.run(`skein up -d -f ${file}`);
+    await this.run(`skein up --no-wait -f ${file}`);
   }
 
   /**

@@ -343,7 +343,7 @@ export const serviceFaults: readonly Fault[] = [
         file,
         JSON.stringify({ name: "waits", services: { db: program(sleepCommand), web } }),
       );
-      await cluster.run(`skein up -d --no-deps -f ${file} web`);
+      await cluster.run(`skein up --no-wait --no-deps -f ${file} web`);
       const alert = await cluster.expectAlert(t, {
         object: "service/waits/web",
         reason: "dependency",

@@ -102,7 +102,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   for (const value of [needle.earlier, needle.variable]) {
     const manifest = { name: "shop", services: servicesWith(value), volumes };
     writeFileSync(join(directory, "compose.yaml"), JSON.stringify(manifest));
-    const up = await run("skein up -d");
+    const up = await run("skein up --no-wait");
     t.equal(up.status, 0, up.stderr);
   }
   const stored = await run(`echo ${needle.secret} | skein secret create key -

@@ -88,7 +88,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
   await t.test(
     "a crashing task is restarted with backoff, marked failed and rescheduled",
     async (t) => {
-      await up({ crash: shell("sleep 0.3; exit 3") }, "-d");
+      await up({ crash: shell("sleep 0.3; exit 3") }, "--no-wait");
       const list = await untilEvents(n2, "crash.1", (all) => has(all, "Moved"));
       const moved = list.findIndex(({ reason }) => reason === "Moved");
       const before = list.slice(0, moved);

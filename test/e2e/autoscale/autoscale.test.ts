@@ -40,7 +40,7 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
     cpus: "0.05",
     "x-autoscale": { max: 2, cpu: "10%", window: "1s" },
   };
-  await Promise.all([output("up", "-d", "-f", file), one.up({ busy }, "--detach")]);
+  await Promise.all([output("up", "--no-wait", "-f", file), one.up({ busy }, "--no-wait")]);
 
   await t.test("a CPU-bound service scales up", { timeout: 600_000 }, async (t) => {
     await until("busy", ({ running }) => running === 2);

@@ -143,7 +143,7 @@ t.test(
     await watch.startCluster({ flags: daemonFlags });
     const file = join(shortDirectory(t), "compose.yaml");
     writeFileSync(file, manifest);
-    const up = await watch.skein(2, "up", "--detach", "--no-queue", "-f", file);
+    const up = await watch.skein(2, "up", "--no-wait", "--no-queue", "-f", file);
     t.equal(up.status, 0, up.stderr);
 
     const seed = freshSeed();

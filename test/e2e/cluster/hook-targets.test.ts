@@ -55,7 +55,7 @@ t.test(
     // A closed port counts only once there are routes.
     const file = join(directory, "compose.yaml");
     writeFileSync(file, manifest);
-    t.has(await first.skein("up", "--detach", "--file", file), { status: 0 });
+    t.has(await first.skein("up", "--no-wait", "--file", file), { status: 0 });
     const { nodes } = await untilTargets("n1");
     t.equal(nodes, "n1,n2", "the firewall still admits it");
 

@@ -69,7 +69,7 @@ export class ComposeDeployer implements DirectDeployer {
     const { storage } = this.#cluster;
     for (const [name, content] of Object.entries(this.filesOf(release, replicas)))
       writeFileSync(join(storage.directory, name), content);
-    const result = await storage.trySkein(`up --detach -f ${storage.directory}/compose.yaml`);
+    const result = await storage.trySkein(`up --no-wait -f ${storage.directory}/compose.yaml`);
     if (hasMistake(release) && result.status !== 0 && result.stderr.includes("typo")) return false;
     outputOf(["up"], result);
     return true;

@@ -82,7 +82,9 @@ t.test("certificates behind a proxy that redirects to HTTPS", options, async (t)
     return serial;
   };
   writeFileSync(join(directory, "compose.yaml"), compose);
-  t.match(await node.skein("up", "-d", "-f", join(directory, "compose.yaml")), { status: 0 });
+  t.match(await node.skein("up", "--no-wait", "-f", join(directory, "compose.yaml")), {
+    status: 0,
+  });
 
   await t.test("the first certificate and its renewal pass through the proxy", async (t) => {
     const host = "shop.test";

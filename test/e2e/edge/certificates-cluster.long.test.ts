@@ -71,7 +71,7 @@ async function startWithIssuer(t: Test, numbers: readonly number[]) {
     const routes = ["shop.test", ...names].map((host) => `${host}:80`);
     const web = { image: "skein-test/web:1", "x-ingress": routes, deploy: { mode: "global" } };
     writeFileSync(file("compose.yaml"), JSON.stringify({ name: "shop", services: { web } }));
-    return hosts.skein(from, "up", "-d", "-f", file("compose.yaml"));
+    return hosts.skein(from, "up", "--no-wait", "-f", file("compose.yaml"));
   };
   const untilWarning = (from: number, pattern: RegExp) =>
     until(`status matches ${pattern}`, async () =>

@@ -80,7 +80,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   writeFileSync(file("chain.pem"), own.chainPem);
   writeFileSync(file("key.pem"), own.keyPem);
   writeFileSync(file("compose.yaml"), compose);
-  t.match(await node.skein("up", "-d", "-f", file("compose.yaml")), { status: 0 });
+  t.match(await node.skein("up", "--no-wait", "-f", file("compose.yaml")), { status: 0 });
   const { stdout: ca } = await node.skein("ca", "--pem");
 
   await t.test(

@@ -42,7 +42,7 @@ t.test("the guide to HTTPS works as printed", options, async (t) => {
   ]);
   await cluster.must("docker tag skein-test/web:1 example/web:1");
 
-  const addSecondName = `sed 's/x-ingress: \\[/&"www.example.com:80", /' compose.yaml | skein up -d -f -`;
+  const addSecondName = `sed 's/x-ingress: \\[/&"www.example.com:80", /' compose.yaml | skein up --no-wait -f -`;
   const pointSecondName = () => outside.call("point", "www.example.com", [origin]);
   const requestOrigin = () => outside.call("https", { address: origin, host });
   let firstSerial = "";

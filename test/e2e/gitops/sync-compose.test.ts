@@ -181,7 +181,7 @@ t.test("a source syncs a Compose project", { skip, timeout: 600_000 }, async (t)
       file,
       JSON.stringify({ name: "synced", services: { manual: { ...common, image: tagged } } }),
     );
-    await skein("up", "-f", file, "--detach");
+    await skein("up", "-f", file, "--no-wait");
     await skein("exec", "synced/store", "sh", "-c", "echo kept > /data/file");
     const { store } = services;
     t.equal(

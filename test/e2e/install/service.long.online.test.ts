@@ -386,7 +386,7 @@ t.test("the systemd commands in docs and messages work as printed", { ...options
   );
   t.equal(await a.eventually("curl -fs -m 2 https://shop.localhost"), "hello");
   const build = `mkdir -p built; cd built; echo FROM hello:1 >Dockerfile
-    echo 'services: {web: {build: .}}' >compose.yaml; skein up -d`;
+    echo 'services: {web: {build: .}}' >compose.yaml; skein up --no-wait`;
   t.match(await a.shell(build, "ann"), { status: 1, stderr: /usermod -aG docker \$\(whoami\)$/m });
   await a.must("sudo usermod -aG docker $(whoami)", "ann");
   await a.must(build, "ann");

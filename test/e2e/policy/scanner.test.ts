@@ -88,7 +88,7 @@ t.test(
       t.match((await up(first, "shop", { image: leaky })).stderr, /refuses .*ECONNREFUSED/);
       t.match(await attempt(second, "skein rollback shop/web --detach"), accepted);
       t.match(
-        await up(first, "shop", { image: next, environment: { A: "1" } }, "--detach"),
+        await up(first, "shop", { image: next, environment: { A: "1" } }, "--no-wait"),
         accepted,
       );
     });

@@ -25,7 +25,7 @@ t.test(
       ...{ image: undefined, build: "./app", command: "sleep 600", stop_signal: "SIGKILL" },
       deploy: { update_config: { monitor: "1ms" } },
     };
-    const up = (...flags: readonly string[]) => one.up({ [name]: app }, "--detach", ...flags);
+    const up = (...flags: readonly string[]) => one.up({ [name]: app }, "--no-wait", ...flags);
     const service = async (namespace = "kinds") =>
       (await node.get(`/v1/services/${namespace}/${name}`)) as ServiceView;
     const page = async (namespace = "kinds") => {

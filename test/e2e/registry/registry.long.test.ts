@@ -84,7 +84,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
   await t.test(
     "without credentials the task names the fix, and registry login resolves it",
     async (t) => {
-      up(1, 2, "--no-registry-auth --detach");
+      up(1, 2, "--no-registry-auth --no-wait");
       const login = `skein registry login ${registry}`;
       await watch.until("a pull has failed", 60_000, async () =>
         (await watch.tasks(1)).some(({ message }) => message.includes(login)),

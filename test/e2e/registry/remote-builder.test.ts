@@ -72,7 +72,7 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
 
   await t.test("the image is built for the node's platform, which is recorded", async (t) => {
     writeFileSync(join(context, "page"), `first ${image}`);
-    t.match(await run("up", "--detach"), { status: 0, stderr: /building remote-\w+ for linux\// });
+    t.match(await run("up", "--no-wait"), { status: 0, stderr: /building remote-\w+ for linux\// });
     const { image: pinned, platformImages = {} } = await deployed();
     t.strictSame(Object.values(platformImages), [pinned]);
   });
@@ -80,11 +80,11 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
   await t.test("a build of earlier content replaces it, although it is cached", async (t) => {
     const first = await deployed();
     writeFileSync(join(context, "page"), `second ${image}`);
-    t.match(await run("up", "--detach", "--build"), { status: 0 });
+    t.match(await run("up", "--no-wait", "--build"), { status: 0 });
     t.not((await deployed()).image, first.image);
     writeFileSync(join(context, "page"), `first ${image}`);
     t.match(await run("build"), { status: 0 });
-    t.match(await run("up", "--detach"), { status: 0 });
+    t.match(await run("up", "--no-wait"), { status: 0 });
     t.equal((await deployed()).image, first.image);
   });
 
@@ -95,15 +95,15 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
     const other = join(context, "other.yaml");
     const staged = { ...web, image: `${image}:third` };
     writeFileSync(other, JSON.stringify({ name: "kinds", services: { web: staged } }));
-    t.match(await one.node.skein("up", "--detach", "-f", other), { status: 0 });
+    t.match(await one.node.skein("up", "--no-wait", "-f", other), { status: 0 });
     const pinned = (await deployed()).image.replace(":third@", "@");
     const { build: _build, ...unbuilt } = web;
     writeFileSync(
       other,
       JSON.stringify({ name: "kinds", services: { web: { ...unbuilt, image: pinned } } }),
     );
-    t.match(await one.node.skein("up", "--detach", "-f", other), { status: 0 });
-    t.match(await run("up", "--detach"), {
+    t.match(await one.node.skein("up", "--no-wait", "-f", other), { status: 0 });
+    t.match(await run("up", "--no-wait"), {
       status: 0,
       stderr: /keeps the deployed image.*--build/,
     });

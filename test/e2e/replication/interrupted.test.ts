@@ -71,7 +71,7 @@ t.test("interrupted operations", { skip, timeout: 2_300_000 }, async (t) => {
       await databases.deploy({});
       const primary = await databases.whenServing();
       const number = fault.party === "primary" ? primary : await cluster.watch.leader(primary);
-      await interrupt(t, number, fault, () => databases.deploy(keys, { flags: "--detach" }));
+      await interrupt(t, number, fault, () => databases.deploy(keys, { flags: "--no-wait" }));
     });
   }
 

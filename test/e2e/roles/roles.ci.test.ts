@@ -106,8 +106,8 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   write("secret.txt", "PLANTED-secret");
   const zoos = createManifest(zoo, "okapi", 1, { "okapi-port": { ...quick, ...hostPort } });
   await must("up", "--wait-timeout=120", "-f", write("zoo.yaml", zoos));
-  await must("up", "-d", "-f", write("shop.yaml", createManifest(shop, "web", 1, failing)));
-  await must("up", "-d", "-f", write("shop.yaml", createManifest(shop, "web", 2, failing)));
+  await must("up", "--no-wait", "-f", write("shop.yaml", createManifest(shop, "web", 1, failing)));
+  await must("up", "--no-wait", "-f", write("shop.yaml", createManifest(shop, "web", 2, failing)));
   const tasksOf = (namespace: string, service: string) =>
     local.call("listTasks", { query: { namespace, service }, signal });
   let missing: readonly RegExp[] = [];

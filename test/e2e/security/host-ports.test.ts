@@ -46,7 +46,7 @@ t.test("a host's programs keep their ports", { skip, timeout: 400_000 }, async (
     ]);
     const file = join(directory, `${name}.yaml`);
     writeFileSync(file, JSON.stringify({ name, services: Object.fromEntries(services) }));
-    return hosts.skein(1, "up", "--detach", "-f", file, ...flags);
+    return hosts.skein(1, "up", "--no-wait", "-f", file, ...flags);
   };
   const untilServed = (port: number) =>
     watch.until(`a container answers on port ${port}`, 90_000, async () => {

@@ -74,7 +74,7 @@ services:
     await watch.startCluster({ members: [1] });
     const token = await watch.joinCluster([1], [2, 3]);
     secrets.push(token, token.split(".").at(-1) ?? token);
-    const up = await hosts.skein(1, "up", "--detach", "-f", composeFile);
+    const up = await hosts.skein(1, "up", "--no-wait", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
     await watch.until("three replicas run", 60_000, () => watch.allContainers().length === 3);
     await watch.until("every node knows by gossip why the other cannot run", 20_000, async () => {

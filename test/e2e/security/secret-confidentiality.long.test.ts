@@ -152,7 +152,10 @@ t.test(
       t.notOk(existsSync(hosts.pathOf(4, "/run/skein/values")));
       hosts.startDaemon(4);
       await watch.until("it runs again", 60_000, () => hasSecret(4));
-      t.match((await hosts.skein(4, "up", "-d", "-f", at("compose.yaml"))).stdout, "no changes");
+      t.match(
+        (await hosts.skein(4, "up", "--no-wait", "-f", at("compose.yaml"))).stdout,
+        "no changes",
+      );
     });
   },
 );

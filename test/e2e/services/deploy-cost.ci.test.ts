@@ -82,7 +82,7 @@ t.test(
       engine.exchanges.length = 0;
       cleanup.defer(async () => void (await node.skein("down", "-n", name)));
       const env = { SKEIN_HOST: apiSocket, NODE_OPTIONS: traceLoadsTo(loads) };
-      t.has(await capture(skein, ["up", "-d", "-f", file], { env }), { status: 0 });
+      t.has(await capture(skein, ["up", "--no-wait", "-f", file], { env }), { status: 0 });
       await until("the task runs", async () => {
         const tasks = await node.get<TaskView[]>(`/v1/tasks?namespace=${name}`);
         return tasks?.[0]?.status === "running";

@@ -90,7 +90,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
           "bad-http": { ...http, "x-healthcheck": { http: ":8080/missing", ...once } },
           "bad-tcp": { ...http, "x-healthcheck": { tcp: ":8081", ...once } },
         },
-        "--detach",
+        "--no-wait",
       );
       t.equal(up.status, 0, up.stderr);
       for (const name of ["good-command", "good-http", "good-tcp"]) {
@@ -144,7 +144,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     });
 
   await t.test("a slow starter gets no request before its first pass", async (t) => {
-    const up = await one.up({ web: { ...web, deploy: { replicas: 2 } } }, "--detach");
+    const up = await one.up({ web: { ...web, deploy: { replicas: 2 } } }, "--no-wait");
     t.equal(up.status, 0, up.stderr);
     await one.until("both listen", 30_000, async () => {
       const names = [await nameOf(1), await nameOf(2)];

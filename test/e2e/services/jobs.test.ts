@@ -64,7 +64,7 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
       ...shell("sleep 600"),
       deploy: { resources: { reservations: { cpus: "64" } } },
     };
-    await one.up({ large, small: shell("sleep 600") }, "--detach");
+    await one.up({ large, small: shell("sleep 600") }, "--no-wait");
     await one.until("the small one runs", 20_000, async () => {
       return (await tasks("small")).some(({ phase }) => phase === "Running");
     });

@@ -86,7 +86,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     (await node.skein(...args, "-n", "kinds")).stdout;
   const inside = async (service: string, line: string) =>
     await docker("exec", await containerOf(service), "sh", "-c", line);
-  const up = await one.up(services, "--detach");
+  const up = await one.up(services, "--no-wait");
   t.equal(up.status, 0, up.stderr);
 
   await t.test("a task is not placed where its reservations cannot be met", async (t) => {

@@ -40,7 +40,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
   });
 
   await t.test("why explains a pending task with numbers and a remedy", async (t) => {
-    await one.up({ large }, "-d");
+    await one.up({ large }, "--no-wait");
     await one.until("it is pending", 10_000, async () => {
       return (await node.skein("why", "large")).stdout.includes("pending");
     });
@@ -104,7 +104,7 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
 
       const half = await one.up({ half: reserving(0.5, { mode: "global" }) });
       t.equal(half.status, 0, half.stderr);
-      const more = await one.up({ more: reserving(0.75) }, "--detach");
+      const more = await one.up({ more: reserving(0.75) }, "--no-wait");
       t.equal(more.status, 0, more.stderr);
       const each = `no +${0.75 * cpus} CPUs needed, ${0.5 * cpus} of ${cpus} free`;
       const waits = new RegExp(`kinds/more\\.1 is pending:\n +n1 +${each}\n +n2 +${each}`);

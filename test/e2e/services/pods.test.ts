@@ -191,7 +191,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
           tmpfs: "/tmp",
         },
       };
-      t.equal((await one.up(file, "--detach")).status, 0);
+      t.equal((await one.up(file, "--no-wait")).status, 0);
       await one.until("the database runs", 20_000, async () =>
         (await tasks("db")).some(({ status }) => status === "running"),
       );

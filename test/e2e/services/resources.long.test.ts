@@ -35,7 +35,7 @@ t.test(
       file,
       JSON.stringify({ name: "shop", services: { web: { image: "skein-test/web:1", deploy } } }),
     );
-    await hosts.skein(1, "up", "--detach", "-f", file);
+    await hosts.skein(1, "up", "--no-wait", "-f", file);
     await watch.until("two run", 60_000, () => watch.allContainers().length === 2);
     const given = watch
       .allContainers()

@@ -74,7 +74,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     const line = "echo $STAGE; /opt/bin/show; stat -c '%a %u:%g' /run/secrets/db /opt/bin/show";
     t.equal(await inside("web", line), `test\nkinds_web.1 test ${first}\n400 70:71\n550 5:71`);
     t.match(await inside("worker", "echo > /run/secrets/db"), "Read-only file system");
-    t.match(await skein("up", "-d", "-f", file), "no changes");
+    t.match(await skein("up", "--no-wait", "-f", file), "no changes");
   });
 
   await t.test("secret set updates all users, and a rollback restores the old value", async (t) => {

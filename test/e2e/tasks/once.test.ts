@@ -151,9 +151,9 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       t.match(stderr, /ci\/api is used as deployed, which differs from this folder/);
       t.notMatch(stderr, /ci\/migrate is used/);
       await stdoutOf("skein rollout status ci/api");
-      await stdoutOf("V=2 skein up -d -f ci.yaml api");
+      await stdoutOf("V=2 skein up --no-wait -f ci.yaml api");
       t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
-      await stdoutOf("V=2 BAD=1 skein up -d -f ci.yaml migrate");
+      await stdoutOf("V=2 BAD=1 skein up --no-wait -f ci.yaml migrate");
       t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
       await stdoutOf("V=2 skein up -f ci.yaml migrate");
       t.match(

@@ -120,7 +120,7 @@ t.test(
 
       await hosts.signalDaemon(2, "SIGTERM");
       await cluster.skein("ns", "rm", "shop", "--yes");
-      await up("echo successor; sleep 600", "--detach");
+      await up("echo successor; sleep 600", "--no-wait");
       await startHolder();
       await until("the successor runs", async () => (await logs("shop/web")).includes("successor"));
       t.equal(await logs("shop/web"), "web.1 (m2) | successor");

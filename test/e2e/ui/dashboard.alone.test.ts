@@ -176,7 +176,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
 
   await t.test("a user rolls back a bad update", { timeout }, async (t) => {
     const { revision: good } = await service();
-    await up({ ...web, environment: { GREETING: value, BAD: "1" } }, "-d");
+    await up({ ...web, environment: { GREETING: value, BAD: "1" } }, "--no-wait");
     await alerts.getByRole("link", { name: "shop/web" }).first().click();
     await alerts.getByText("environment BAD added").waitFor();
     await alerts.getByRole("button", { name: "Roll back…" }).first().click();
@@ -199,7 +199,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await tab.waitForScreen("Logs");
     const hello = lines.filter({ hasText: "hello from" });
     await hello.nth(1).waitFor();
-    await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
+    await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "--no-wait");
     await lines.getByText("1500", { exact: true }).first().waitFor();
     t.ok((await lines.count()) < 200, "only the visible rows are in the DOM");
     await tab.press("g");

@@ -48,7 +48,7 @@ t.test("the terminal UI on two nodes", { skip, timeout: 600_000 }, async (t) => 
     await tmux.shows("Draining n2.");
     // Filter, since other tests share the engine and may cause alerts.
     await tmux.press("1", "/kinds/", "Enter");
-    t.equal((await one.up(good, "-d")).status, 0);
+    t.equal((await one.up(good, "--no-wait")).status, 0);
     await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
     const all = (await node.get<AlertView[]>("/v1/attention")) ?? [];
     const alerts = all.filter(({ object }) => object === "service/kinds/web");
@@ -105,7 +105,7 @@ t.test("the terminal UI on two nodes", { skip, timeout: 600_000 }, async (t) => 
   });
 
   await step("a bad update is rolled back after its diff is shown", async (t) => {
-    t.equal((await one.up(web("echo no database; exit 1"), "-d")).status, 0);
+    t.equal((await one.up(web("echo no database; exit 1"), "--no-wait")).status, 0);
     await tmux.press("1");
     await tmux.shows(/kinds\/web .*u roll back.*\n.*The update to revision 3 is paused/);
     await tmux.press("h");

@@ -42,7 +42,9 @@ t.test("a node on Debian 13", { skip, timeout }, async (t) => {
   const vm = await VirtualMachine.boot(t);
   await vm.copy(deb, join(import.meta.dirname, "shop"));
   await vm.must(`${importImage}; dpkg --install skein_*.deb; skein install --issuer local`);
-  await vm.must("cd shop; PASSWORD=hunter2 skein up -d; skein up -d -n shop -f pod.yaml");
+  await vm.must(
+    "cd shop; PASSWORD=hunter2 skein up --no-wait; skein up --no-wait -n shop -f pod.yaml",
+  );
   for (const service of ["web", "db", "app"]) await vm.eventually(inside(service, "true"));
 
   await t.test("containers run under cgroup v2 and AppArmor, with their limits", async (t) => {

@@ -14,7 +14,7 @@ const useForeignImage = "sed -i 's|build: .*|image: example/web:1.2|' compose.ya
 
 /** The engine of `n2` stands for a colleague's workstation. */
 function deployNewerBuild(operator: Operator): Promise<string> {
-  return operator.must("echo 'version 3' >web/index.html && skein up --build --detach", "n2");
+  return operator.must("echo 'version 3' >web/index.html && skein up --build --no-wait", "n2");
 }
 
 export const pages: readonly PageSetup[] = [

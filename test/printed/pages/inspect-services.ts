@@ -14,7 +14,7 @@ export const pages: readonly PageSetup[] = [
       { prose: /whether anything needs your attention/, before: ["skein up"] },
       {
         prose: /exits as soon as it starts/,
-        before: ["skein up -d -f crashing.yaml"],
+        before: ["skein up --no-wait -f crashing.yaml"],
         after: ["skein rm shop/api"],
         repeatMs: 60_000,
       },

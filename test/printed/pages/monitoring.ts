@@ -32,7 +32,7 @@ export const pages: readonly PageSetup[] = [
         exit(1);
       },
     },
-    before: [startReceiver, "skein up -d"],
+    before: [startReceiver, "skein up --no-wait"],
     rules: [{ command: /^skein notify add /, before: ["skein rm shop/worker"] }],
   },
 ];

@@ -41,7 +41,7 @@ export const pages: readonly PageSetup[] = [
       },
     },
     files: { "compose.yaml": failingShop },
-    before: ["skein up -d"],
+    before: ["skein up --no-wait"],
     rules: [
       { command: /^skein status$/, repeatMs: 60_000 },
       { command: /^skein why http/, status: 1 },

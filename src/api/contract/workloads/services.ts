@@ -44,6 +44,8 @@ export const jobViewSchema = z.object({
     })
     .nullable(),
   nextDueAt: time.nullable(),
+  /** Its project went back to this revision, for which it does not run. */
+  skipsRun: z.literal(true).optional(),
   /** Ordered by number, newest last. */
   runs: z.array(runViewSchema),
 });

@@ -101,6 +101,7 @@ function checkRun(
   const run = job?.runs.findLast((each) =>
     number === undefined ? spec.batch || each.revision === revision : each.number === number,
   );
+  if (run === undefined && number === undefined && job?.skipsRun) return { reason: "Complete" };
   if (run === undefined || run.state === "active") return undefined;
   return run.state === "failed" ? { reason: "JobFailed", run } : { reason: "Complete" };
 }
@@ -110,11 +111,15 @@ function checkDependencies(
   failedJobs: ReadonlySet<string>,
 ): RolloutVerdict | undefined {
   if (!pendingReasons.some(({ reason }) => reason === "dependency")) return undefined;
-  const failed = spec.dependsOn?.find(
-    ({ service, condition, isRequired }) =>
-      isRequired && condition === "completed" && failedJobs.has(service),
-  );
-  return failed && { reason: "DependencyFailed", job: failed.service };
+  const declared = spec.dependsOn
+    ?.filter(({ condition, isRequired }) => isRequired && condition === "completed")
+    .map(({ service }) => service);
+  // A service also waits for a migration of its release that has its image.
+  const implied = pendingReasons
+    .filter(({ details }) => details.failedRun !== undefined)
+    .map(({ details }) => details.dependency ?? "");
+  const job = [...(declared ?? []), ...implied].find((name) => failedJobs.has(name));
+  return job === undefined ? undefined : { reason: "DependencyFailed", job };
 }
 
 function checkPending(

@@ -22,7 +22,6 @@ import { waitUntilGone } from "./wait-until-gone.ts";
 type Options = YesFlag & {
   readonly dryRun?: boolean;
   readonly exitCode?: boolean;
-  readonly detach?: boolean;
   readonly wait?: boolean;
   readonly waitTimeout?: number;
   readonly volumes?: boolean;
@@ -71,7 +70,7 @@ export async function upKubernetes(
     session.setExitCode(exitCode.changes);
   const objects = plan.map(({ object, action }) => ({ ...identify(object), action }));
   const namespaces = [...new Set(objects.flatMap(({ namespace }) => namespace ?? []))];
-  if (options.dryRun || (options.detach && !options.wait)) {
+  if (options.dryRun || options.wait === false) {
     show(session, { objects, services: [] }, () => "");
     if (!options.dryRun) await warnOfNetwork(session, namespaces);
     return;
@@ -83,9 +82,11 @@ export async function upKubernetes(
       .map(describe),
     warnings,
     sinceMs,
-    result: { objects },
     waitTimeoutMs: options.waitTimeout,
     follow: (limited) => awaitWorkloads(limited, items),
+    printResult: (services, addresses) => {
+      if (services !== undefined) show(session, { objects, services }, () => addresses);
+    },
   });
 }
 

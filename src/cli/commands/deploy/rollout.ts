@@ -43,7 +43,8 @@ async function follow(
   for (const [namespace, services] of Map.groupBy(named, (each) => each.namespace)) {
     const changes = await collectDependencies(session, namespace, services);
     const names = new Set([...services, ...changes].map(({ name }) => name));
-    ended.push(...(await followRollout(session, names, { namespace, isUpdate: true, changes })));
+    const options = { namespace, isUpdate: true, changes, joinsReleases: true };
+    ended.push(...(await followRollout(session, names, options)));
   }
   return ended;
 }
@@ -144,5 +145,6 @@ export async function resumeRollout(
     signal,
   });
   show(session, resumed, () => `resumed ${namespace}/${name}\n`);
-  if (!detach) await followRollout(session, new Set([name]), { namespace, isUpdate: true });
+  if (detach) return;
+  await followRollout(session, new Set([name]), { namespace, isUpdate: true, joinsReleases: true });
 }

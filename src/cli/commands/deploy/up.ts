@@ -18,14 +18,14 @@ import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { removesOrphans } from "../../project/variables.ts";
-import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
-import { followRollout } from "../../rollout/follow.ts";
+import { warnOfNetwork } from "../../rollout/closing-report.ts";
+import { fetchRelease, followDeploy } from "../../rollout/follow-deploy.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
-import type { Session } from "../../session/session.ts";
+import { type Session, show } from "../../session/session.ts";
 import type { QueueFlags } from "../cluster/queue.ts";
 import { parseScaleArgument } from "./lifecycle.ts";
 
@@ -34,7 +34,7 @@ type UpOptions = ManifestFlags &
   Pick<DeployOptions, "takeOver" | "shareStorage" | "inPlace" | "sync" | "revertSecrets"> &
   YesFlag &
   QueueFlags & {
-    readonly detach?: boolean;
+    /** False: returns when the change is accepted. */
     readonly wait?: boolean;
     /** In milliseconds. */
     readonly waitTimeout?: number;
@@ -114,8 +114,11 @@ export async function up(
   for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   await warnOfSharedFolders(session, files, submitted);
-  if (options.dryRun || (options.detach && !options.wait)) {
-    if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+  if (options.dryRun || options.wait === false) {
+    if (isJson) {
+      const release = await fetchRelease(session, namespace, applied.release);
+      show(session, { ...applied, release }, () => "");
+    }
     await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
     await warnOfNetwork(session, [namespace]);
@@ -125,16 +128,13 @@ export async function up(
       );
     return;
   }
-  const awaited = new Set(chosen.map(({ name }) => name));
-  await awaitAndReport(session, {
-    namespaces: [namespace],
-    services: awaited,
+  await followDeploy(session, {
+    namespace,
+    names: new Set(chosen.map(({ name }) => name)),
+    applied,
     warnings: applied.notices,
     sinceMs: preparedAtMs,
-    result: applied,
     waitTimeoutMs: options.waitTimeout,
-    follow: (limited) =>
-      followRollout(limited, awaited, { namespace, isUpdate: true, changes: applied.changes }),
   });
 }
 

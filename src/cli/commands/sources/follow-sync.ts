@@ -36,7 +36,11 @@ export async function followSync(
     ];
     show(session, after, () => `${lines.join("\n")}\n`);
     for (const [namespace, names] of groupServices(after))
-      await followRollout(limited, names, { namespace, isUpdate: changes.length > 0 });
+      await followRollout(limited, names, {
+        namespace,
+        isUpdate: changes.length > 0,
+        joinsReleases: changes.length > 0,
+      });
     const pruned = await waitForSync(limited, after, isPruning);
     for (const change of listChanges(after, pruned))
       session.note(`${change}

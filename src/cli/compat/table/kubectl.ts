@@ -24,7 +24,7 @@ const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 const kubectlNote =
   "For Kubernetes objects, use kubectl itself with the output of `skein kubeconfig`.";
 const waitNote =
-  "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
+  "Commands that change a service wait for it. After -d or up --no-wait, use rollout status, also for a job.";
 const singleValueNote = `It holds one value, which comes from a file or standard input. ${kubectlNote}`;
 
 export const kubectl: AliasTable = {

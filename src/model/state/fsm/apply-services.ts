@@ -63,7 +63,10 @@ export function putServices(
   const migration = hasReleases ? findInterruptedMigration(state, command) : undefined;
   if (migration !== undefined) {
     const message = `This deploy would stop the migration ${migration}, which is running. Deploy again when it has ended, or cancel it: skein rm ${migration}`;
-    return rejected(state, "conflict", message, { reason: "migration_running" });
+    return rejected(state, "conflict", message, {
+      reason: "migration_running",
+      details: { service: migration },
+    });
   }
   const database = findOutrunDatabase(state, command);
   if (database !== undefined) {

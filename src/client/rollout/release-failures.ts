@@ -1,0 +1,81 @@
+// Builds the error messages for a release that did not succeed.
+
+import type { ReleaseView, ServiceView } from "../../api/contract/index.ts";
+import type { RolloutContext } from "./context.ts";
+import { RolloutError } from "./errors.ts";
+import type { EndedRelease } from "./release-watch.ts";
+import { clockSkewMs, describeFailedRun, describeFailedTasks } from "./rollout-failures.ts";
+
+/** Describes the failure that made a release go back. The other services have none of their own. */
+export async function describeReleaseCause(
+  context: RolloutContext,
+  { failedService, services: members, createdAt }: ReleaseView,
+  services: readonly ServiceView[],
+): Promise<readonly string[]> {
+  const service = services.find(({ name }) => name === failedService);
+  const member = members.find(({ name }) => name === failedService);
+  if (service === undefined || member === undefined) return [];
+  const { namespace, name, job, rollout } = service;
+  const run = job?.runs.findLast(({ state }) => state === "failed");
+  if (run !== undefined) return [await describeFailedRun(context, service, run)];
+  const halt = rollout === "paused" ? "was paused" : "was rolled back";
+  const what =
+    member.previous === undefined || rollout === "normal"
+      ? `The tasks of ${name} fail to start or keep exiting`
+      : `The update of ${name} ${halt}: new tasks failed`;
+  const summary = `${what}. See: skein events ${namespace}/${name}`;
+  const since = new Date(Date.parse(createdAt) - clockSkewMs);
+  const filter = { since, revisionOf: () => member.revision };
+  return [await describeFailedTasks(context, service, summary, filter)];
+}
+
+/** Says that a release went back, and which services did not. */
+export function describeRollback(namespace: string, release: ReleaseView): string {
+  const { number, failedService } = release;
+  const summary = `Release ${number} was rolled back because ${failedService} failed. Fix the cause, and deploy again.`;
+  const removed = release.removed.map(
+    (name) =>
+      `${name} was removed and does not come back. To restore it, deploy a file that has it.`,
+  );
+  return [summary, ...listExceptions(namespace, release), ...removed].join("\n  ");
+}
+
+/** Names each member that is not on the same side as the others, with its remedy. */
+export function listExceptions(namespace: string, { services }: ReleaseView): readonly string[] {
+  return services
+    .map((member) => describeException(namespace, member))
+    .filter((line) => line !== undefined);
+}
+
+function describeException(
+  namespace: string,
+  { name, exception, isStopped }: ReleaseView["services"][number],
+): string | undefined {
+  const key = `${namespace}/${name}`;
+  switch (exception) {
+    case "database":
+      return `${name} stays on its new image, which may have upgraded its data. If the old image can still read the data, or after you restore a backup: skein rollback ${key}`;
+    case "failure_action":
+      return `${name} stays on the new version because its \`failure_action\` is not \`rollback\`. To go back: skein rollback ${key}`;
+    case "changed":
+      return `${name} was changed by another command, and stays as that left it. See: skein history ${key}`;
+    case undefined:
+      return isStopped
+        ? `${name} is new, so it was stopped. The next deploy starts it. To remove it: skein rm ${key}`
+        : undefined;
+  }
+}
+
+export function supersededError(namespace: string, { release, later }: EndedRelease): RolloutError {
+  const names = new Set(release.services.map(({ name }) => name));
+  const successor = later.find(
+    ({ createdAt, services }) =>
+      createdAt === release.endedAt || services.some(({ name }) => names.has(name)),
+  );
+  const summary =
+    successor === undefined
+      ? `Release ${release.number} did not complete: another command changed or removed its services. See: skein events -n ${namespace}`
+      : `Release ${release.number} was superseded by release ${successor.number}, which another command began. To follow that: skein rollout status -n ${namespace}`;
+  const lines = [summary, ...listExceptions(namespace, release)];
+  return new RolloutError("conflict", lines.join("\n  "));
+}
