@@ -9,6 +9,9 @@ import { type Change, keyOf, Store, three } from "./fake-store.ts";
 
 const { update } = serviceSpec();
 
+/** Nothing but their image and mount target suggests that these belong together. */
+const databases = ["auth-db", "orders-db", "stats-db"];
+
 function countKept(before: readonly string[], store: Store): number {
   return store.taskIds.filter((id) => before.includes(id)).length;
 }
@@ -137,10 +140,10 @@ t.test("an update waits for a member that is being backed up", (t) => {
   t.end();
 });
 
-for (const names of [three, ["db1", "db2"]]) {
+for (const names of [three, ["db1", "db2"], databases]) {
   for (const behaviour of ["fails", "crashes", "dies"] as const) {
     for (const failureAction of ["rollback", "pause"] as const) {
-      const name = `an image that ${behaviour} reaches one of ${names.length} members (${failureAction})`;
+      const name = `an image that ${behaviour} reaches one of ${names.join(", ")} (${failureAction})`;
       t.test(name, (t) => {
         const store = new Store(names, {
           behaviourOf: (image) => (image === "db:2" ? behaviour : "serves"),
@@ -152,7 +155,7 @@ for (const names of [three, ["db1", "db2"]]) {
         t.equal(countKept(before, store), names.length - 1);
         t.has(releasesOf(store.state, "shop").at(-1), {
           outcome: "rolled_back",
-          failedService: "db1",
+          failedService: names[0],
         });
 
         store.deploy({ image: "db:3" });
@@ -296,6 +299,58 @@ t.test("an explicit stop does not wait", (t) => {
   store.deploy({ spec: { isStopped: true } });
   store.plan();
   t.strictSame(store.up, []);
+  t.end();
+});
+
+t.test("unrelated databases take turns", (t) => {
+  const store = new Store(databases);
+  store.deploy({ image: "db:2" });
+  t.equal(store.fewestUp(), 2);
+  t.strictSame(store.images, ["db:2", "db:2", "db:2"]);
+  t.end();
+});
+
+t.test("an unrelated database that is down holds no update and no backup", (t) => {
+  const store = new Store(databases);
+  store.breakMember("stats-db");
+  store.deploy({ image: "db:2" }, ["auth-db"]);
+  store.run(30_000);
+  t.strictSame(store.images, ["db:2", "db:1", "db:1"]);
+  store.lock("orders-db");
+  store.run(1_000);
+  t.strictSame(store.up, ["auth-db"]);
+  t.end();
+});
+
+t.test("an image that has failed on an unrelated database may be deployed to another", (t) => {
+  const store = new Store(databases, {
+    behaviourOf: (image, { service }) =>
+      image === "db:2" && service === keyOf("auth-db") ? "fails" : "serves",
+  });
+  store.deploy({ image: "db:2" }, ["auth-db"]);
+  store.run(30_000);
+  store.deploy({ image: "db:2" }, ["orders-db"]);
+  store.run(30_000);
+  t.equal(store.images[1], "db:2");
+  t.end();
+});
+
+t.test("unrelated databases that are down do not count against a store's majority", (t) => {
+  const store = new Store([...three, ...databases]);
+  for (const name of databases) store.breakMember(name);
+  store.deploy({ image: "db:2" }, three);
+  t.equal(store.fewestUp(), 2);
+  t.strictSame(store.images.slice(0, 3), ["db:2", "db:2", "db:2"]);
+  t.end();
+});
+
+t.test("replicas that name only their primary belong to one store", (t) => {
+  const environment = { PRIMARY: "main" };
+  const store = new Store(["main", "east", "west"], {}, { environment });
+  store.breakMember("west");
+  store.deploy({ image: "db:2", environment }, ["east"]);
+  t.equal(store.fewestUp(), 2);
+  t.match(store.waitOf("east"), { reason: "member_down" });
   t.end();
 });
 

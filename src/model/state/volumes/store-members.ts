@@ -126,11 +126,26 @@ function targetOf({ spec }: StorageMount): string {
 
 /**
  * One image and mount target are enough to spread two services, since a wrong guess costs nothing
- * there. But two unrelated databases look the same, so a warning needs a further sign: the services
- * are numbered alike, or one is configured with the name of the other.
+ * there. But two unrelated databases look the same, so a warning or a lasting wait needs a further
+ * sign: the services are numbered alike, or one is configured with the name of the other.
  */
 export function belongTogether(a: ServiceSpec, b: ServiceSpec): boolean {
   return withoutNumbering(a.name) === withoutNumbering(b.name) || refersTo(a, b) || refersTo(b, a);
+}
+
+/** The peers that belong together with a service, also through another, as two replicas of a primary. */
+export function selectRelatedPeers(
+  service: Service,
+  peers: readonly Service[],
+): readonly Service[] {
+  const related = new Set([service]);
+  // The loop also visits the members that it adds.
+  for (const member of related) {
+    for (const peer of peers) {
+      if (!related.has(peer) && belongTogether(member.spec, peer.spec)) related.add(peer);
+    }
+  }
+  return peers.filter((peer) => related.has(peer));
 }
 
 /** Turns `minio1`, `minio-2` and `minio-c` into `minio`. */

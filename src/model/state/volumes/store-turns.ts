@@ -18,7 +18,7 @@ import { wasStoppedAsFailed } from "../stored-reasons.ts";
 import { isFinal, isServing, type Task, type TaskStatus } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { nodeName } from "../task-name.ts";
-import { listStorePeers } from "./store-members.ts";
+import { listStorePeers, selectRelatedPeers } from "./store-members.ts";
 
 /** What the rule reads. The scheduler answers from its draft, which has the stops of this pass. */
 export type MemberFacts = {
@@ -62,13 +62,30 @@ export function findAwaitedMember(
   task: Task,
   { nextRevision = task.revision, together = [] }: PlannedStop = {},
 ): MemberWait | undefined {
-  if (!mayServe(facts, task)) return undefined;
-  const all = listStorePeers(facts.state, task.service).filter(
+  const service = facts.state.services.get(task.service);
+  if (service === undefined || !mayServe(facts, task)) return undefined;
+  const peers = listStorePeers(facts.state, task.service).filter(
     (peer) => !hasCompleted(facts, peer),
   );
-  const failed = all.find((peer) => hasFailedSameUpdate(facts, peer, task, nextRevision));
+  const related = selectRelatedPeers(service, peers);
+  const failed = related.find((peer) => hasFailedSameUpdate(facts, peer, task, nextRevision));
   if (failed !== undefined) return { reason: "member_update_failed", member: failed };
+  const wait = findAwaitedAmong(facts, related, task, together);
+  if (wait !== undefined) return wait;
 
+  // The others may be separate databases, so only a wait that ends by itself is worth it.
+  const others = peers.filter((peer) => !related.includes(peer));
+  const turn = findAwaitedAmong(facts, others, task, together);
+  return turn?.reason === "awaiting_member" ? turn : undefined;
+}
+
+/** Takes `all` and the task's own service for one store. */
+function findAwaitedAmong(
+  facts: MemberFacts,
+  all: readonly Service[],
+  task: Task,
+  together: readonly Task[],
+): MemberWait | undefined {
   const peers = all
     .filter(({ spec }) => !together.some(({ service }) => service === serviceKeyOf(spec)))
     .map((member) => ({ member, state: classifyMember(facts, member, task) }));
