@@ -25,6 +25,20 @@ export async function waitForRollout(
   options: FollowOptions,
   progress = new ProgressReporter(context, options.namespace),
 ): Promise<readonly ServiceView[]> {
+  const result = await watchServices(context, names, options, progress);
+  if (!("release" in result)) return result;
+  throw await explainEnd(context, result, { namespace: options.namespace, progress });
+}
+
+type Ending = EndedRelease & { readonly services: readonly ServiceView[] };
+
+/** Returns the ready services, or their release if that ends without success. */
+async function watchServices(
+  context: RolloutContext,
+  names: ReadonlySet<string>,
+  options: FollowOptions,
+  progress: ProgressReporter,
+): Promise<readonly ServiceView[] | Ending> {
   const remaining = new Set(names);
   const expiring = new Set<string>();
   const failures: ServiceError[] = [];
@@ -51,10 +65,7 @@ export async function waitForRollout(
     try {
       const result = await watch.check(newest);
       if (result === "waiting") continue;
-      if (result !== "done") {
-        done.abort();
-        throw await explainEnd(context, result, newest, { namespace: options.namespace, progress });
-      }
+      if (result !== "done") return { ...result, services: newest };
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
       failures.push(error);
@@ -75,11 +86,10 @@ export async function waitForRollout(
 /** Builds the error for a release that did not succeed, once its services have gone back. */
 async function explainEnd(
   context: RolloutContext,
-  ended: EndedRelease,
-  services: readonly ServiceView[],
+  ended: Ending,
   { namespace, progress }: { readonly namespace: string; readonly progress: ProgressReporter },
 ): Promise<RolloutError> {
-  const { release } = ended;
+  const { release, services } = ended;
   if (release.outcome !== "rolled_back") return supersededError(namespace, ended);
   const cause = await describeReleaseCause(context, release, services);
   const lines = [...cause, describeRollback(namespace, release)];
