@@ -70,9 +70,12 @@ function listRunsOfUndoneRelease({ view }: PlanDraft, { spec, revisions }: Servi
 }
 
 /** The unfinished migrations of a release that are for the service's image. */
-function listImpliedMigrations({ spec }: Service, { members }: Release): readonly DependencySpec[] {
-  return members
-    .filter(({ precedes, isDone }) => precedes && !isDone && isInScope(precedes, spec))
+function listImpliedMigrations({ spec }: Service, release: Release): readonly DependencySpec[] {
+  const migrations = migrationsByRelease.getOrInsertComputed(release, () =>
+    release.members.filter(({ precedes, isDone }) => precedes && !isDone),
+  );
+  return migrations
+    .filter(({ precedes }) => precedes && isInScope(precedes, spec))
     .map(({ name }) => ({
       service: name,
       condition: "completed",
@@ -80,6 +83,8 @@ function listImpliedMigrations({ spec }: Service, { members }: Release): readonl
       restart: false,
     }));
 }
+
+const migrationsByRelease = new WeakMap<Release, Release["members"]>();
 
 /**
  * A release waits for the migrations that were running when it began, or it could restart their

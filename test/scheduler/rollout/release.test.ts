@@ -349,6 +349,9 @@ volumes: {data: {}}`);
     shop.deploy(app(1, { migrate: does("fails") }));
     t.equal(shop.runs("migrate"), "failed failed");
     t.equal(shop.images("worker"), "", "and the worker keeps waiting");
+    shop.deploy(app(1, { migrate: "" }));
+    t.equal(shop.outcomes, "failed failed succeeded");
+    t.equal(shop.releases.at(-1)?.members.length, 3, "the release that succeeds has started them");
   });
 
   t.test("ends its run when its release goes back, and keeps its database", async (t) => {
@@ -413,6 +416,16 @@ t.test("a deploy during a migration", async (t) => {
       const { outcome } = apply(shop.state, shop.state.index + 1, command);
       t.has(outcome, { kind: "rejected", reason: "migration_running" });
     }
+  });
+
+  t.test("of the first deploy leaves what that has completed, if it fails", async (t) => {
+    const mail = (keys: string) => `  mail: {${keys} image: "mail:1"}`;
+    const shop = new Shop();
+    shop.begin(app(1, { migrate: "" }) + db(1) + mail(""));
+    shop.run(9_000);
+    shop.deploy(app(1, { migrate: "" }) + db(1) + mail(does("fails")));
+    t.equal(shop.outcomes, "superseded rolled_back");
+    t.equal(shop.images("db", "mail"), "db:1 mail:1");
   });
 
   t.test("replaces one that has not started", async (t) => {

@@ -45,7 +45,7 @@ function markDone(
   const members = release.members.map((member): ReleaseMember => {
     const service = services.get(member.name);
     if (service === undefined) return member;
-    const { exception: _recovered, ...rest } = member;
+    const { exception: _recovered, precedes: _over, ...rest } = member;
     return {
       ...rest,
       isDone: true,

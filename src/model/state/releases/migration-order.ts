@@ -27,8 +27,15 @@ function identifyImages(spec: ServiceSpec): readonly string[] {
   );
 }
 
-export function isInScope({ images, except }: MigrationScope, spec: ServiceSpec): boolean {
-  return !except.includes(spec.name) && identifyImages(spec).some((each) => images.includes(each));
+const exceptionsByScope = new WeakMap<MigrationScope, ReadonlySet<string>>();
+
+export function isInScope(scope: MigrationScope, spec: ServiceSpec): boolean {
+  const except = exceptionsByScope.getOrInsertComputed(scope, () => new Set(scope.except));
+  return !except.has(spec.name) && hasImage(spec, scope.images);
+}
+
+function hasImage(spec: ServiceSpec, images: readonly string[]): boolean {
+  return identifyImages(spec).some((each) => images.includes(each));
 }
 
 /**
@@ -42,39 +49,42 @@ export function orderMigrations(
 ): readonly ReleaseMember[] {
   const find = (name: string) => state.services.get(serviceKey(namespace, name));
   const unfinished = members.filter(({ isDone }) => !isDone);
-  const specs = new Map(unfinished.map(({ name }) => [name, find(name)?.spec]));
-  const scopes = new Map<string, MigrationScope>();
-  const listAwaited = (name: string): readonly string[] => {
-    const written = find(name)?.spec.dependsOn?.map(({ service }) => service) ?? [];
-    const spec = specs.get(name);
-    const implied = spec ? scopes.keys().filter((job) => waitsFor(scopes.get(job), spec)) : [];
-    return [...written, ...implied];
-  };
+  const specs = new Map<string, ServiceSpec>();
   for (const { name } of unfinished) {
+    const spec = find(name)?.spec;
+    if (spec !== undefined) specs.set(name, spec);
+  }
+  const scopes = new Map<string, MigrationScope>();
+  const addAwaited = (needed: Set<string>) => {
+    const unreached = new Map(scopes);
+    // The loop also visits the entries that it adds.
+    for (const name of needed) {
+      for (const { service } of find(name)?.spec.dependsOn ?? []) needed.add(service);
+      const spec = specs.get(name);
+      if (spec === undefined) continue;
+      for (const [job, scope] of unreached) {
+        if (!isInScope(scope, spec)) continue;
+        needed.add(job);
+        unreached.delete(job);
+      }
+    }
+  };
+  for (const name of specs.keys()) {
     const job = find(name);
     if (job === undefined || !isMigration(job.spec, state)) continue;
     const owners = [job, ...listWaitingServices(state.services, job)].map(({ spec }) => spec);
-    const needed = new Set([name]);
-    for (const spec of specs.values()) {
-      if (spec !== undefined && mayBeNeeded(state, spec, job.spec, owners)) needed.add(spec.name);
-    }
-    // The loop also visits the entries that it adds.
-    for (const each of needed) for (const next of listAwaited(each)) needed.add(next);
     const images = [...new Set(owners.flatMap(identifyImages))];
-    const except = [...needed].filter((each) => {
-      const spec = specs.get(each);
-      return spec !== undefined && isInScope({ images, except: [] }, spec);
-    });
+    const candidates = [...specs.values()].filter((spec) => hasImage(spec, images));
+    const servers = candidates.filter((spec) => mayBeNeeded(state, spec, job.spec, owners));
+    const needed = new Set([name, ...servers.map((spec) => spec.name)]);
+    addAwaited(needed);
+    const except = candidates.map((spec) => spec.name).filter((each) => needed.has(each));
     scopes.set(name, { images, except });
   }
   return members.map(({ precedes: _earlier, ...member }) => {
     const precedes = scopes.get(member.name);
     return { ...member, ...(precedes && { precedes }) };
   });
-}
-
-function waitsFor(scope: MigrationScope | undefined, spec: ServiceSpec): boolean {
-  return scope !== undefined && isInScope(scope, spec);
 }
 
 /**

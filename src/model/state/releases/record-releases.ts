@@ -141,9 +141,21 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
   const superseded = history.filter(
     ({ outcome, members }) => outcome === "active" && members.some(({ name }) => names.has(name)),
   );
+  // The services that wait for a failed migration go on with the release that runs it again.
+  const retried = history.filter(
+    ({ outcome, members }) =>
+      outcome === "failed" &&
+      members.some(
+        ({ name, precedes }) => precedes && changed.some(({ spec }) => spec.name === name),
+      ),
+  );
   const origin = command.kind === "put_services" ? command.release : undefined;
   const { commit, promotedFrom, source } = origin ?? {};
-  const members = orderMigrations(after, namespace, listMembers(change, superseded, names));
+  const members = orderMigrations(
+    after,
+    namespace,
+    listMembers(change, [...retried, ...superseded], names),
+  );
   const awaits = listActiveMigrations(change);
   const earlier = history.length === 0 ? recordEarlierState(change) : history;
   const release: Release = {
@@ -159,11 +171,22 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     ...(awaits.length > 0 && { awaits }),
     outcome: "active",
   };
-  const ended = earlier.map(
-    (each): Release =>
-      superseded.includes(each) ? { ...each, outcome: "superseded", endedAtMs: atMs } : each,
-  );
+  const taken = new Set(members.map(({ name }) => name));
+  const ended = earlier.map((each): Release => {
+    const kept = withoutScopes(each, taken);
+    return superseded.includes(each) ? { ...kept, outcome: "superseded", endedAtMs: atMs } : kept;
+  });
   return [...ended, completeIfDone(release, atMs)].slice(-maxReleases);
+}
+
+/** Scopes can be large, and only the newest release of a migration is asked for its scope. */
+function withoutScopes(release: Release, names: ReadonlySet<string>): Release {
+  if (!release.members.some(({ name, precedes }) => precedes && names.has(name))) return release;
+  const members = release.members.map((member) => {
+    const { precedes: _outdated, ...rest } = member;
+    return names.has(member.name) ? rest : member;
+  });
+  return { ...release, members };
 }
 
 function chooseCause(command: Deploy): Release["cause"] {
@@ -254,14 +277,18 @@ function listStillFailed(
 function listTakenOver({ after, namespace, command }: Change, release: Release) {
   const isRecent = ({ sinceMs }: ReleaseMember) => command.nowMs - sinceMs < maxTakeoverAgeMs;
   const members = release.members.filter((member) => {
-    const service = after.services.get(serviceKey(namespace, member.name));
+    const key = serviceKey(namespace, member.name);
+    if (findMembership(after, key)?.release.number !== release.number) return false;
+    const service = after.services.get(key);
     return service && (service.version === after.index || isAtRelease(service, member));
   });
   const isUnderWay = members.some(
     (member) => !member.isDone && (member.precedes || (isUpdate(member) && isRecent(member))),
   );
   if (!isUnderWay || release.cause === "rollback") return [];
-  return members.filter((member) => !member.isDone || isRecent(member));
+  // What a first deploy has completed is the only side that there is.
+  const hasOldSide = release.members.some(isUpdate);
+  return members.filter((member) => !member.isDone || (hasOldSide && isRecent(member)));
 }
 
 function buildMember(
@@ -286,9 +313,7 @@ function buildMember(
   if (old?.revision === revision) return { ...member, previous: revision, isDone: true };
   const done = isWithheld(service) && ({ isDone: true } as const);
   const isContinued =
-    takenOver !== undefined &&
-    takenOver.previous !== takenOver.revision &&
-    !keepsNewData(spec);
+    takenOver !== undefined && takenOver.previous !== takenOver.revision && !keepsNewData(spec);
   const { previous, sinceMs } = isContinued
     ? takenOver
     : { ...member, previous: findPrevious(service) };
