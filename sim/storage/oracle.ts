@@ -6,7 +6,7 @@ import { assert, type NodeId } from "../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { claimsOfTask } from "../../src/model/state/claims/claim-mounts.ts";
 import { volumesWithSource } from "../../src/model/state/claims/claims.ts";
-import { type Command, noObservations, type Task } from "../../src/model/state/index.ts";
+import { type Command, noObservations, slotCount, type Task } from "../../src/model/state/index.ts";
 import { objectsWithUid } from "../../src/model/state/objects/stored-object.ts";
 import {
   type ClusterObserver,
@@ -64,7 +64,9 @@ export class Oracle implements ClusterObserver {
     const mounts = specs
       .filter(({ mode }) => mode.kind === "replicated" && mode.replicas > 1)
       .flatMap(({ template }) => template.mounts);
-    for (const { source = "", delivery } of mounts) {
+    for (const { kind, source = "", delivery } of mounts) {
+      // Replicas share a named volume where they can. Their starts show whether they do.
+      if (kind === "volume" && delivery === undefined) continue;
       if (warnings.some((text) => text.includes(delivery?.path ?? source)))
         this.#context.count("split warning");
       else this.#reportViolation(2, `up does not warn that ${source} is split`);
@@ -260,6 +262,7 @@ export class Oracle implements ClusterObserver {
         `${start}, while ${sharer.request.name} has ${describeDirectory(sharer.directory)}`,
       );
     }
+    if (formOf(attachment.mount) === "volume") this.#checkReplicas(attachment, start);
     const dataset = this.datasets.all.get(key);
     if (dataset === undefined || this.datasets.mayStartOn(dataset, directory)) return;
     const isSplit =
@@ -271,6 +274,23 @@ export class Oracle implements ClusterObserver {
       isSplit ? 2 : 1,
       `${start} in place of ${describeDirectory(dataset.directory)}`,
     );
+  }
+
+  /** Invariant 2: the replicas of a service share a named volume, unless `up` warns of a split. */
+  #checkReplicas({ request, directory }: Attachment, start: string): void {
+    const { service } = this.#taskOf(request);
+    const spec = this.#cluster().state.services.get(service)?.spec;
+    if (spec === undefined || !this.#isDesired(request) || slotCount(spec) === 1) return;
+    const replica = this.#running().find(
+      (each) =>
+        each.directory.name === directory.name &&
+        each.directory !== directory &&
+        this.#taskOf(each.request).service === service &&
+        this.#isDesired(each.request),
+    );
+    if (replica === undefined) return;
+    if (this.#splitWarnings([spec]).some((text) => text.includes(directory.name))) return;
+    this.#reportViolation(2, `${start}, apart from ${replica.request.name}, without a warning`);
   }
 
   /** Sharers of a host path may be kept apart by their other mounts, if `up` warns about it. */

@@ -1,6 +1,6 @@
 // Warns when containers that expect to share storage may run on different nodes.
 
-import type { NodeId } from "../../lib/index.ts";
+import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import {
   networkShareId,
   rendezvousPaths,
@@ -22,9 +22,18 @@ import {
   storageOf,
   tasksOf,
 } from "../../model/state/index.ts";
+import {
+  isSharedByReplicas,
+  listReplicaLocations,
+  nodesOfLocations,
+  toReplicaMount,
+} from "../../model/state/volumes/replica-sharing.ts";
+import { serviceStorageMounts } from "../../model/state/volumes/storage-mounts.ts";
 import { describeMount } from "./describe-mount.ts";
 
-type Facts = { readonly state: ClusterState; readonly observations: Observations };
+type Cluster = { readonly state: ClusterState; readonly observations: Observations };
+/** `findSpec` prefers the specs that are about to be deployed. */
+type Facts = Cluster & { readonly findSpec: (key: ServiceKey) => ServiceSpec | undefined };
 
 /** A service's use of a node-local resource. */
 type Use = Pick<StorageMount, "name" | "isWritten"> & {
@@ -39,20 +48,24 @@ type Use = Pick<StorageMount, "name" | "isWritten"> & {
  * `others` are the remaining services that the caller may see.
  */
 export function splitStorageNotices(
-  facts: Facts,
+  { state, observations }: Cluster,
   specs: readonly ServiceSpec[],
   others: readonly ServiceSpec[],
 ): string[] {
-  if (facts.state.nodes.size < 2) return [];
+  const proposed = new Map(specs.map((spec) => [serviceKeyOf(spec), spec]));
+  const findSpec = (key: ServiceKey) => proposed.get(key) ?? state.services.get(key)?.spec;
+  const facts = { state, observations, findSpec };
+  const unprepared = specs.flatMap((spec) => unpreparedCopyNotices(facts, spec));
+  if (facts.state.nodes.size < 2) return unprepared;
   const own = specs.flatMap(listUses).filter((use) => !isSharedPath(facts, use));
-  if (own.length === 0) return [];
+  if (own.length === 0) return unprepared;
   const all = [...own, ...others.flatMap(listUses)];
   const notices = own.flatMap((use) => {
     const sharers = all.filter((other) => overlaps(use, other));
     if (!sharers.some(({ isWritten }) => isWritten)) return [];
     return splitByReplicas(facts, use) ?? splitByPlacement(facts, use, sharers) ?? [];
   });
-  return [...new Set(notices)];
+  return [...new Set(notices), ...unprepared];
 }
 
 function listUses(spec: ServiceSpec): Use[] {
@@ -102,8 +115,46 @@ function splitByReplicas(facts: Facts, { spec, label, mount }: Use): string | un
     },
   );
   if (isPinned && !runsPerNode(spec.mode)) return undefined;
+  const isShared = isSharedByReplicas(toReplicaMount(spec, mount, facts.findSpec));
+  if (isShared && !hasDataApart(facts, spec)) return undefined;
   const alternative = mount.isRoaming ? "add `:ro` if it is only read" : "use shared storage";
   return `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`${placementKey(spec)}\`, or ${alternative}.`;
+}
+
+/** Whether the replicas already have data on several nodes, which keeps them there. */
+function hasDataApart({ state, findSpec }: Facts, spec: ServiceSpec): boolean {
+  const mounts = serviceStorageMounts(state, spec).filter(({ binding }) => binding === undefined);
+  const byName = new Map(mounts.map((mount) => [mount.name, mount]));
+  const locations = [...byName.values()].flatMap((each) =>
+    listReplicaLocations(state, toReplicaMount(spec, each, findSpec)),
+  );
+  return nodesOfLocations(locations).size > 1;
+}
+
+/** Warns of storage that a job prepares for a service whose replicas have several copies of it. */
+function unpreparedCopyNotices(facts: Facts, spec: ServiceSpec): string[] {
+  if (spec.isStopped || !hasReplicas(spec)) return [];
+  const secondSlot = namedStorageWithoutClaims(spec, spec.template, 2);
+  const uses = listUses(spec).filter((use) => !isSharedPath(facts, use));
+  const notices: string[] = [];
+  for (const mount of namedStorageWithoutClaims(spec, spec.template, 1)) {
+    const isPerSlot = !secondSlot.some(({ name }) => name === mount.name);
+    const jobs = toReplicaMount(spec, mount, facts.findSpec).preparedBy.filter(
+      (job) => !runsPerNode(job.mode) && !(isPerSlot && slotCount(job) >= slotCount(spec)),
+    );
+    if (jobs.length === 0) continue;
+    const isPerNode = mount.name.includes("{{") && eligibleNodes(facts, spec).size > 1;
+    const isSplit = uses.some(
+      (use) => use.name === mount.name && splitByReplicas(facts, use) !== undefined,
+    );
+    if (!(isPerSlot && slotCount(spec) > 1) && !isPerNode && !isSplit) continue;
+    const names = jobs.map(({ name }) => name).join(" and ");
+    const verb = jobs.length === 1 ? "prepares" : "prepare";
+    notices.push(
+      `${names} ${verb} only one copy of ${describeMount(mount)}, but the replicas of ${serviceKeyOf(spec)} have several. To prepare each, use an init container (\`x-pod\`) instead.`,
+    );
+  }
+  return notices;
 }
 
 function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): string | undefined {

@@ -88,6 +88,11 @@ export class NodeUsages {
     return this.#claimantsOf(mount.name).get(this.#locationKey(mount));
   }
 
+  /** The nodes of the tasks that are about to claim this storage, in any slot. */
+  claimantsOf({ name }: StorageMount): readonly NodeId[] {
+    return [...this.#claimantsOf(name).values()];
+  }
+
   /** The tasks that mount some storage writable, as they were before this plan. */
   writersOf(name: string): readonly Task[] {
     const hasAnonymous = (task: Task) =>

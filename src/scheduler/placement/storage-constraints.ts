@@ -11,16 +11,24 @@ import {
   hostPathsOf,
   isSharedWith,
   mayMatchVolume,
+  namedStorageWithoutClaims,
   replicaStorage,
   requiredLocations,
   type StorageLocation,
   type StorageMount,
   serviceKeyOf,
   storageWithoutClaims,
+  usesOfVolume,
 } from "../../model/state/index.ts";
 import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { findPinnedStorage } from "../../model/state/replication/standby-rules.ts";
+import {
+  isSharedByReplicas,
+  listReplicaLocations,
+  nodesOfLocations,
+  toReplicaMount,
+} from "../../model/state/volumes/replica-sharing.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import { awaitSoleUse, claimConstraints } from "./claim-constraints.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -63,12 +71,52 @@ export function storageConstraints(
     ];
   }
   const own = locateMounts(view, usages, { spec: service.spec, template, slot, siblings });
-  if (own.some(({ volume }) => volume !== undefined)) return [...exclusions, ...own];
+  if (own.some(({ volume }) => volume !== undefined))
+    return [...exclusions, ...own, ...followReplicas(view, usages, request, own)];
   // The first user of a volume chooses for all that share it, so it waits for their probes too.
   const searches = sharerConstraints(view, usages, request).filter(
     ({ wait }) => wait === "locating_storage",
   );
-  return [...exclusions, ...own, ...searches, ...followSharers(view, usages, request, own)];
+  const known = [...own, ...followSharers(view, usages, request, own)];
+  return [...exclusions, ...known, ...searches, ...followReplicas(view, usages, request, known)];
+}
+
+/**
+ * Keeps a new replica on the node where the others share their storage, even if that node is
+ * unavailable. Storage that is already split stays so, and the replica's own data comes first.
+ */
+function followReplicas(
+  view: SchedulerView,
+  usages: NodeUsages,
+  { service: { spec }, template, slot }: PlacementRequest,
+  known: readonly StorageConstraint[],
+): StorageConstraint[] {
+  const { state } = view;
+  const pins: StorageConstraint[] = [];
+  for (const mount of namedStorageWithoutClaims(spec, template, slot)) {
+    if (usages.locationOf(mount) !== undefined) continue;
+    const replicaMount = toReplicaMount(spec, mount, (key) => state.services.get(key)?.spec);
+    const locations = listReplicaLocations(state, replicaMount);
+    const [node, ...others] = new Set([
+      ...nodesOfLocations(locations),
+      ...usages.claimantsOf(mount),
+    ]);
+    if (node === undefined || others.length > 0 || !isSharedByReplicas(replicaMount)) continue;
+    const isWritten =
+      mount.isWritten ||
+      replicaMount.preparedBy.length > 0 ||
+      usesOfVolume(state, mount.name).some((use) => !use.mount.readOnly);
+    // What awaits the operator blocks the other replicas too, and is no reason to leave them.
+    const isExcluded = [...known, ...pins].some(
+      ({ nodes, decision }) => !decision && nodes.length > 0 && !nodes.includes(node),
+    );
+    if (!isWritten || isExcluded) continue;
+    const isRecorded = locations.length > 0;
+    pins.push(
+      isRecorded ? recordedConstraint(view, mount, locations) : pinToData(view, mount.name, [node]),
+    );
+  }
+  return pins;
 }
 
 /**

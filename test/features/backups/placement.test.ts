@@ -30,6 +30,7 @@ function arrange() {
   world.submit(putSecret("key"));
   world.put({
     mode: { kind: "replicated", replicas: 2 },
+    placement: { constraints: [], maxReplicasPerNode: 1 },
     template: template({ mounts }),
     volumes: { data: { backup }, wal: { backup } },
   });

@@ -23,7 +23,10 @@ t.test(
     const clock = { ...systemClock, now: () => nowMs };
     const { a, b, world, settle } = await createVolumeFixture(
       t,
-      { mode: { kind: "replicated", replicas: 2 } },
+      {
+        mode: { kind: "replicated", replicas: 2 },
+        placement: { constraints: [], maxReplicasPerNode: 1 },
+      },
       clock,
     );
     const repository = `${shortDirectory(t)}/repository`;

@@ -39,6 +39,7 @@ const using = (source: string, more: object = {}) => ({
   ...more,
 });
 const three = { deploy: { replicas: 3 } };
+const onePerNode = { deploy: { replicas: 3, placement: { max_replicas_per_node: 1 } } };
 const on = (node: string) => ({ "x-machines": [node] });
 
 function setUp(t: Test, nodes = ["a", "b", "c"]) {
@@ -143,8 +144,9 @@ t.test("split storage gets a warning, and intentionally separate storage does no
   const { notices } = setUp(t);
   const host = { image: "db:1", network_mode: "host" };
   const cases: readonly (readonly [object, ...RegExp[]])[] = [
+    [{ a: using("data"), b: using("data", three) }],
     [
-      { a: using("data"), b: using("data", three) },
+      { a: using("data"), b: using("data", onePerNode) },
       /^volume shop_data is split: replicas of shop\/b/,
     ],
     [{ a: using("/srv/x", { deploy: { mode: "global" } }) }, /^\/srv\/x is split/],
@@ -161,6 +163,84 @@ t.test("split storage gets a warning, and intentionally separate storage does no
     [{ a: { image: "db:1", volumes: ["/srv/x:/x:ro"], ...three } }],
   ];
   for (const [services, ...expected] of cases) matchWhole(t, notices(services), expected);
+});
+
+const step = { pre_start: [{ command: "chown 1000 /data" }] };
+
+t.test("a step that can prepare only one of several copies gets a warning", async (t) => {
+  const { notices } = setUp(t);
+  const unprepared =
+    /^a-pre-start-1 prepares only one copy of .*, but the replicas of shop\/a have several.*init container/;
+  const cases: readonly (readonly [object, ...RegExp[]])[] = [
+    [using("data", { ...step, ...three })],
+    [using("/srv/x", { ...step, ...three })],
+    [using("nfs", { ...step, ...onePerNode })],
+    [using("slot", step)],
+    [using("slot", { ...step, ...three, ...on("a") }), unprepared],
+    [using("data", { ...step, ...onePerNode }), /is split/, unprepared],
+    [using("data", { ...step, deploy: { mode: "global" } }), /is split/, unprepared],
+  ];
+  for (const [a, ...expected] of cases) matchWhole(t, notices({ a }), expected);
+});
+
+function nodesOf(world: FakeCluster, name: string): readonly string[] {
+  return world
+    .running(serviceKey("shop", name))
+    .map(({ nodeId }) => nodeId)
+    .sort();
+}
+
+t.test("replicas run on one node if they share a volume that is written", async (t) => {
+  const reader = { image: "db:1", volumes: ["data:/data:ro"], ...three };
+  const hostPort = { ports: [{ target: 80, published: 80, mode: "host" }] };
+  const cases: Record<string, readonly [object, number]> = {
+    "a named volume": [{ a: using("data", three) }, 1],
+    "one that another service writes": [{ a: reader, b: using("data") }, 1],
+    "one that nothing writes": [{ a: reader }, 3],
+    "a volume for each slot": [{ a: using("slot", three) }, 3],
+    "network storage": [{ a: using("nfs", three) }, 3],
+    "one replica per node": [{ a: using("data", onePerNode) }, 3],
+    "a host port": [{ a: using("data", { ...three, ...hostPort }) }, 3],
+  };
+  for (const [name, [services, expected]] of Object.entries(cases)) {
+    const { up, world } = setUp(t);
+    up(services);
+    t.equal(nodesOf(world, "a").length, 3, name);
+    t.equal(new Set(nodesOf(world, "a")).size, expected, name);
+  }
+});
+
+for (const source of ["data", "/srv/x"]) {
+  t.test(`replicas run where a step has prepared ${source}, also later ones`, async (t) => {
+    const { up, world } = setUp(t);
+    up({ a: using(source, { ...step, deploy: { replicas: 2 } }) });
+    const [job] = world.running(serviceKey("shop", "a-pre-start-1"));
+    assert(job !== undefined, "the step runs");
+    world.setStatus(job.id, { phase: "completed", exitCode: 0 });
+    world.run(10_000);
+    t.strictSame(nodesOf(world, "a"), [job.nodeId, job.nodeId]);
+    world.submit({
+      kind: "scale_service",
+      service: serviceKey("shop", "a"),
+      replicas: 3,
+      nowMs: world.now,
+    });
+    world.run(10_000);
+    t.strictSame(nodesOf(world, "a"), [job.nodeId, job.nodeId, job.nodeId]);
+  });
+}
+
+t.test("replicas that have data on several nodes stay there, with a warning", async (t) => {
+  for (const before of [using("data", onePerNode), using("slot", three)]) {
+    const { up, world, notices } = setUp(t);
+    up({ a: before });
+    const a = { image: "db:2", volumes: [...before.volumes, "other:/other"], ...three };
+    t.match(notices({ a }).at(-1), /^volume shop_other is split/);
+    up({ a });
+    world.run(60_000);
+    t.strictSame(nodesOf(world, "a"), ["a", "b", "c"]);
+    t.ok(world.running(serviceKey("shop", "a")).every(({ revision }) => revision === 2));
+  }
 });
 
 t.test(
@@ -243,7 +323,8 @@ t.test(
 
 t.test("scale and start warn of split storage, or that the check failed", async (t) => {
   const { up, world, session, notes, routes } = setUp(t);
-  up({ db: using("data"), web: using("other", three) });
+  const single = { deploy: { placement: onePerNode.deploy.placement } };
+  up({ db: using("data", single), web: using("other", onePerNode) });
   await scale(session, ["shop/db=3"], { detach: true });
   matchWhole(t, notes.splice(0), [/^warning: volume shop_data is split/]);
   const command = {

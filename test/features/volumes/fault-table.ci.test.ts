@@ -130,6 +130,7 @@ for (const [state = "", ...expected] of rows) {
       world.put({
         name: "other",
         mode: { ...one, replicas: 3 },
+        placement: { constraints: [], maxReplicasPerNode: 1 },
         template: template({ mounts: [mount("data2")] }),
       });
       settle();

@@ -187,7 +187,10 @@ t.test("an incomplete volume that the engine has lost is listed, and can be remo
 });
 
 t.test("the volume of a scaled-down replica is kept until it is removed", async (t) => {
-  const fixture = await createVolumeFixture(t, { mode: { kind: "replicated", replicas: 3 } });
+  const fixture = await createVolumeFixture(t, {
+    mode: { kind: "replicated", replicas: 3 },
+    placement: { constraints: [], maxReplicasPerNode: 1 },
+  });
   const { a, b, c, world, settle, signal } = fixture;
   for (const { store } of [b, c]) await store.create({ name: "data" }, { signal });
   const request = { ...baseRequest, body: undefined, signal };

@@ -267,7 +267,8 @@ t.test("a task follows its volume", async (t) => {
 
   t.test("together with other services that mount it, slot by slot", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"]);
-    cluster.put({ mode: replicas(3), template: withVolume });
+    const placement = { constraints: [], maxReplicasPerNode: 1 };
+    cluster.put({ mode: replicas(3), template: withVolume, placement });
     cluster.run(2_000);
     t.strictSame(cluster.perNode(), { n1: 1, n2: 1, n3: 1 });
     cluster.put({ name: "backup", mode: replicas(1), template: withVolume });

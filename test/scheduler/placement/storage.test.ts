@@ -17,6 +17,9 @@ const key = (name: string) => serviceKey("shop", name);
 const three = () => new FakeCluster(["n1", "n2", "n3"]);
 const volumes = "{a: {}, b: {}, nfs: {driver_opts: {type: nfs, o: addr=files, device: ':/a'}}}";
 
+const splitInTwo =
+  "volumes: ['a:/a'], deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}";
+
 function put(cluster: FakeCluster, services: Record<string, string>): void {
   const lines = Object.entries(services).map(([name, keys]) => `  ${name}: {image: app, ${keys}}`);
   const specs = parseValid(
@@ -218,7 +221,7 @@ t.test(
   "after down and up, the replica that a scale-down has left gets its data again",
   async (t) => {
     const cluster = three();
-    up(cluster, { db: "volumes: ['a:/a'], scale: 2" });
+    up(cluster, { db: splitInTwo });
     cluster.setMember("n1", "failed");
     t.equal(up(cluster, { db: "volumes: ['a:/a']" }), "n2");
     cluster.setMember("n1", "alive");
@@ -269,7 +272,7 @@ t.test("the limit on records evicts unused ones of the largest namespace", async
 
 t.test("legacy volume locations become records when the cluster version is raised", async (t) => {
   const cluster = three();
-  t.equal(up(cluster, { db: "volumes: ['a:/a'], scale: 2" }), "n1+n2");
+  t.equal(up(cluster, { db: splitInTwo }), "n1+n2");
   const { storage: _records, ...state } = cluster.state;
   const { tasks } = state;
   const volumeHomes = new Map([

@@ -11,7 +11,12 @@ const data: MountSpec = { kind: "volume", source: "data", target: "/data", readO
 
 function running(mount: MountSpec, replicas = 1): FakeCluster {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);
-  cluster.put({ mode: { kind: "replicated", replicas }, template: template({ mounts: [mount] }) });
+  cluster.put({
+    mode: { kind: "replicated", replicas },
+    template: template({ mounts: [mount] }),
+    // Each replica gets a copy of its own.
+    ...(replicas > 1 && { placement: { constraints: [], maxReplicasPerNode: 1 } }),
+  });
   cluster.run(10_000);
   return cluster;
 }
