@@ -1,13 +1,14 @@
 // Runs Compose lifecycle hooks (`post_start`, `pre_stop`) inside a container.
 
+import { quoteErrorLines } from "../lib/error-lines.ts";
 import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails, TaskFailure } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
-import { sanitizeOutput } from "./last-output.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
 
-const maxOutputLength = 300;
+const maxKeptLength = 32_768;
+const maxQuotedLength = 300;
 
 export type HookDependencies = {
   readonly runtime: Pick<ContainerRuntime, "openExec">;
@@ -39,11 +40,11 @@ export async function runHook(
     const decoder = new TextDecoder();
     let output = "";
     for await (const { bytes } of session.output()) {
-      output = (output + decoder.decode(bytes, { stream: true })).slice(-maxOutputLength);
+      output = (output + decoder.decode(bytes, { stream: true })).slice(-maxKeptLength);
     }
     const outcome = await session.outcome();
     if (outcome.kind !== "exited" || outcome.exitCode === 0) return;
-    throw new HookExitError(outcome.exitCode, sanitizeOutput(output));
+    throw new HookExitError(outcome.exitCode, quoteErrorLines(output.split("\n"), maxQuotedLength));
   };
   // Killing a cancelled hook takes time, and a stop must not wait for that.
   await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));

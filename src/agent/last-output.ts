@@ -1,10 +1,9 @@
-// Captures the last log lines of failed containers for their task status.
+// Captures the errors that failed containers have printed for their task status.
 
+import { errorSearchLines, quoteErrorLines } from "../lib/error-lines.ts";
 import { type Clock, withTimeout } from "../lib/index.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
-/** A fatal error is usually short and at the end of the output. */
-const maxLines = 3;
 const maxLength = 300;
 /** The read blocks an agent pass, so it is not retried if the engine is slow. */
 const timeoutMs = 1_000;
@@ -60,7 +59,7 @@ export class LastOutputCache {
     const lines: string[] = [];
     const beforeMs = this.#readUntilMs.get(containerId) ?? Number.NEGATIVE_INFINITY;
     const read = async (deadlineSignal: AbortSignal) => {
-      const options = { follow: false, tail: maxLines, signal: deadlineSignal };
+      const options = { follow: false, tail: errorSearchLines, signal: deadlineSignal };
       for await (const { text, timeMs } of this.#runtime.logs(containerId, options)) {
         if (timeMs <= beforeMs) continue;
         lines.push(text);
@@ -69,15 +68,6 @@ export class LastOutputCache {
     };
     // Some engines keep no logs, and the container may already be removed.
     await withTimeout(this.#clock, { timeoutMs, signal }, read).catch(() => undefined);
-    return sanitizeOutput(lines.join(" ")).slice(-maxLength);
+    return quoteErrorLines(lines, maxLength);
   }
-}
-
-/** Strips ANSI escapes and control characters, so that the text is safe to show in a terminal. */
-export function sanitizeOutput(text: string): string {
-  const ansiEscapes = /\p{Cc}\[[\d;?]*[A-Za-z]/gu;
-  return text
-    .replace(ansiEscapes, "")
-    .replace(/[\s\p{Cc}]+/gu, " ")
-    .trim();
 }

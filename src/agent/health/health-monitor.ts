@@ -1,5 +1,6 @@
 // Runs the health checks of this node's containers and tracks their results.
 
+import { quoteErrorLines } from "../../lib/error-lines.ts";
 import { codeOf, elapsedMs, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
@@ -207,12 +208,14 @@ export function toCommandResult({
   output,
 }: Awaited<ReturnType<ContainerRuntime["exec"]>>): HealthProbeResult {
   if (exitCode === 0) return { kind: "passed" };
-  const message = `The command ended with exit code ${exitCode}. ${output}`;
+  const summary = `The command ended with exit code ${exitCode}. `;
+  const room = maxMessageLength - summary.length;
+  const quoted = output.length > room ? quoteErrorLines(output.split("\n"), room) : output;
   return {
     kind: "failed",
-    message: toSingleLine(message),
+    message: toSingleLine(summary + quoted),
     details: { exitCode },
-    output: toSingleLine(output),
+    output: toSingleLine(quoted),
   };
 }
 

@@ -6,6 +6,7 @@ import {
   haveFailedPermanently,
   type RolloutVerdict,
 } from "../../api/views/rollout/verdict.ts";
+import { errorSearchLines, pickErrorLines } from "../../lib/error-lines.ts";
 import { podExitRemedy, runOnceAgainRemedy, runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import type { RolloutContext } from "./context.ts";
 import { ServiceError } from "./errors.ts";
@@ -203,7 +204,7 @@ export async function describeFailedRun(
   return summary + quoted;
 }
 
-/** The last lines of a run. They only refine the message, so it may end up with fewer or none. */
+/** The telling lines of a run. They only refine the message, so it may end up with fewer or none. */
 async function readLastOutput(
   { client, signal }: RolloutContext,
   { namespace, name }: ServiceView,
@@ -213,7 +214,7 @@ async function readLastOutput(
   const query = {
     object: `${namespace}/${name}`,
     follow: "false",
-    tail: maxOutputLines,
+    tail: errorSearchLines,
     // The container of a run that has timed out is removed.
     removedSince: run.startedAt,
   } as const;
@@ -225,7 +226,7 @@ async function readLastOutput(
   } catch {
     signal.throwIfAborted();
   }
-  return lines.slice(-maxOutputLines).map((line) => line.slice(0, maxOutputLineLength));
+  return pickErrorLines(lines, maxOutputLines).map((line) => line.slice(0, maxOutputLineLength));
 }
 
 function crashLoopError(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
