@@ -11,6 +11,8 @@ export type DeployVerdict = {
   readonly warnings: readonly string[];
   /** What protected volumes are promised. */
   readonly protection: readonly string[];
+  /** Which running services stop before their successors start, and why. */
+  readonly stopsFirst?: string;
 };
 
 type ReviewOptions = Abortable & {
@@ -54,7 +56,8 @@ export class DeployGate {
     const outcome = verdict.refusal ?? (await propose());
     if (outcome.kind === "rejected") return outcome;
     const warnings = [...verdict.warnings, ...(outcome.warnings ?? [])];
-    return { ...outcome, warnings, protection: verdict.protection };
+    const { protection, stopsFirst } = verdict;
+    return { ...outcome, warnings, protection, ...(stopsFirst !== undefined && { stopsFirst }) };
   }
 
   /** The verdict for a dry run of the commands, in order. */

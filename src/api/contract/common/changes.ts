@@ -43,6 +43,8 @@ export const submittedSchema = appliedSchema.extend({
   notices: z.array(z.string()).default([]),
   /** What volumes with copies are promised, such as how much a failover can lose. */
   protection: z.array(z.string()).optional(),
+  /** Names the running services whose tasks stop before their successors start, and says why. */
+  stopsFirst: z.string().optional(),
 });
 
 export type Change = z.infer<typeof changeSchema>;

@@ -32,6 +32,7 @@ export const whatIfViewSchema = z.object({
   /** Warnings about storage that would be split or left behind. */
   notices: z.array(z.string()).optional(),
   protection: submittedSchema.shape.protection,
+  stopsFirst: submittedSchema.shape.stopsFirst,
   /** Where tasks would start, stop and move. Lists only affected services. */
   services: z.array(
     z.object({

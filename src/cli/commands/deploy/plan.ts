@@ -103,6 +103,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     await checkExternalVolumes(session, services, { onlyWarns: true });
     await warnOfSharedFolders(session, files, services);
   }
+  if (view.stopsFirst) session.note(`notice: ${view.stopsFirst}\n`);
   for (const notice of view.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of view.notices ?? []) session.note(`warning: ${notice}\n`);
   await noteHaltedUpdates(session, view.changes);

@@ -111,6 +111,7 @@ export async function up(
   if (removed.length > 0 && !options.removeOrphans)
     session.note("notice: orphans are removed because COMPOSE_REMOVE_ORPHANS is true\n");
   if (!removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
+  if (applied.stopsFirst) session.note(`notice: ${applied.stopsFirst}\n`);
   for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   await warnOfSharedFolders(session, files, submitted);

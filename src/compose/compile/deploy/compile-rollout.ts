@@ -80,7 +80,7 @@ export function compileStrategy(
     diagnostics.problem(
       section.positionOf("strategy"),
       "`blue-green` runs old and new tasks side by side, but this service stops the old ones first",
-      "remove `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
+      "remove `order: stop-first`, writable named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
     );
   }
   return { kind: "blue-green", keepMs: section.durationMs("keep") ?? 300_000 };

@@ -11,6 +11,7 @@ import { type Finding, toWarnings } from "./finding.ts";
 import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
 import { reviewPlatforms } from "./review-platforms.ts";
 import { reviewRestrictions } from "./review-restrictions.ts";
+import { reviewStopFirst } from "./review-stop-first.ts";
 
 type Reviewer = (
   change: ProposedChange,
@@ -27,6 +28,7 @@ const reviewers: readonly Reviewer[] = [
   reviewNames,
   reviewRestrictions,
   reviewSiblingRoutes,
+  reviewStopFirst,
 ];
 
 export function createDeployReview(deps: ProtectionDeps): DeployReview {
@@ -44,9 +46,11 @@ export function createDeployReview(deps: ProtectionDeps): DeployReview {
         protection: [],
       };
     }
-    const problems = findings.filter(({ kind }) => kind !== "protection");
+    const problems = findings.filter(({ kind }) => kind === "warning" || kind === "error");
     const promises = findings.filter(({ kind }) => kind === "protection");
+    const stopsFirst = findings.find(({ kind }) => kind === "stop_first")?.message;
     return {
+      ...(stopsFirst !== undefined && { stopsFirst }),
       warnings: [...new Set(problems.map(formatLine))],
       protection: promises.map(formatLine),
     };

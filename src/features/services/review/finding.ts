@@ -8,6 +8,8 @@ export type Finding = {
   | { readonly kind: "warning" }
   /** What a protected volume is promised. */
   | { readonly kind: "protection" }
+  /** Which running services stop before their successors start. */
+  | { readonly kind: "stop_first" }
   /** The change cannot work as it is. */
   | { readonly kind: "error"; readonly code: RejectionCode }
 );

@@ -10,7 +10,7 @@ export type PreviewDeps = Pick<NodeContext, "deployGate"> &
   Partial<Pick<NodeContext, "policyGate">>;
 
 /** The fields of a response that carry verdicts. Empty ones are absent. */
-export type Verdicts = { notices?: string[]; protection?: string[] };
+export type Verdicts = { notices?: string[]; protection?: string[]; stopsFirst?: string };
 
 /** Returns what submitting the commands would. @throws ApiError if they would be refused. */
 export async function previewVerdicts(
@@ -39,9 +39,10 @@ export function collectVerdicts<Options>(
 
 function addVerdict(
   verdicts: Verdicts,
-  { refusal, warnings = [], protection = [] }: Partial<DeployVerdict> = {},
+  { refusal, warnings = [], protection = [], stopsFirst }: Partial<DeployVerdict> = {},
 ): void {
   if (refusal) throw rejectionError(refusal);
   if (warnings.length > 0) verdicts.notices = [...(verdicts.notices ?? []), ...warnings];
   if (protection.length > 0) verdicts.protection = [...(verdicts.protection ?? []), ...protection];
+  if (stopsFirst !== undefined) verdicts.stopsFirst = stopsFirst;
 }

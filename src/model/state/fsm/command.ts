@@ -271,6 +271,8 @@ export type Outcome =
       readonly warnings?: readonly string[];
       /** From the deploy review: what protected volumes are promised. */
       readonly protection?: readonly string[];
+      /** From the deploy review: which services stop before their successors start. */
+      readonly stopsFirst?: string;
     }
   | ({
       readonly kind: "rejected";
