@@ -78,7 +78,7 @@ const cases: readonly {
     lines:
       "x-update: {strategy: blue-green, canary: 2}\nports: [{target: 80, published: 80, mode: host}]",
     expected: [
-      "c.yaml:4:26: `blue-green` runs old and new tasks side by side, but this service stops the old ones first; remove `order: stop-first`, named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
+      "c.yaml:4:26: `blue-green` runs old and new tasks side by side, but this service stops the old ones first; remove `order: stop-first`, writable named volumes, `network_mode: host` and fixed ports in mode `host`, or use another strategy",
       "c.yaml:4:46: `x-update.canary` does not apply to `strategy: blue-green`; remove `canary`",
     ],
   },

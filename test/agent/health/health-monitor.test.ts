@@ -86,7 +86,8 @@ t.test("a failed command's message has its output, truncated to 500 characters",
   for (const [output, message] of [
     ["", first],
     ["\n sick\n\tand tired \n", `${first} sick and tired`],
-    ["x".repeat(600), `${first} `.padEnd(500, "x")],
+    ["x".repeat(600), `${`${first} `.padEnd(499, "x")}…`],
+    [`Error: sick\n${"    at frame\n".repeat(50)}`, `${first} Error: sick`],
   ] as const) {
     behaviour.output = output;
     await clock.advance(1_000);

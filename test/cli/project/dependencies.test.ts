@@ -66,10 +66,10 @@ t.test("start first starts the stopped dependencies, also behind a running one",
   t.strictSame(steps, ["start db", "start app"]);
 });
 
-t.test("stop waits for a service before it stops the dependencies", async (t) => {
+t.test("stop submits dependents first, and leaves the waiting to the nodes", async (t) => {
   const deployed = [running(spec("db")), running(spec("web", "db"))];
   const steps = await record(deployed, (session) =>
     controlServices(session, "stop", ["db", "web"], {}),
   );
-  t.strictSame(steps.slice(0, 4), ["stop web", "await web", "stop db", "await db"]);
+  t.strictSame(steps.slice(0, 4), ["stop web", "stop db", "await web", "await db"]);
 });

@@ -282,8 +282,10 @@ export async function remove(
       await waitUntilGone(session, { namespace, service: name });
       await showRemoved(session, [done]);
     });
+  }).finally(async () => {
+    // Those that were removed are reported even if a later one is refused.
+    for (const wait of waits) await wait();
   });
-  for (const wait of waits) await wait();
   await warnOfUnreachableNodes(session, found);
 }
 
