@@ -1,10 +1,7 @@
 // Computes the spec for `skein promote`, which deploys a service to another namespace.
 
-import type { ServiceKey } from "../../lib/index.ts";
 import { withImageOf } from "../../model/spec/images/platform-images.ts";
 import {
-  awaitedJobsOf,
-  findHookContainer,
   type MountSpec,
   mapValueMounts,
   type ServiceSpec,
@@ -12,7 +9,6 @@ import {
 } from "../../model/spec/index.ts";
 import { withProtectionOf } from "../../model/spec/storage/protection.ts";
 import type { Service } from "../../model/state/index.ts";
-import { findHooks } from "../../model/state/migrations.ts";
 import { ApiError } from "../contract/problem.ts";
 
 type PromotionOptions = {
@@ -61,25 +57,6 @@ export function buildPromotedSpec(
     ...(autoscale && { autoscale }),
     namespace,
   };
-}
-
-/** The hooks of a promoted service, with its images. Otherwise it would start on the old schema. */
-export function buildPromotedHooks(
-  services: ReadonlyMap<ServiceKey, Service>,
-  { source, promoted }: { readonly source: Service; readonly promoted: ServiceSpec },
-  options: PromotionOptions,
-): readonly ServiceSpec[] {
-  const sourceHooks = findHooks(services, source.spec);
-  const targetHooks = findHooks(services, promoted);
-  return awaitedJobsOf(promoted).flatMap((name) => {
-    const from = sourceHooks.find(({ spec }) => spec.name === name);
-    const target = targetHooks.find(({ spec }) => spec.name === name);
-    const spec = from ? buildPromotedSpec(from, target, options) : target?.spec;
-    if (spec === undefined) return [];
-    const container = findHookContainer(spec, promoted);
-    if (spec.hook?.hasOwnImage || container === undefined) return spec;
-    return { ...spec, template: withImageOf(spec.template, container.template) };
-  });
 }
 
 /** If only the target has host ports, it also keeps its update strategy, which allows for them. */

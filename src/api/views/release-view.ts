@@ -1,17 +1,22 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKey } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { listRestorable } from "../../model/state/releases/plan-rollback.ts";
 import { type Release, releasesOf } from "../../model/state/releases/release.ts";
 import type { ReleaseView } from "../contract/workloads/releases.ts";
 import { toActorView } from "./actor-view.ts";
 
 export function releaseViews(state: ClusterState, namespace: string): ReleaseView[] {
+  const restorable = listRestorable(state, namespace);
   return releasesOf(state, namespace)
-    .map((release) => releaseView(state, namespace, release))
+    .map((release) => ({
+      ...releaseView(state, namespace, release),
+      isRestorable: restorable.includes(release.number),
+    }))
     .reverse();
 }
 
-function releaseView({ services }: ClusterState, namespace: string, release: Release): ReleaseView {
+function releaseView({ services }: ClusterState, namespace: string, release: Release) {
   const { number, index, atMs, endedAtMs, cause, source, promotedFrom, by, commit } = release;
   const { outcome, failedService, members, removed = [] } = release;
   return {

@@ -13,6 +13,8 @@ import { addRouteClassCommands } from "./route-classes.ts";
 
 const load = {
   rollback: () => import("../commands/deploy/rollback.ts"),
+  rollbackProject: () => import("../commands/deploy/rollback-project.ts"),
+  releases: () => import("../commands/observe/releases.ts"),
   whyAt: () => import("../commands/observe/why-at.ts"),
   plan: () => import("../commands/deploy/plan.ts"),
   why: () => import("../commands/observe/why.ts"),
@@ -81,27 +83,33 @@ export function addExplainCommands(program: Command): void {
       .option(...values),
     async (session, _, options) => (await load.plan()).plan(session, options),
   );
+  addHistoryCommands(program);
+}
+
+function addHistoryCommands(program: Command): void {
   clientAction(
     program
       .command("history")
-      .description("list the revisions of a service")
-      .argument("<SERVICE>")
+      .description("list the releases of the project, or the revisions of a service")
+      .argument("[SERVICE]")
       .option(...values),
-    async (session, [name], options) => (await load.why()).history(session, String(name), options),
+    async (session, [name], options) =>
+      name === undefined
+        ? (await load.releases()).listReleases(session, options)
+        : (await load.why()).history(session, String(name), options),
   );
   clientAction(
     program
       .command("rollback")
-      .description("roll a service back to an earlier revision")
-      .argument("<SERVICE>")
-      .option("--to <REV>", "the revision; default: the previous one")
-      .option(
-        "--unless-undone",
-        "do nothing if the last update was rolled back automatically, or REV is current",
-      )
+      .description("roll the project back to an earlier release, or a service to a revision")
+      .argument("[SERVICE]")
+      .option("--to <N>", "the release or revision; default: the previous one that did not fail")
+      .option("--dry-run", "for a project, only show what would change")
       .option("-d, --detach", "return when it is accepted")
       .option(...noQueueFlag),
     async (session, [name], options) =>
-      (await load.rollback()).rollBack(session, String(name), options),
+      name === undefined
+        ? (await load.rollbackProject()).rollBackProject(session, options)
+        : (await load.rollback()).rollBack(session, String(name), options),
   );
 }

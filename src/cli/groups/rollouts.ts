@@ -45,15 +45,15 @@ export function addPromoteCommand(program: Command): void {
   clientAction(
     program
       .command("promote")
-      .description("deploy a service's exact image in another namespace")
-      .argument("<SERVICE>")
+      .description("deploy the exact images of the project or a service in another namespace")
+      .argument("[SERVICE]")
       .option("--to <NS>", "the target namespace")
       .option("--from <NS>", "the source namespace")
-      .option("--all", "also copy its environment and limits, not only its image")
+      .option("--all", "also copy environment and limits, not only images")
       .option(...yesFlag)
       .option("--dry-run", "only show what would change")
       .option("-d, --detach", "return when it is accepted"),
     async (session, [name], options) =>
-      (await load.promote()).promote(session, String(name), options),
+      (await load.promote()).promote(session, name?.toString(), options),
   );
 }

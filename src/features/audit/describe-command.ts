@@ -19,6 +19,7 @@ import { limitNames, limitsOf } from "../../model/state/limits/limits.ts";
 import { computeOverlay } from "../../model/state/objects/pod-edits.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
+import { isProjectRollback } from "../../model/state/releases/release-commands.ts";
 import { sameValue } from "../../model/state/same-value.ts";
 import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
 
@@ -27,7 +28,7 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
   const { command, before } = step;
   switch (command.kind) {
     case "put_services":
-      return changedServiceRecords(step, "up");
+      return changedServiceRecords(step, isProjectRollback(command) ? "rollback" : "up");
     case "remove_services":
       return changedServiceRecords(step, "rm");
     case "scale_service":

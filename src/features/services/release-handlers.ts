@@ -1,13 +1,80 @@
-// API handlers for the releases of a project.
+// API handlers that list the releases of a project, roll it back and promote it.
 
+import type { Change } from "../../api/contract/common/changes.ts";
+import { ApiError } from "../../api/contract/problem.ts";
 import type { Handlers } from "../../api/server/handler.ts";
-import { namespaceViewer } from "../../api/server/rbac/checks.ts";
+import { checkProjectRollback, checkPromotion } from "../../api/server/rbac/admission.ts";
+import { namespaceViewer, unfiltered } from "../../api/server/rbac/checks.ts";
+import { diffService } from "../../api/views/changes.ts";
+import { checkPromotable } from "../../api/views/promotion-plan.ts";
 import { releaseViews } from "../../api/views/release-view.ts";
-import type { FactsSource } from "../../node/facts.ts";
+import type { CommandOf } from "../../model/state/apply-result.ts";
+import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/index.ts";
+import { checkHasReleases, planRollback } from "../../model/state/releases/plan-rollback.ts";
+import { promote } from "./promote.ts";
+import { type ReleaseDeps, submitRelease } from "./submit-release.ts";
 
-export const releaseHandlers: Handlers<"releases", FactsSource> = {
+export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
   listReleases: {
     permission: namespaceViewer,
     handle: async ({ params }, { facts }) => releaseViews(facts().state, params.namespace),
   },
+  rollBackProject: {
+    permission: {
+      role: "deploy",
+      authorize: (request, scope) => checkProjectRollback(scope, request),
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, deps) => {
+      const { params, body, signal } = request;
+      const { namespace } = params;
+      const { to, dryRun } = body;
+      // A node that lags behind would take an older release for the newest.
+      if (!dryRun) await deps.raft.barrier({ signal });
+      const { state } = deps.facts();
+      const plan = planRollback(state, { namespace, to, nowMs: deps.clock.now() });
+      if (plan.kind === "refused") throw new ApiError(plan.code, plan.message);
+      const unchanged = { index: state.index, changes: [], databases: [], removed: [] };
+      if (plan.kind === "undone") return { ...unchanged, undone: plan.release.number };
+      const { command, target } = plan;
+      const result = { target, databases: [...plan.databases], removed: [...plan.removed] };
+      if (command === undefined) return { ...unchanged, ...result };
+      const changes = describeRollback(state, command);
+      const applied = await submitRelease(deps, { namespace, command, changes, dryRun }, request);
+      return { ...applied, ...result };
+    },
+  },
+  promoteProject: {
+    permission: {
+      role: "deploy",
+      authorize: ({ params, body }, scope) =>
+        checkPromotion(scope, { ...body, from: params.namespace }),
+      filter: unfiltered,
+    },
+    audit: "raft-log",
+    handle: async (request, deps) => {
+      const { params, body, signal } = request;
+      if (!body.dryRun) await deps.raft.barrier({ signal });
+      const { state } = deps.facts();
+      const refusal = checkHasReleases(state);
+      if (refusal !== undefined) throw new ApiError(refusal.code, refusal.message);
+      checkPromotable(state, params.namespace);
+      return await promote(deps, { ...body, from: params.namespace }, request);
+    },
+  },
 };
+
+function describeRollback(
+  { services }: ClusterState,
+  { specs, release }: CommandOf<"put_services">,
+): Change[] {
+  return specs.map((spec): Change => {
+    const before = services.get(serviceKeyOf(spec));
+    const change = diffService(before, spec);
+    if (change.action === "none")
+      return { ...change, action: "update", details: ["does not run again"] };
+    const isRestored = !sameValue(before?.spec.template, spec.template);
+    return { ...change, source: isRestored ? release?.revisions?.[spec.name] : undefined };
+  });
+}

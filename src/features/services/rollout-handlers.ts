@@ -1,7 +1,6 @@
 // API handlers that scale, start, stop, roll back and promote services, and control their rollouts.
 
 import { versionPrecondition } from "../../api/contract/common/expected-versions.ts";
-import { ApiError } from "../../api/contract/problem.ts";
 import { commit, commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkPromotion, checkRollback } from "../../api/server/rbac/admission.ts";
@@ -13,25 +12,15 @@ import {
 } from "../../api/server/rbac/checks.ts";
 import { diffReplicas, diffRollback, diffService } from "../../api/views/changes.ts";
 import { historyView } from "../../api/views/history-view.ts";
-import { buildPromotedHooks, buildPromotedSpec } from "../../api/views/promotion.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
-import { type Command, pinValueVersions, serviceKeyOf } from "../../model/state/index.ts";
-import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
-import type { NodeContext } from "../../node/context.ts";
-import type { FactsSource } from "../../node/facts.ts";
-import { refuseSharedDirectory } from "../takeover/check-promotion.ts";
-import {
-  collectVerdicts,
-  type PreviewDeps,
-  previewVerdicts,
-  type Verdicts,
-} from "./review/verdicts.ts";
-import { checkCommand, requireService, withRevisions } from "./service-state.ts";
+import type { Command } from "../../model/state/index.ts";
+import { promote } from "./promote.ts";
+import { collectVerdicts, type Verdicts } from "./review/verdicts.ts";
+import { requireService, withRevisions } from "./service-state.ts";
+import type { ReleaseDeps } from "./submit-release.ts";
 
-type Deps = FactsSource &
-  PreviewDeps &
-  Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
+type Deps = ReleaseDeps & { readonly change: SubmitOrQueue };
 
 export const rolloutHandlers: Handlers<"rollouts", Deps> = {
   scaleService: {
@@ -151,46 +140,18 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
   promoteService: {
     permission: {
       role: "deploy",
-      authorize: (request, scope) => checkPromotion(scope, request),
+      authorize: ({ params, body }, scope) =>
+        checkPromotion(scope, { ...body, from: params.namespace, name: params.name }),
       filter: unfiltered,
     },
     audit: "raft-log",
     handle: async (request, deps) => {
-      const { facts, clock, submit } = deps;
-      const { params, body } = request;
-      const source = requireService(facts(), serviceKey(params.namespace, params.name));
-      const { to, isWhole, dryRun, version } = body;
-      if (version !== undefined && version !== source.version) {
-        const summary = `${params.namespace}/${params.name} has changed since the plan was shown.`;
-        throw new ApiError("conflict", `${summary} Run the command again.`);
-      }
-      const target = facts().state.services.get(serviceKey(to, params.name));
-      const { state } = facts();
-      const options = { namespace: to, isWhole };
-      const promoted = buildPromotedSpec(source, target, options);
-      refuseSharedDirectory(state, params.namespace, promoted);
-      const hooks = buildPromotedHooks(state.services, { source, promoted }, options);
-      const specs = [withUndeclaredProtection(state, promoted), ...hooks].map((spec) =>
-        pinValueVersions(state, spec),
-      );
-      const changes = specs.map((spec) =>
-        diffService(state.services.get(serviceKeyOf(spec)), spec),
-      );
-      const { image } = promoted.template;
-      const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
-      const command: Command = { kind: "put_services", specs, nowMs: clock.now() };
-      const verdicts = dryRun ? await previewVerdicts(deps, [command], request) : {};
-      if (dryRun) checkCommand(facts().state, command);
-      if (dryRun || changes.every(({ action }) => action === "none")) {
-        return { index: facts().state.index, ...shown, ...pickNotices(verdicts) };
-      }
-      const index = await commit(collectVerdicts(submit, verdicts), command, request);
-      return {
-        ...shown,
-        index,
-        changes: withRevisions(facts(), index, ...changes),
-        ...pickNotices(verdicts),
-      };
+      const { params, body, signal } = request;
+      const { namespace: from, name } = params;
+      if (!body.dryRun) await deps.raft.barrier({ signal });
+      const { image } = requireService(deps.facts(), serviceKey(from, name)).spec.template;
+      const promoted = await promote(deps, { ...body, from, name }, request);
+      return { ...promoted, image, isPinned: isPinned(image) };
     },
   },
 };

@@ -13,6 +13,7 @@ import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { reportEntry } from "../../model/state/reports.ts";
@@ -40,8 +41,9 @@ function createGuard(
   before: readonly Command[],
   grant = shopGrant,
   queuedChanges: readonly QueuedChangeView[] = [],
+  rules = 4,
 ) {
-  const state = applyAll(before, { ...clusterOf("n1"), rules: 4 });
+  const state = applyAll(before, { ...clusterOf("n1"), rules });
   const reports = new Map([reportEntry("n1", { httpsPort: 443 })]);
   const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
   const guard = new Guard(grant, () => facts as unknown as ClusterFacts);
@@ -317,3 +319,24 @@ t.test(
     ]);
   },
 );
+
+t.test("the rollback or promotion of a project is admitted like a deploy", async (t) => {
+  const done = updateTasks({
+    releases: { done: [serviceKey("shop", "web")], failures: [], atMs: 1 },
+  });
+  const verdictAfter = (specs: readonly ServiceSpec[], namespaces: string[]) => {
+    const commands = [put(parseSpec("prod", "")), ...specs.flatMap((spec) => [put(spec), done])];
+    return createGuard(commands, { role: "deploy", namespaces }, [], releasesMinVersion).verdict;
+  };
+  const plain = parseSpec("shop", "");
+  const privileged = { ...plain, template: { ...plain.template, engine: { privileged: true } } };
+  const rollback = ["rollBackProject", { params, body: {} }] as const;
+  t.equal(await verdictAfter([plain, privileged], ["shop"])(...rollback), "");
+  t.match(await verdictAfter([privileged, plain], ["shop"])(...rollback), /may submit shop\/web/);
+  t.match(await verdictAfter([plain], ["prod"])(...rollback), /not for "shop"/);
+  const promotion = ["promoteProject", { params, body: { to: "prod", isWhole: true } }] as const;
+  t.equal(await verdictAfter([plain], ["shop", "prod"])(...promotion), "");
+  t.match(await verdictAfter([privileged], ["shop", "prod"])(...promotion), /may submit prod\/web/);
+  t.match(await verdictAfter([plain], ["shop"])(...promotion), /not for "prod"/);
+  t.match(await verdictAfter([plain], ["prod"])(...promotion), /not for "shop"/);
+});

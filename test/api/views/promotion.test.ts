@@ -1,7 +1,6 @@
 import t from "tap";
-import { buildPromotedHooks, buildPromotedSpec } from "../../../src/api/views/promotion.ts";
-import { serviceKey } from "../../../src/lib/index.ts";
-import { applyAll, clusterOf, template } from "../../builders.ts";
+import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
+import { template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
@@ -85,22 +84,4 @@ t.test("promotion copies the images of a pod by container name", async (t) => {
     { namespace: "live", isWhole: false },
   ).template;
   t.strictSame([image, pod?.others.map((each) => each.image)], ["web:2", ["php:2", "stats:1"]]);
-});
-
-t.test("promotion gives the target's hooks the promoted image", async (t) => {
-  const specs = [
-    ...parseValid("{name: test, services: {web: {image: 'web:2'}}}").services,
-    ...parseValid("{name: live, services: {web: {image: 'web:1', pre_start: [{}, {image: tool}]}}}")
-      .services,
-  ];
-  const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf("n1"));
-  const source = services.get(serviceKey("test", "web"));
-  if (source === undefined) throw new Error("The source was not deployed.");
-  const options = { namespace: "live", isWhole: false };
-  const promoted = buildPromotedSpec(source, services.get(serviceKey("live", "web")), options);
-  const hooks = buildPromotedHooks(services, { source, promoted }, options);
-  t.strictSame(
-    hooks.map(({ template }) => template.image),
-    ["web:2", "tool"],
-  );
 });

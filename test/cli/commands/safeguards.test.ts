@@ -192,15 +192,32 @@ t.test("a port conflict with the same service in another namespace suggests -n",
   t.match(await run("prod/api"), /skein rm prod\/api$/);
 });
 
-t.test("rollback asks before going further back after an automatic rollback", async (t) => {
-  const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory: [] };
+t.test("rollback goes further after an automatic rollback only with --to", async (t) => {
+  const serviceHistory = [{ revision: 1, changesBack: ["image web:2 -> web:1"] }];
+  const undone = { listServices: [serviceView({ rollout: "rolled_back" })], serviceHistory };
   const script = sessionWith({}, undone);
-  await rollBack(script, "web", { unlessUndone: true });
-  t.match(script.notes.join(""), "already rolled back. Nothing is changed.");
-  await t.rejects(rollBack(sessionWith({ ask: no }, undone), "web", {}), { code: "interrupted" });
-  await t.rejects(rollBack(script, "web", {}), { message: "changed" }, "a script proceeds");
-  await t.rejects(rollBack(script, "web", { unlessUndone: true, to: "1" }), { message: "changed" });
-  await t.rejects(rollBack(sessionWith({}), "web", { unlessUndone: true }), { message: "changed" });
+  await rollBack(script, "web", {});
+  t.match(script.notes.join(""), /Nothing is changed\. .*: skein rollback shop\/web --to 1\n$/);
+  await t.rejects(rollBack(script, "web", { to: "1" }), { message: "changed" });
+  await t.rejects(rollBack(sessionWith({}), "web", {}), { message: "changed" });
+});
+
+t.test("rollback of a dependency says that the rest of its release keeps waiting", async (t) => {
+  const warningFor = async (number: number) => {
+    const listServices = [
+      { ...serviceView({ name: "api" }), release: { number: 2, outcome: "active" } },
+      {
+        ...serviceView({ running: 1, updated: 0 }),
+        spec: { dependsOn: [{ service: "api" }], template: {} },
+        release: { number, outcome: "active" },
+      },
+    ];
+    const session = sessionWith({ ask: no }, { listServices });
+    await t.rejects(rollBack(session, "shop/api", {}), { code: "interrupted" });
+    return session.notes.join("");
+  };
+  t.match(await warningFor(2), /keeps waiting.*: skein rollback -n shop\n$/);
+  t.match(await warningFor(3), /continues once.*: skein rollback shop\/web\n$/);
 });
 
 t.test("rollback of a migration warns about the rollout that waits for it", async (t) => {

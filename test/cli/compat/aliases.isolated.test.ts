@@ -134,14 +134,14 @@ t.test("an exact alias runs the same command as the native syntax", async (t) =>
       "up -f a.yml -f b.yml --remove-orphans -n shop",
     "apply -f a.yml --dry-run=client": "up -f a.yml --dry-run",
     "scale --replicas 3 deployment.apps/web": "scale web=3",
-    "rollout undo deploy/web --to-revision=2": "rollback --unless-undone web --to 2",
+    "rollout undo deploy/web --to-revision=2": "rollback web --to 2",
     "rollout restart shop/web": "restart shop/web",
     "uncordon n2": "node uncordon n2",
     "service rm jobs/mail": "rm jobs/mail",
     "describe pod web.1": "inspect web.1",
     "node update --label-add a=1 --label-add b=2 n1": "node label n1 a=1 b=2",
     "alloc logs -tail -n 5 -f web.1": "logs --tail 5 -f web.1",
-    "rollout undo deploy/web --to-revision=0": "rollback --unless-undone web",
+    "rollout undo deploy/web --to-revision=0": "rollback web",
     "rm -f web": "rm --yes web",
     "stop -purge -namespace=shop web": "rm -n shop web",
     "compose stop web": "--here stop web",
@@ -161,7 +161,8 @@ t.test("an exact alias runs the same command as the native syntax", async (t) =>
     "job plan s.yml": "plan -f s.yml",
     "plan s.yaml": "plan -f s.yaml",
     "rollback web 1": "rollback --to 1 web",
-    "undo web": "rollback --unless-undone web",
+    "undo web": "rollback web",
+    "rollback web --unless-undone": "rollback web",
     "job validate s.yml": "config -q -f s.yml",
   };
   for (const [typed, native] of Object.entries(cases)) {
@@ -203,7 +204,7 @@ t.test("an approximate alias is suggested with the user's arguments, and not run
     "rollout promote web": "rollout resume web",
     "wait --for=condition=complete job/migrate": "rollout status migrate",
     "wait --for=delete deployment/db": undefined,
-    "rollout abort web": "rollback --unless-undone web",
+    "rollout abort web": "rollback web",
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };
   for (const [typed, native] of Object.entries(cases)) {

@@ -261,11 +261,10 @@ t.test("an undo to the current revision succeeds, as in kubectl", async (t) => {
   const session = refusing(
     new ApiError("conflict", summary, { reason: "revision_current", details: { summary } }),
   );
-  await rollBack(session, "web", { unlessUndone: true, to: "2" });
+  await rollBack(session, "web", { to: "2" });
   t.match(session.transcript.join(""), "runs already. Nothing is changed.");
-  await t.rejects(rollBack(session, "web", { to: "2" }), { code: "conflict" });
   const raced = refusing(new ApiError("conflict", "shop/web was changed meanwhile."));
-  await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
+  await t.rejects(rollBack(raced, "web", { to: "2" }), { code: "conflict" });
 });
 
 t.test("a one-off warns if its dependencies cannot be compared with the folder", async (t) => {

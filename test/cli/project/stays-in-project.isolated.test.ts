@@ -61,6 +61,8 @@ const refusedAliases = ["delete deploy web", "service rm web", "rollout restart 
 const others = [
   "up --no-wait --remove-orphans",
   "down -v -y --remove-orphans",
+  "rollback -d",
+  "promote --to prod -y -d",
   "restart",
   "stop -y",
   "start",

@@ -101,6 +101,14 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   removePolicy: "admin",
   listPolicyViolations: "admin",
   listReleases: { role: "viewer", scoped: ({ namespace }) => ({ params: { namespace } }) },
+  rollBackProject: {
+    role: "deploy",
+    scoped: ({ namespace }) => ({ params: { namespace }, body: { to: 999 } }),
+  },
+  promoteProject: {
+    role: "deploy",
+    scoped: ({ namespace }) => ({ params: { namespace }, body: { to: `${namespace}-empty` } }),
+  },
   setQuota: "admin",
   removeNamespace: {
     role: "deploy",

@@ -82,7 +82,10 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     t.match(back.stdout, /environment COLOUR changed \(back to revision 1\)/);
     const [{ revision = 0 } = {}] = await node.json<TaskView[]>("ps", "web");
     t.equal(revision, 3);
-    t.equal((await node.skein("rollback", "web", "--to", "3")).status, 7);
+    t.match(await node.skein("rollback", "web", "--to", "3"), {
+      status: 0,
+      stderr: /runs already/,
+    });
   });
 
   await t.test(

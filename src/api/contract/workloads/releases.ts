@@ -9,6 +9,7 @@ import {
 import { namespaceName } from "../common/names.ts";
 import { actorViewSchema } from "../observability/events.ts";
 import type { RouteContracts } from "../route-contract.ts";
+import { promotedSchema, promotionSchema, reviewedSchema } from "./rollouts.ts";
 
 const memberViewSchema = z.object({
   name: z.string(),
@@ -39,11 +40,26 @@ export const releaseViewSchema = z.object({
   /** `failed`: nothing could go back, and it still succeeds if the failed service recovers. */
   outcome: z.enum(releaseOutcomes),
   failedService: z.string().optional(),
+  /** It succeeded, and the templates that a rollback to it needs are retained. */
+  isRestorable: z.boolean(),
   /** The services that it changed. */
   services: z.array(memberViewSchema),
   /** Up to 20 of the services that it removed. */
   removed: z.array(z.string()),
 });
+
+const rolledBackSchema = reviewedSchema.extend({
+  /** The release that is restored. Absent if `undone` is set. */
+  target: z.number().optional(),
+  /** The newest release, if the cluster has rolled it back already. Nothing is changed then. */
+  undone: z.number().optional(),
+  /** The databases that stay on a newer image, each with the revision that the target had. */
+  databases: z.array(z.object({ name: z.string(), revision: z.number() })),
+  /** The services that later releases have removed. They do not come back. */
+  removed: z.array(z.string()),
+});
+
+const projectParams = z.object({ namespace: namespaceName });
 
 export type ReleaseView = z.infer<typeof releaseViewSchema>;
 
@@ -52,7 +68,27 @@ export const routes = {
     method: "GET",
     path: "/v1/namespaces/:namespace/releases",
     summary: "List the releases of a project, newest first",
-    params: z.object({ namespace: namespaceName }),
+    params: projectParams,
     response: z.array(releaseViewSchema),
+  },
+  rollBackProject: {
+    method: "POST",
+    path: "/v1/namespaces/:namespace/rollback",
+    summary: "Roll a project back to an earlier release",
+    params: projectParams,
+    body: z.strictObject({
+      /** By default, the last release that succeeded before the newest one. */
+      to: z.int().positive().optional(),
+      dryRun: z.boolean().default(false),
+    }),
+    response: rolledBackSchema,
+  },
+  promoteProject: {
+    method: "POST",
+    path: "/v1/namespaces/:namespace/promotion",
+    summary: "Deploy the images of a project to another namespace, as one release",
+    params: projectParams,
+    body: promotionSchema,
+    response: promotedSchema,
   },
 } as const satisfies RouteContracts;

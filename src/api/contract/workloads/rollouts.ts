@@ -33,16 +33,36 @@ export const revisionViewSchema = z.object({
   hasNotRun: z.literal(true).optional(),
 });
 
-const reviewedSchema = appliedSchema.extend({
+export const reviewedSchema = appliedSchema.extend({
   /** The warnings of the deploy review and of admission policies. */
   notices: z.array(z.string()).optional(),
 });
 
-export const promotedSchema = reviewedSchema.extend({
-  version: z.number(),
+const promotedImageSchema = z.object({
   image: z.string(),
   /** Whether the image is named by its digest. */
   isPinned: z.boolean(),
+});
+
+export const promotedSchema = reviewedSchema.extend({
+  /** Changes with the services that the promotion was planned from. */
+  version: z.number(),
+  /** The image of each promoted service. */
+  images: z.array(promotedImageSchema.extend({ name: z.string() })),
+  /** The source's services that are not created. For one service, only the jobs that it awaits. */
+  onlyInSource: z.array(z.string()),
+  /** The target's services that stay as they are. For one service, only the jobs that it awaits. */
+  onlyInTarget: z.array(z.string()),
+  /** The databases that get another image. */
+  databases: z.array(z.string()),
+});
+
+export const promotionSchema = z.strictObject({
+  to: namespaceName,
+  isWhole: z.boolean().default(false),
+  dryRun: z.boolean().default(false),
+  /** The `version` that a dry run has returned. The request fails if that has changed. */
+  version: z.number().int().optional(),
 });
 
 export type RevisionView = z.infer<typeof revisionViewSchema>;
@@ -105,13 +125,7 @@ export const routes = {
     path: "/v1/services/:namespace/:name/promotion",
     summary: "Deploy a service to another namespace with the same image digest",
     params: serviceParams,
-    body: z.strictObject({
-      to: namespaceName,
-      isWhole: z.boolean().default(false),
-      dryRun: z.boolean().default(false),
-      /** The expected version of the source service. The request fails if it has changed. */
-      version: z.number().int().optional(),
-    }),
-    response: promotedSchema,
+    body: promotionSchema,
+    response: promotedSchema.extend(promotedImageSchema.shape),
   },
 } as const satisfies RouteContracts;

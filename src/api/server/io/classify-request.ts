@@ -13,6 +13,7 @@ const essentialRoutes: ReadonlySet<RouteName> = new Set([
   "steerService",
   "steerRollout",
   "rollBackService",
+  "rollBackProject",
   "failOverVolume",
   "restoreVolume",
   "restoreVolumeBackup",

@@ -6,8 +6,9 @@ import { admit, checkOwner, checkValueChange } from "../../../model/state/admiss
 import { checkPrivileges, type Denial } from "../../../model/state/admission/policies.ts";
 import type { Ownable } from "../../../model/state/admission/tenant.ts";
 import type { Command } from "../../../model/state/index.ts";
+import { planRollback } from "../../../model/state/releases/plan-rollback.ts";
 import { rejectionError } from "../../contract/problem.ts";
-import { buildPromotedHooks, buildPromotedSpec } from "../../views/promotion.ts";
+import { type PromotionRequest, planPromotion } from "../../views/promotion-plan.ts";
 import type { RouteRequest } from "../handler.ts";
 import { ForbiddenError, type TokenScope } from "./scope.ts";
 
@@ -33,20 +34,22 @@ export function checkRollback(
   checkAdmission(scope, { kind: "roll_back_service", service, ...chosen, nowMs: 0 });
 }
 
-export function checkPromotion(
+export function checkProjectRollback(
   scope: TokenScope,
-  { params, body: { to, isWhole } }: RouteRequest<"promoteService">,
+  { params: { namespace }, body: { to } }: RouteRequest<"rollBackProject">,
 ): void {
-  scope.requireNamespace(params.namespace);
-  scope.requireNamespace(to);
-  const { services } = scope.facts.state;
-  const source = services.get(serviceKey(params.namespace, params.name));
-  const target = services.get(serviceKey(to, params.name));
-  if (source === undefined) return;
-  const options = { namespace: to, isWhole };
-  const promoted = buildPromotedSpec(source, target, options);
-  const hooks = buildPromotedHooks(services, { source, promoted }, options);
-  for (const spec of [promoted, ...hooks]) checkSpec(scope, spec);
+  scope.requireNamespace(namespace);
+  const plan = planRollback(scope.facts.state, { namespace, to, nowMs: 0 });
+  if (plan.kind === "ready" && plan.command !== undefined) checkAdmission(scope, plan.command);
+}
+
+export function checkPromotion(scope: TokenScope, request: PromotionRequest): void {
+  scope.requireNamespace(request.from);
+  scope.requireNamespace(request.to);
+  // The handler refuses that.
+  if (request.from === request.to) return;
+  const { specs } = planPromotion(scope.facts.state, request);
+  if (specs.length > 0) checkSpec(scope, ...specs);
 }
 
 /** Authorizes an exec session, which gives the caller every privilege of the container. */

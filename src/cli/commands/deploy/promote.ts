@@ -1,10 +1,12 @@
 import { hasReason } from "../../../api/contract/problem.ts";
+import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { shortImage } from "../../output/table.ts";
-import { followRollout } from "../../rollout/follow.ts";
+import { listProjectServices } from "../../project/project-services.ts";
+import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
-import { resolveService, type Session } from "../../session/session.ts";
+import { resolveService, type Session, show } from "../../session/session.ts";
 
 type PromoteOptions = {
   readonly from?: string;
@@ -15,10 +17,13 @@ type PromoteOptions = {
   readonly detach?: boolean;
 };
 
-/** `skein promote NAME --from NS --to NS`: deploys a service's exact image in another namespace. */
+type Promoted = RouteResponse<"promoteProject">;
+type Source = { readonly namespace: string; readonly name?: string };
+
+/** `skein promote [NAME] --from NS --to NS`: deploys exact images in another namespace. */
 export async function promote(
   session: Session,
-  text: string,
+  text: string | undefined,
   { from, to, all = false, yes = false, dryRun = false, detach = false }: PromoteOptions,
 ): Promise<void> {
   if (to === undefined) {
@@ -28,46 +33,67 @@ export async function promote(
     );
   }
   const { client, signal, output } = session;
-  const sourceSession = from === undefined ? session : { ...session, client, namespace: from };
-  const { namespace, name } = await resolveService(sourceSession, text);
-  const params = { namespace, name };
-  const preview = await client
-    .call("promoteService", {
-      params,
-      body: { to, isWhole: all, dryRun: true },
-      signal,
-    })
-    .catch(explainAddressConflict(to));
-  const isJson = output === "json";
+  const source = await resolveSource(session, text, from);
+  const request = (more: { readonly dryRun: boolean; readonly version?: number }) => {
+    const { namespace, name } = source;
+    const options = { body: { to, isWhole: all, ...more }, signal };
+    const response: Promise<Promoted> =
+      name === undefined
+        ? client.call("promoteProject", { ...options, params: { namespace } })
+        : client.call("promoteService", { ...options, params: { namespace, name } });
+    return response.catch(explainAddressConflict(to));
+  };
+  const preview = await request({ dryRun: true });
   const isChange = preview.changes.some(({ action }) => action !== "none");
-  if (!isJson) {
-    session.print(`${namespace}/${name} -> ${to}/${name}: ${shortImage(preview.image)}\n`);
+  if (output !== "json") {
+    for (const { name, image } of preview.images)
+      session.print(`${source.namespace}/${name} -> ${to}/${name}: ${shortImage(image)}\n`);
     session.print(describeChanges(preview, dryRun || !isChange));
   }
-  if (!preview.isPinned && !preview.image.startsWith("/")) {
-    session.note(
-      `The image ${preview.image} is not pinned to a digest: each node runs its local image of that name, or pulls it.\n`,
-    );
-  }
-  for (const notice of preview.notices ?? []) session.note(`warning: ${notice}\n`);
-  if (dryRun || !isChange) {
-    if (isJson) session.print(`${JSON.stringify(preview, undefined, 2)}\n`);
-    return;
-  }
+  for (const line of listNotes(preview, source.namespace, to)) session.note(`${line}\n`);
+  if (dryRun || !isChange) return show(session, preview, () => "");
   const refusal = "To skip the confirmation, add --yes.";
   await confirm(session, { yes, question: `Run this in "${to}"?`, refusal });
-  const applied = await client
-    .call("promoteService", {
-      params,
-      body: { to, isWhole: all, dryRun: false, version: preview.version },
-      signal,
-    })
-    .catch(explainAddressConflict(to));
-  if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
-  if (detach) return;
-  const { changes } = applied;
-  const withHooks = new Set(changes.map((each) => each.name));
-  await followRollout(session, withHooks, { namespace: to, isUpdate: true, changes });
+  const applied = await request({ dryRun: false, version: preview.version });
+  if (detach) return show(session, applied, () => "");
+  const names = new Set(applied.changes.map((each) => each.name));
+  await followDeploy(session, { namespace: to, names, applied, warnings: preview.notices ?? [] });
+}
+
+async function resolveSource(
+  session: Session,
+  text: string | undefined,
+  from: string | undefined,
+): Promise<Source> {
+  if (text !== undefined)
+    return await resolveService(
+      from === undefined ? session : { ...session, namespace: from },
+      text,
+    );
+  if (from !== undefined) return { namespace: from };
+  return await listProjectServices(session, "promote");
+}
+
+function listNotes(preview: Promoted, from: string, to: string): readonly string[] {
+  const { images, onlyInSource, onlyInTarget, databases, notices = [] } = preview;
+  const unpinned = images.filter(({ image, isPinned }) => !isPinned && !image.startsWith("/"));
+  const notes = [...new Set(unpinned.map(({ image }) => image))].map(
+    (image) =>
+      `The image ${image} is not pinned to a digest: each node runs its local image of that name, or pulls it.`,
+  );
+  if (onlyInSource.length > 0) {
+    notes.push(
+      `warning: only part of ${from}, and not promoted: ${onlyInSource.join(", ")}. If ${to} needs that too, deploy it there from its file first.`,
+    );
+  }
+  if (onlyInTarget.length > 0)
+    notes.push(`notice: only part of ${to}, and left unchanged: ${onlyInTarget.join(", ")}`);
+  for (const name of databases) {
+    notes.push(
+      `warning: the database ${to}/${name} gets another image, which may convert its files. A rollback of the project does not undo that.`,
+    );
+  }
+  return [...notes, ...notices.map((notice) => `warning: ${notice}`)];
 }
 
 /** Replaces the usual remedy for an address conflict, which would remove the source service. */

@@ -13,7 +13,7 @@ import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 
 type Options = QueueFlags & {
   readonly to?: string;
-  readonly unlessUndone?: boolean;
+  readonly dryRun?: boolean;
   readonly detach?: boolean;
 };
 
@@ -21,30 +21,25 @@ type Options = QueueFlags & {
 export async function rollBack(
   session: Session,
   text: string,
-  { to, unlessUndone, detach, ...flags }: Options,
+  { to, dryRun, detach, ...flags }: Options,
 ): Promise<void> {
+  if (dryRun)
+    throw new CliError("usage", `--dry-run is only for a project. See: skein history ${text}`);
   const service = await resolveService(session, text);
   const { namespace, name, rollout } = service;
   const key = `${namespace}/${name}`;
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a revision. See: skein history ${key}`);
-  if (to === undefined && rollout === "rolled_back") {
-    const outcome = unlessUndone ? "Nothing is changed." : "This rolls back one more revision.";
-    session.note(
-      `notice: the last update of ${key} was already rolled back. ${outcome} See: skein history ${key}\n`,
-    );
-    if (unlessUndone) return;
-    await confirm(session, { question: "Roll back further?" });
-  }
+  const params = { namespace, name };
+  if (to === undefined && rollout === "rolled_back") return await noteUndone(session, params);
   // The cluster refuses to roll back a hook.
   if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
-  const params = { namespace, name };
   const { signal } = session;
   const body = await chooseRevision(session, params, to);
   const applied = await session.client
     .call("rollBackService", { params, query: toQueueQuery(flags), body, signal })
     .catch((error: unknown) => {
-      if (!(unlessUndone && hasReason(error, "revision_current"))) throw error;
+      if (!hasReason(error, "revision_current")) throw error;
       session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
     });
   if (applied === undefined) return;
@@ -54,6 +49,22 @@ export async function rollBack(
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
   await warnOfStorage(session, service, applied.notices);
+}
+
+/** A script runs `up || rollback`, which must not go back two versions. */
+async function noteUndone(
+  { client, signal, note }: Session,
+  params: Pick<ServiceView, "namespace" | "name">,
+): Promise<void> {
+  const key = `${params.namespace}/${params.name}`;
+  const further = findDefaultRollbackTarget(
+    await client.call("serviceHistory", { params, signal }),
+  );
+  const next =
+    further === undefined
+      ? `See: skein history ${key}`
+      : `To go back further: skein rollback ${key} --to ${further}`;
+  note(`notice: the last update of ${key} was already rolled back. Nothing is changed. ${next}\n`);
 }
 
 /** Builds the request for the named or previous revision. Asks for confirmation if it is risky. */
@@ -78,11 +89,11 @@ async function chooseRevision(
 
 /**
  * Asks for confirmation if another rollout waits for this service. That rollout stays blocked by an
- * older job, but continues with an older long-running service.
+ * older job, and by any older service of its own release. Otherwise it continues.
  */
 async function confirmWaitingDependents(
   session: Session,
-  { namespace, name }: ServiceView,
+  { namespace, name, release }: ServiceView,
 ): Promise<void> {
   const all = await session.client.call("listServices", {
     query: { namespace },
@@ -94,12 +105,18 @@ async function confirmWaitingDependents(
   );
   for (const other of waiting) {
     const key = `${namespace}/${other.name}`;
-    const outcome = awaitedJobsOf(other.spec).includes(name)
-      ? `does not start after the previous ${name} has run again`
-      : `continues once the previous ${name} is ready`;
-    session.note(
-      `warning: the update of ${key} waits for ${name}, and ${outcome}. To roll that back first: skein rollback ${key}\n`,
-    );
+    const isSameRelease =
+      release !== undefined &&
+      release.number === other.release?.number &&
+      (release.outcome === "active" || release.outcome === "failed");
+    let outcome = `continues once the previous ${name} is ready`;
+    if (awaitedJobsOf(other.spec).includes(name))
+      outcome = `does not start after the previous ${name} has run again`;
+    else if (isSameRelease) outcome = `keeps waiting, because it needs the new ${name}`;
+    const remedy = isSameRelease
+      ? `To roll back their whole release: skein rollback -n ${namespace}`
+      : `To roll that back first: skein rollback ${key}`;
+    session.note(`warning: the update of ${key} waits for ${name}, and ${outcome}. ${remedy}\n`);
   }
   if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });
 }

@@ -281,7 +281,11 @@ export const flagAliases: readonly FlagAliases[] = [
   },
   {
     commands: ["rollback"],
-    aliases: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
+    aliases: [
+      same("--unless-undone", ""),
+      same("--to-revision=0", ""),
+      same("--to-revision=N", "--to N"),
+    ],
   },
   {
     commands: ["node drain"],

@@ -52,11 +52,7 @@ export const nomad: AliasTable = {
     same("deployment pause SERVICE", "rollout pause SERVICE"),
     same("deployment resume SERVICE", "rollout resume SERVICE"),
     same("deployment list", "ls"),
-    near(
-      "deployment fail SERVICE",
-      "rollback --unless-undone SERVICE",
-      "An update is aborted by rolling back.",
-    ),
+    near("deployment fail SERVICE", "rollback SERVICE", "An update is aborted by rolling back."),
     same("eval status SERVICE", "why SERVICE"),
     same("service info SERVICE", "inspect SERVICE"),
     same("service list", "ls"),

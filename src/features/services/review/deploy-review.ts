@@ -2,6 +2,7 @@
 
 import type { Abortable } from "../../../lib/index.ts";
 import type { Command } from "../../../model/state/index.ts";
+import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
 import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
@@ -57,13 +58,14 @@ export function createDeployReview(deps: ProtectionDeps): DeployReview {
   };
 }
 
-function mayBeRefused({ kind }: Command): boolean {
+function mayBeRefused(command: Command): boolean {
+  const { kind } = command;
   // Objects arrive in any order, so the next one may solve the problem.
   if (kind === "put_object" || kind === "delete_object") return false;
   // A route class must take effect for all its other routes.
   if (kind === "put_automation") return false;
   // A rollback is the way out of an outage.
-  return kind !== "roll_back_service";
+  return kind !== "roll_back_service" && !isProjectRollback(command);
 }
 
 function formatRefusal({ message, details }: Finding): string {

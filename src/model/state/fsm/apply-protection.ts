@@ -10,6 +10,7 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import { boundVolumeOf } from "../claims/claims.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { recordsOf } from "../objects/stored-object.ts";
+import { isProjectRollback } from "../releases/release-commands.ts";
 import { recordedPolicy, usersOfGroup } from "../replication/desired-groups.ts";
 import { groupsOf } from "../replication/groups.ts";
 import { sameValue } from "../same-value.ts";
@@ -56,7 +57,7 @@ export function reconcileProtection(
 ): ApplyResult {
   if (applied.outcome.kind === "rejected" || !recordsProtection(applied.state)) return applied;
   const isUpgrade = !recordsProtection(before);
-  const isDeploy = command.kind === "put_services";
+  const isDeploy = command.kind === "put_services" && !isProjectRollback(command);
   let state = isDeploy ? applied.state : followRollbacks(before, applied.state);
   const touched = isUpgrade
     ? [...protectedStorage(state).keys()]

@@ -16,6 +16,14 @@ export const releaseOriginSchema = z.object({
   databases: z.array(z.string()).optional(),
 });
 
+/** Whether a command is the rollback of a project. */
+export function isProjectRollback(command: {
+  readonly kind: string;
+  readonly release?: ReleaseOrigin;
+}): boolean {
+  return command.kind === "put_services" && command.release?.source !== undefined;
+}
+
 const releaseFailureSchema = z.object({
   /** The member that has failed. */
   service: serviceKeySchema,

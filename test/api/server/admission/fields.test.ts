@@ -211,7 +211,7 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
 
 /** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
-  [/\.namespace$|^promoteService body\.to$/, ({ namespace }) => namespace],
+  [/\.namespace$|^promote(?:Service|Project) body\.to$/, ({ namespace }) => namespace],
   [/\.volume$|Backup body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
   [/Value params\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],

@@ -1,0 +1,74 @@
+// Implements `skein rollback` without a service, which returns a project to an earlier release.
+
+import type { RouteResponse } from "../../../api/contract/routes.ts";
+import { describeChanges } from "../../output/format-changes.ts";
+import { listProjectServices } from "../../project/project-services.ts";
+import { followDeploy } from "../../rollout/follow-deploy.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+
+type Options = { readonly to?: string; readonly dryRun?: boolean; readonly detach?: boolean };
+type Result = RouteResponse<"rollBackProject">;
+
+export async function rollBackProject(
+  session: Session,
+  { to, dryRun = false, detach = false }: Options,
+): Promise<void> {
+  const { client, signal } = session;
+  const { namespace } = await listProjectServices(session, "roll back");
+  if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
+    throw new CliError("usage", `"${to}" is not a release. See: skein history -n ${namespace}`);
+  const body = { to: to === undefined ? undefined : Number(to), dryRun };
+  const applied = await client.call("rollBackProject", { params: { namespace }, body, signal });
+  const { changes, target, undone } = applied;
+  if (undone !== undefined) await noteUndone(session, namespace, undone);
+  else if (changes.length === 0) session.note(describeNoDifference(namespace, applied));
+  else if (session.output !== "json")
+    session.print(`${namespace}: back to release ${target}\n${describeChanges(applied, dryRun)}`);
+  for (const warning of listWarnings(namespace, applied)) session.note(`warning: ${warning}\n`);
+  if (changes.length === 0 || dryRun || detach) return show(session, applied, () => "");
+  const names = new Set(changes.map(({ name }) => name));
+  await followDeploy(session, { namespace, names, applied, warnings: applied.notices ?? [] });
+}
+
+/** Says that the cluster has gone back by itself, and how to change more than it did. */
+async function noteUndone(session: Session, namespace: string, number: number): Promise<void> {
+  const { client, signal } = session;
+  const releases = await client.call("listReleases", { params: { namespace }, signal });
+  const [current, further] = releases.filter(
+    (each) => each.number < number && each.outcome === "succeeded",
+  );
+  const lines = [`release ${number} of ${namespace} was already rolled back. Nothing is changed.`];
+  const members = releases.find((each) => each.number === number)?.services ?? [];
+  for (const { name, exception, previous } of members) {
+    if (exception === "database" && previous !== undefined)
+      lines.push(describeDatabase(namespace, { name, revision: previous }));
+    if (exception === "failure_action" && current?.isRestorable)
+      lines.push(
+        `${name} did not go back, because of its failure_action. To take it along: skein rollback -n ${namespace} --to ${current.number}`,
+      );
+  }
+  if (further?.isRestorable)
+    lines.push(`To go back further: skein rollback -n ${namespace} --to ${further.number}`);
+  session.note(`notice: ${lines.join("\n  ")}\n`);
+}
+
+function describeNoDifference(namespace: string, { target, databases }: Result): string {
+  const services = databases.length === 0 ? "the services" : "the other services";
+  return `notice: ${services} of ${namespace} have the containers of release ${target} already. Nothing is changed. A rollback does not restore replica counts, placement, routes or published ports: deploy the earlier file for those. To choose another release with --to, see: skein history -n ${namespace}\n`;
+}
+
+function listWarnings(namespace: string, { databases, removed, notices = [] }: Result): string[] {
+  return [
+    ...databases.map((database) => describeDatabase(namespace, database)),
+    ...removed.map(
+      (name) =>
+        `${name} was removed by a later release, and a rollback cannot restore it. If it is needed, deploy it from its file.`,
+    ),
+    ...notices,
+  ];
+}
+
+function describeDatabase(namespace: string, { name, revision }: Result["databases"][number]) {
+  return `the database ${name} stays on its newer image, which may have converted its files. If the older one can read them: skein rollback ${namespace}/${name} --to ${revision}`;
+}

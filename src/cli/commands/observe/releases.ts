@@ -1,0 +1,88 @@
+// Implements `skein history` without a service, which lists the releases of a project.
+
+import type { ReleaseView } from "../../../api/contract/index.ts";
+import { formatActor } from "../../output/format-actor.ts";
+import { formatAge, formatTable } from "../../output/table.ts";
+import { listProjectServices } from "../../project/project-services.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+
+const maxListedServices = 5;
+
+export async function listReleases(
+  session: Session,
+  { values = false }: { readonly values?: boolean },
+): Promise<void> {
+  if (values)
+    throw new CliError("usage", "--values shows the revisions of one service. Name the service.");
+  const { client, signal } = session;
+  const { namespace, all } = await listProjectServices(session, "list");
+  if (all.length === 0)
+    throw new CliError("not_found", `Namespace "${namespace}" has no services. See: skein ls`);
+  const releases = await client.call("listReleases", { params: { namespace }, signal });
+  if (releases.length === 0) {
+    session.note(
+      `notice: ${namespace} has no releases yet. They begin with the first deploy of a Compose file after every node runs Skein 0.6 or later. For the revisions of a service, name it.\n`,
+    );
+  }
+  show(session, releases, () => (releases.length ? formatReleases(releases, session.now()) : ""));
+}
+
+function formatReleases(releases: readonly ReleaseView[], nowMs: number): string {
+  return formatTable(
+    ["RELEASE", "CREATED", "BY", "COMMIT", "CHANGE", "OUTCOME"],
+    releases.map((release) => [
+      String(release.number),
+      `${formatAge(release.createdAt, nowMs)} ago`,
+      formatAuthor(release),
+      release.commit?.replace(/^([\da-f]{12})[\da-f]+/, "$1") ?? "-",
+      formatChange(release),
+      formatOutcome(release),
+    ]),
+  );
+}
+
+/** The commit of a Git source has its own column. */
+function formatAuthor({ by }: ReleaseView): string {
+  if (by === undefined) return "-";
+  return by.source ? `source ${by.source.name}` : formatActor({ ...by, from: null });
+}
+
+function formatChange({ cause, source, promotedFrom, services, removed }: ReleaseView): string {
+  if (cause === "earlier") return "what ran before the first release";
+  const changes = removed.map((name) => `${name} (removed)`);
+  const updated: string[] = [];
+  for (const { name, previous, revision, isStopped, exception } of services) {
+    if (cause === "rollback" && exception === "database") continue;
+    if (cause === "rollback" && isStopped) changes.push(`${name} (stopped)`);
+    else if (previous === revision) changes.push(`${name} (same containers)`);
+    else updated.push(previous === undefined && cause !== "rollback" ? `${name} (new)` : name);
+  }
+  const all = [...updated, ...changes];
+  const more = all.length - maxListedServices;
+  const list = all.slice(0, maxListedServices).join(", ") + (more > 0 ? ` and ${more} more` : "");
+  const prefixes = {
+    deploy: "",
+    secret: "new secret or config: ",
+    rollback: `back to ${source}: `,
+    promotion: `from ${promotedFrom}: `,
+  };
+  // A service that is removed later loses its entries.
+  return prefixes[cause] + (list || "services that were removed since");
+}
+
+const exceptionTexts = {
+  database: "is a database and stayed",
+  failure_action: "stayed by its failure_action",
+  changed: "was rolled back alone",
+};
+
+function formatOutcome({ outcome, failedService, services, isRestorable }: ReleaseView): string {
+  const notes = failedService === undefined ? [] : [`${failedService} failed`];
+  for (const { name, exception } of services) {
+    if (exception !== undefined) notes.push(`${name} ${exceptionTexts[exception]}`);
+  }
+  if (outcome === "succeeded" && !isRestorable) notes.push("too old to restore");
+  const text = outcome.replace("_", " ");
+  return notes.length === 0 ? text : `${text}: ${notes.join(", ")}`;
+}

@@ -1,0 +1,279 @@
+// `history`, `rollback` and `promote` of a project, through the real API and scheduler.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import t, { type Test } from "tap";
+import { createApiClient } from "../../../src/api/client/io/create-client.ts";
+import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
+import { bindHandlers } from "../../../src/api/server/handler.ts";
+import { startApiServer } from "../../../src/api/server/io/server.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
+import { promote } from "../../../src/cli/commands/deploy/promote.ts";
+import { rollBackProject } from "../../../src/cli/commands/deploy/rollback-project.ts";
+import { listReleases } from "../../../src/cli/commands/observe/releases.ts";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { describeCommandForAudit } from "../../../src/features/audit/describe-command.ts";
+import { releaseHandlers } from "../../../src/features/services/release-handlers.ts";
+import { rolloutHandlers } from "../../../src/features/services/rollout-handlers.ts";
+import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
+import { nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { apply, type Command } from "../../../src/model/state/index.ts";
+import { releasesOf } from "../../../src/model/state/releases/release.ts";
+import { parseValid } from "../../compose/parse.ts";
+import { createDeployGate } from "../../features/services/deploy-gate.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { quietSession } from "../views.ts";
+
+const settleMs = 45_000;
+
+async function start(t: Test) {
+  const cluster = new FakeCluster(["n1"], {
+    behaviourOf: (image, task) => {
+      if (image.endsWith(":bad")) return "fails";
+      return task.run === undefined ? "serves" : "completes";
+    },
+  });
+  const self = nodeId("n1");
+  const log = { leader: self, term: 1, commitIndex: 1, appliedIndex: 1, hasQuorum: true };
+  const facts = (): ClusterFacts => ({
+    self,
+    version: "0.0.0",
+    state: cluster.state,
+    observations: cluster.observations,
+    log: { ...log, voters: [self], learners: [] },
+    pending: new Map(),
+  });
+  const audited: string[] = [];
+  const submit = async (command: Command) => {
+    const before = cluster.state;
+    const { state: after, outcome } = apply(before, before.index + 1, command);
+    cluster.state = after;
+    const step = { before, after, command, outcome } as never;
+    audited.push(...describeCommandForAudit(step).map(({ action }) => action));
+    return outcome;
+  };
+  const deps = {
+    facts,
+    submit,
+    change: submit,
+    raft: { barrier: async () => cluster.state.index },
+    clock: { ...systemClock, now: () => cluster.now },
+    deployGate: createDeployGate(facts),
+  };
+  const directory = mkdtempSync(join(tmpdir(), "skein-releases-"));
+  const socketPath = join(directory, "api.sock");
+  const server = await startApiServer({
+    handlers: {
+      ...bindHandlers(serviceHandlers, deps as never),
+      ...bindHandlers(rolloutHandlers, deps),
+      ...bindHandlers(releaseHandlers, deps),
+    },
+    socketPath,
+    logger: silentLogger,
+    access: {
+      checkToken: () => undefined,
+      findGrant: () => ({ role: "admin" }),
+      watch: () => () => undefined,
+    },
+  });
+  t.teardown(async () => {
+    await server[Symbol.asyncDispose]();
+    rmSync(directory, { recursive: true });
+  });
+  const client = createApiClient(socketTransport(socketPath));
+  /** Runs a command in the project `shop`, lets the cluster act, and returns the output. */
+  const run = async (command: (session: Session) => Promise<void>, more: Partial<Session> = {}) => {
+    let output = "";
+    const write = (text: string) => {
+      output += text;
+    };
+    const project = { namespace: "shop", project: async () => "shop", now: () => cluster.now };
+    await command(quietSession(client, { ...project, print: write, note: write, ...more }));
+    cluster.run(settleMs);
+    return output;
+  };
+  return {
+    cluster,
+    audited,
+    deploy(namespace: string, services: string, ms = settleMs) {
+      const { services: specs } = parseValid(`name: ${namespace}\nservices: {${services}}`);
+      const release = { commit: "0123456789abcdef" };
+      cluster.submit({ kind: "put_services", specs, release, nowMs: cluster.now });
+      cluster.run(ms);
+    },
+    rollBackAlone(name: string) {
+      cluster.submit({ kind: "roll_back_service", service: serviceKey("shop", name), nowMs: 0 });
+      cluster.run(settleMs);
+    },
+    imagesIn: (namespace: string) =>
+      [...cluster.state.services.values()]
+        .filter(({ spec }) => spec.namespace === namespace && !spec.isStopped)
+        .map(({ spec }) => spec.template.image)
+        .sort()
+        .join(" "),
+    history: (more?: Partial<Session>) => run((session) => listReleases(session, {}), more),
+    rollBack: (options = {}) =>
+      run((session) => rollBackProject(session, { detach: true, ...options })),
+    promote: (name?: string, options = {}, more?: Partial<Session>) =>
+      run(
+        (session) => promote(session, name, { to: "prod", yes: true, detach: true, ...options }),
+        more,
+      ),
+  };
+}
+
+const image = (name: string, tag: string | number, more = "") =>
+  `${name}: {image: "${name}:${tag}", ${more}}`;
+const pair = (tag: string | number, other = tag) =>
+  `${image("web", tag)}, ${image("worker", other)}`;
+const awaitsJob = "depends_on: {migrate: {condition: service_completed_successfully}}";
+const migrated = (tag: string | number, job = tag) =>
+  `${image("migrate", job)}, ${image("web", tag, awaitsJob)}`;
+
+t.test("history lists each release with its commit, changes and outcome", async (t) => {
+  const { deploy, history, rollBack } = await start(t);
+  await t.rejects(history(), { code: "not_found" });
+  deploy("shop", pair(1));
+  deploy("shop", `${pair(2)}, ${image("postgres", 16)}`);
+  deploy("shop", `${pair("bad", 2)}, ${image("postgres", 17)}`);
+  await rollBack({ to: "1" });
+  const [, ...rows] = (await history()).trimEnd().split("\n");
+  t.strictSame(
+    rows.map((row) => row.split(/ {2,}/).toSpliced(1, 2).join(" | ")),
+    [
+      "4 | - | back to 1: web, worker, postgres (stopped) | succeeded",
+      "3 | 0123456789ab | postgres, web | rolled back: web failed, postgres is a database and stayed",
+      "2 | 0123456789ab | postgres (new), web, worker | succeeded",
+      "1 | 0123456789ab | web (new), worker (new) | succeeded",
+    ],
+  );
+  t.has(JSON.parse(await history({ output: "json" }))[1], { number: 3, isRestorable: false });
+});
+
+t.test("rollback previews and restores a project, and names what stays", async (t) => {
+  const { deploy, rollBack, imagesIn, audited } = await start(t);
+  for (const tag of [1, 2]) deploy("shop", `${migrated(tag)}, ${image("postgres", tag)}`);
+  t.match(await rollBack({ dryRun: true }), /back to release 1\n.*\(dry run\)\n/s);
+  t.equal(imagesIn("shop"), "migrate:2 postgres:2 web:2");
+  const output = await rollBack();
+  t.match(output, "~ shop/web  image web:2 -> web:1 (back to revision 1)\n");
+  t.match(output, /database postgres stays .*: skein rollback shop\/postgres --to 1\n/);
+  t.equal(imagesIn("shop"), "migrate:1 postgres:2 web:1");
+  t.strictSame(audited, ["rollback", "rollback"]);
+  await t.rejects(rollBack({ to: "v1" }), { code: "usage" });
+  await t.rejects(rollBack({ to: "9" }), { code: "not_found" });
+});
+
+t.test("rollback changes nothing after an automatic one, and names the next steps", async (t) => {
+  const { deploy, rollBack, audited } = await start(t);
+  const pauses = "deploy: {update_config: {failure_action: pause}}";
+  for (const tag of [1, 2, "bad"])
+    deploy("shop", `${image("web", tag, pauses)}, ${image("worker", `v${tag}`)}`);
+  t.match(
+    await rollBack(),
+    /^notice: release 3 of shop was already rolled back\. .*\n {2}web did not .* --to 2\n {2}To go back further: .* --to 1\n$/,
+  );
+  t.strictSame(audited, []);
+});
+
+t.test("rollback after a change of replicas says what it does not restore", async (t) => {
+  const { deploy, rollBack, imagesIn } = await start(t);
+  for (const web of [image("web", 1), image("web", 2), image("web", 2, "scale: 2")])
+    deploy("shop", web);
+  t.match(await rollBack(), /release 2 already.* does not restore replica counts/);
+  t.equal(imagesIn("shop"), "web:2");
+});
+
+t.test("before the upgrade, only single services are rolled back and promoted", async (t) => {
+  const { cluster, deploy, history, rollBack, promote, imagesIn } = await start(t);
+  cluster.state = { ...cluster.state, rules: 9 };
+  deploy("prod", migrated(1));
+  deploy("shop", migrated(2));
+  t.match(await history(), /^notice: shop has no releases yet/);
+  for (const command of [rollBack, promote])
+    await t.rejects(command(), { message: /^Projects have no releases yet/ });
+  await promote("web");
+  t.equal(imagesIn("prod"), "migrate:2 web:2");
+});
+
+t.test("promote carries all images in one release, and names the other services", async (t) => {
+  const { cluster, deploy, promote, imagesIn } = await start(t);
+  const common = (tag: number) =>
+    `${migrated(tag)}, ${image("worker", tag, "pre_start: [{}]")}, ${image("postgres", tag)}`;
+  deploy("prod", `${common(1)}, ${image("backup", 1)}`);
+  deploy("shop", `${common(2)}, ${image("mail", 1)}`);
+  const output = await promote();
+  t.match(output, "only part of shop, and not promoted: mail.");
+  t.match(output, "only part of prod, and left unchanged: backup\n");
+  t.match(output, "the database prod/postgres gets another image");
+  t.equal(imagesIn("prod"), "backup:1 migrate:2 postgres:2 web:2 worker:2 worker:2");
+  t.has(releasesOf(cluster.state, "prod").at(-1), {
+    number: 2,
+    promotedFrom: "shop",
+    commit: "0123456789abcdef",
+    outcome: "succeeded",
+  });
+  t.match(await promote(), "no changes\n");
+  await t.rejects(promote(undefined, { to: "pord" }), { message: /no service in common/ });
+});
+
+t.test("a promotion whose migration fails starts no service", async (t) => {
+  const { cluster, deploy, promote, imagesIn } = await start(t);
+  deploy("prod", migrated(1));
+  deploy("shop", migrated(2, "bad"));
+  await t.rejects(promote(), { message: /migrate has failed in its release 1/ });
+  await promote("web");
+  t.has(releasesOf(cluster.state, "prod").at(-1), { outcome: "rolled_back" });
+  t.equal(imagesIn("prod"), "migrate:1 web:1");
+  t.notOk(cluster.tasks(serviceKey("prod", "web")).some(({ revision }) => revision > 1));
+});
+
+t.test("promote --all creates only the services that the others need", async (t) => {
+  const { deploy, promote, imagesIn } = await start(t);
+  deploy("prod", pair(1));
+  const cached = `${image("worker", 2, "depends_on: [cache]")}, ${image("cache", 1)}`;
+  deploy("shop", `${migrated(2)}, ${cached}, ${image("mail", 1)}`);
+  t.match(await promote("web", { dryRun: true }), "not promoted: migrate.");
+  await promote(undefined, { all: true });
+  t.equal(imagesIn("prod"), "cache:1 migrate:2 web:2 worker:2");
+});
+
+t.test("promote gives the target's own hooks and jobs the image of their service", async (t) => {
+  const { deploy, promote, imagesIn } = await start(t);
+  const hooks = "pre_start: [{}, {image: tool}]";
+  deploy("prod", `migrate: {image: "web:1"}, ${image("web", 1, `${hooks}, ${awaitsJob}`)}`);
+  deploy("shop", image("web", 2));
+  await promote("web");
+  t.equal(imagesIn("prod"), "tool web:2 web:2 web:2");
+});
+
+t.test("promote refuses a source that is unfinished, mixed or has changed", async (t) => {
+  const { deploy, promote, rollBackAlone, imagesIn } = await start(t);
+  deploy("prod", pair(0));
+  deploy("shop", pair(1));
+  deploy("shop", pair(2), 0);
+  await t.rejects(promote(), { code: "conflict", message: /release 2 has not finished/ });
+  rollBackAlone("web");
+  await t.rejects(promote(), {
+    code: "conflict",
+    message: /different releases \(exception: web\)/,
+  });
+  deploy("shop", pair(3));
+  const ask = async () => {
+    deploy("shop", pair(4));
+    return "y";
+  };
+  await t.rejects(promote(undefined, { yes: false }, { ask }), { message: /has changed since/ });
+  t.equal(imagesIn("prod"), "web:0 worker:0");
+});
+
+t.test("promote leaves out what only a release that went back had", async (t) => {
+  const { deploy, promote, imagesIn } = await start(t);
+  deploy("prod", `${image("web", 0)}, ${image("cache", 0)}`);
+  deploy("shop", image("web", 1));
+  deploy("shop", `${migrated(2, "bad")}, ${image("cache", 2)}`);
+  await promote(undefined, { all: true });
+  t.equal(imagesIn("prod"), "cache:0 web:1");
+});
