@@ -173,7 +173,7 @@ t.test("rollback changes nothing after an automatic one, and names the next step
     deploy("shop", `${image("web", tag, pauses)}, ${image("worker", `v${tag}`)}`);
   t.match(
     await rollBack(),
-    /^notice: release 3 of shop was already rolled back\. .*\n {2}web did not .* --to 2\n {2}To go back further: .* --to 1\n$/,
+    /^notice: release 3 of shop was already rolled back\. .*\n {2}web did not .* --to 2 -n shop\n {2}To go back further: .* --to 1 -n shop\n$/,
   );
   t.strictSame(audited, []);
 });

@@ -45,11 +45,11 @@ async function noteUndone(session: Session, namespace: string, number: number): 
       lines.push(describeDatabase(namespace, { name, revision: previous }));
     if (exception === "failure_action" && current?.isRestorable)
       lines.push(
-        `${name} did not go back, because of its failure_action. To take it along: skein rollback -n ${namespace} --to ${current.number}`,
+        `${name} did not go back, because of its failure_action. To take it along: skein rollback --to ${current.number} -n ${namespace}`,
       );
   }
   if (further?.isRestorable)
-    lines.push(`To go back further: skein rollback -n ${namespace} --to ${further.number}`);
+    lines.push(`To go back further: skein rollback --to ${further.number} -n ${namespace}`);
   session.note(`notice: ${lines.join("\n  ")}\n`);
 }
 

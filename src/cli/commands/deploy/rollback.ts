@@ -24,7 +24,7 @@ export async function rollBack(
   { to, dryRun, detach, ...flags }: Options,
 ): Promise<void> {
   if (dryRun)
-    throw new CliError("usage", `--dry-run is only for a project. See: skein history ${text}`);
+    throw new CliError("usage", "--dry-run is only for a project. Leave out the flag or the service.");
   const service = await resolveService(session, text);
   const { namespace, name, rollout } = service;
   const key = `${namespace}/${name}`;

@@ -70,7 +70,7 @@ export function planRollback(state: ClusterState, request: RollbackRequest): Rol
 export function checkHasReleases(state: ClusterState): RollbackRefusal | undefined {
   if (clusterVersionOf(state) >= releasesMinVersion) return undefined;
   const message =
-    "Projects have no releases yet: the cluster records them once every node runs Skein 0.6 or later. Until then, name a service. See: skein nodes";
+    "Projects have no releases yet: the cluster records them once every node runs Skein 0.6 or later. Until then, name a service. See: skein node ls";
   return { kind: "refused", code: "conflict", message };
 }
 
