@@ -101,6 +101,7 @@ t.test("without a trace of its entry, a command is accepted if the state matches
     ["the replicas are stopped", scale(3), [both, stop], "rejected"],
     ["there is nothing to scale", scale(3), [], "rejected"],
     ["a restart cannot be seen", restart, [both], "rejected"],
+    ["nor can that of a deploy", { ...both, restart: specs.map(serviceKeyOf) }, [both], "rejected"],
   ] as const) {
     t.equal((await outcomeOf(command, entries, -1)).kind, kind, name);
   }

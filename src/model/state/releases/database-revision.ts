@@ -50,6 +50,8 @@ function mayHaveBegun(state: ClusterState, service: Service): boolean {
   const key = serviceKeyOf(spec);
   const tasks = tasksOf(state, key);
   if (tasks.some(({ revision }) => sameValue(templates.get(revision), spec.template))) return true;
+  // The tasks that failed may have been pruned.
+  if (service.revisions?.at(-1)?.hasFailed) return true;
   // Between the stop of its old task and the start of the new one, only the release knows.
   const member = findMembership(state, key)?.member;
   if (member?.revision === service.revision && !member.isDone && !spec.isStopped) return false;

@@ -16,6 +16,7 @@ import {
 } from "../migrations.ts";
 import { sameValue } from "../same-value.ts";
 import { tasksOf } from "../task-indexes.ts";
+import { releasesOf } from "./release.ts";
 
 type Services = ClusterState["services"];
 type Put = CommandOf<"put_services">;
@@ -114,7 +115,19 @@ export function findInterruptedMigration(
   const converted = specs.filter((spec) => !runsOncePerRevision(spec)).map(serviceKeyOf);
   return [...remove, ...converted].find((key) => {
     const job = state.services.get(key);
-    if (job === undefined || !isMigration(job.spec, state)) return false;
-    return tasksOf(state, key).some(({ desired, result }) => desired === "running" && !result);
+    return job !== undefined && isRunningMigration(state, job);
   });
+}
+
+/** A run stays a migration if a deploy has removed the last `depends_on` on it in the meantime. */
+export function isRunningMigration(state: ClusterState, { spec }: Service): boolean {
+  if (!runsOncePerRevision(spec)) return false;
+  const wasAwaited = (number: number | undefined) =>
+    releasesOf(state, spec.namespace).some(({ awaits = [] }) =>
+      awaits.some(({ job, run }) => job === spec.name && run === number),
+    );
+  return tasksOf(state, serviceKeyOf(spec)).some(
+    ({ desired, result, run }) =>
+      desired === "running" && !result && (isMigration(spec, state) || wasAwaited(run)),
+  );
 }

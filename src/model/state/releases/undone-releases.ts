@@ -1,0 +1,68 @@
+// What the releases that have gone back mean for their services now.
+
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
+import { runsOncePerRevision } from "../../spec/service-queries.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { isWithheld } from "../migrations.ts";
+import { listOwedRuns } from "./redeploys.ts";
+import { findMembership, isHalted, type Membership, type Release, releasesOf } from "./release.ts";
+
+type State = Pick<ClusterState, "services" | "releases">;
+
+/** The newest release that has changed a service. A new secret value keeps it on its side. */
+export function findLastDeploy(state: State, key: ServiceKey): Membership | undefined {
+  const { namespace, name } = splitServiceKey(key);
+  const history = releasesOf(state, namespace);
+  const newest = findMembership(state, key);
+  if (newest?.release.cause !== "secret") return newest;
+  for (const release of history.toReversed()) {
+    const member = release.members.find((each) => each.name === name);
+    if (member && release.cause !== "secret") return { release, member };
+  }
+  return undefined;
+}
+
+/** Whether a service does not run, because its project went back to a side that lacks it. */
+export function isLeftOut(state: ClusterState, service: Service): boolean {
+  const { spec } = service;
+  if (isHalted(spec)) return findLastDeploy(state, serviceKeyOf(spec))?.member.isStopped === true;
+  const hasRun = service.runs?.some(({ revision }) => revision === service.revision);
+  return isWithheld(service) && !hasRun && listOwedRuns(state, [spec]).length > 0;
+}
+
+/** The release with which a service has gone back to its current revision by itself. */
+export function findUndoneRelease(state: State, { spec, revisions }: Service): Release | undefined {
+  const record = revisions?.at(-1);
+  if (record?.cause !== "failed") return undefined;
+  const release = findMembership(state, serviceKeyOf(spec))?.release;
+  return release?.outcome === "rolled_back" && release.endedAtMs === record.atMs
+    ? release
+    : undefined;
+}
+
+/** Whether a service was rolled back by itself and without a release, as after a restart. */
+export function isRolledBackAlone(state: State, service: Service): boolean {
+  const isForOther = service.revisions?.at(-1)?.failedService !== undefined;
+  return service.rollout === "rolled_back" && !isForOther && !findUndoneRelease(state, service);
+}
+
+/**
+ * The releases of a namespace that went back, and that still need a decision. A later release that
+ * succeeds is one, and so is a deploy of their services, even of the old versions.
+ */
+export function listUnresolvedReleases(state: State, namespace: string): readonly Release[] {
+  const history = releasesOf(state, namespace);
+  const resolved = history.findLastIndex(
+    ({ outcome, cause }) => outcome === "succeeded" && cause !== "secret",
+  );
+  return history.slice(resolved + 1).filter(
+    (release) =>
+      release.outcome === "rolled_back" &&
+      release.members.some(({ name }) => {
+        const service = state.services.get(serviceKey(namespace, name));
+        // The old file lacks a new job, so nothing would clear its state.
+        if (service?.rollout !== "rolled_back" || runsOncePerRevision(service.spec)) return false;
+        return !service.spec.isStopped && findUndoneRelease(state, service) === release;
+      }),
+  );
+}
