@@ -26,6 +26,7 @@ import {
   objectKey,
   objectsInNamespace,
 } from "../../model/state/objects/stored-object.ts";
+import { isRunningMigration } from "../../model/state/releases/redeploys.ts";
 import { pullSecretsOf, setsReadBy } from "../../model/state/secrets/value-sets.ts";
 import type { ClusterFacts } from "./service-views.ts";
 import { findRolloutOutcome } from "./source-rollout.ts";
@@ -114,7 +115,9 @@ function holdsAddress({ object, service }: LiveResource): boolean {
 
 function hasRolledOut(facts: ClusterFacts, namespace: string, entry: InventoryEntry): boolean {
   const live = findLive(facts.state, namespace, entry);
-  if (entry.isRemoved || live?.service === undefined) return true;
+  if (live?.service === undefined) return true;
+  if (isRunningMigration(facts.state, live.service)) return false;
+  if (entry.isRemoved) return true;
   if (classifyDrift(entry, live) === "rolled_back") return false;
   return findRolloutOutcome(facts, live.service) === "succeeded";
 }

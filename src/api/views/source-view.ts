@@ -2,7 +2,12 @@ import { formatIsoTime } from "../../lib/format-time.ts";
 import { findLive } from "../../model/state/automation/source-fingerprints.ts";
 import { namespaceOfSource } from "../../model/state/automation/source-grant.ts";
 import { formatResource } from "../../model/state/automation/source-inventory.ts";
-import { driftOf, phaseOf, type Source } from "../../model/state/automation/source-phase.ts";
+import {
+  driftOf,
+  findRunningMigration,
+  phaseOf,
+  type Source,
+} from "../../model/state/automation/source-phase.ts";
 import type { SourceView } from "../contract/workloads/sources.ts";
 import type { ClusterFacts } from "./service-views.ts";
 import { listPendingPrunes } from "./source-pruning.ts";
@@ -49,6 +54,7 @@ export function sourceView(facts: ClusterFacts, source: Source): SourceView {
       ? { commit: synced.commit, subject: synced.subject, at: formatIsoTime(synced.atMs) }
       : null,
     attemptedCommit: attempt?.commit ?? null,
+    awaitedMigration: attempt && !failure ? findRunningMigration(state, source) : undefined,
     error: failure ? { message: failure.message, since: formatIsoTime(failure.sinceMs) } : null,
     warnings: (synced?.warnings ?? []).map((message) => ({ message })),
     services: services.flatMap((service) => (service.namespace === namespace ? service.name : [])),

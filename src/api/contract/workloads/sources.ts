@@ -38,6 +38,8 @@ const sourceView = z.object({
   synced: syncView.nullable(),
   /** A later commit that is being applied, or has failed. */
   attemptedCommit: z.string().nullable(),
+  /** The running migration that this commit waits for. */
+  awaitedMigration: z.string().optional(),
   error: z.object({ message: z.string(), since: time }).nullable(),
   warnings: z.array(z.object({ message: z.string() })),
   /** The names of the deployed services that it manages in its own namespace. */
@@ -54,6 +56,10 @@ const sourceView = z.object({
         message: z.string(),
       }),
     ),
+    /** The newest release of its Compose services. */
+    release: z
+      .object({ number: z.number(), outcome: z.string(), failedService: z.string().optional() })
+      .optional(),
   }),
   /** `kind` is `modified`, `missing`, `rolled_back` or `extraneous` (not pruned). */
   drift: z.array(z.object({ resource: z.string(), kind: z.string() })),

@@ -4,6 +4,7 @@ import type { PendingPrune } from "../../../api/views/source-pruning.ts";
 import {
   type Abortable,
   backoffMs,
+  CodedError,
   type Controller,
   deadline,
   selectChanges,
@@ -21,6 +22,7 @@ import { settleInventory } from "../../../model/state/automation/source-drift.ts
 import { namespaceOfSource } from "../../../model/state/automation/source-grant.ts";
 import {
   driftOf,
+  findRunningMigration,
   isSameTarget,
   type Source,
 } from "../../../model/state/automation/source-phase.ts";
@@ -73,6 +75,8 @@ export class SourceReconciler implements AsyncDisposable {
   #last:
     | { readonly commit: string; readonly endedAtMs: number; readonly repeats: number }
     | undefined;
+  /** The commit that was refused because it would stop a running migration. */
+  #waitingCommit: string | undefined;
   #failureSavedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(source: Source, deps: Deps) {
@@ -100,6 +104,7 @@ export class SourceReconciler implements AsyncDisposable {
 
   async #reconcile(options: Abortable): Promise<void> {
     const { poller, syncs } = this.#deps;
+    if (this.#awaitsMigration()) return this.#controller.wakeAfter(pruneCheckMs);
     const request = this.#find()?.status?.request;
     if (!this.#hasStarted) await this.#settleInterruptedSync(options);
     // The user expects what they pushed before their command.
@@ -111,6 +116,17 @@ export class SourceReconciler implements AsyncDisposable {
     // The branch may have moved during the wait.
     const plan = this.#plan(request);
     if (plan) await this.#sync(plan, request, options);
+  }
+
+  /** A newer commit ends the wait, since it may keep the migration. */
+  #awaitsMigration(): boolean {
+    const { poller, state } = this.#deps;
+    const source = this.#find();
+    if (this.#waitingCommit === undefined || source === undefined) return false;
+    const commit = poller.latest.get()?.refs?.commits.get(source.spec.ref);
+    if (commit === this.#waitingCommit && findRunningMigration(state.get(), source)) return true;
+    this.#waitingCommit = undefined;
+    return false;
   }
 
   async #settleInterruptedSync(options: Abortable): Promise<void> {
@@ -193,6 +209,10 @@ export class SourceReconciler implements AsyncDisposable {
         withSuccess(withoutRequest(status, request), completed, result, nowMs),
       );
     } catch (error) {
+      if (error instanceof CodedError && error.reason === "migration_running") {
+        this.#waitingCommit = target.commit;
+        return await this.#save(options, ({ failure: _failure, ...status }) => status);
+      }
       const isKnown = isSameTarget(this.#find()?.status?.failure, target);
       if (this.#isFailureDue(request !== undefined || !isKnown || isPermanent(error)))
         await this.#save(options, (status, nowMs) =>

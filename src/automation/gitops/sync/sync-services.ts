@@ -5,7 +5,6 @@ import { ApiError } from "../../../api/contract/problem.ts";
 import { serviceKey } from "../../../lib/index.ts";
 import { listVariants } from "../../../model/spec/images/platform-images.ts";
 import {
-  awaitedJobsOf,
   containersOf,
   isJobMode,
   mountsOf,
@@ -14,6 +13,7 @@ import {
   withoutPin,
 } from "../../../model/spec/index.ts";
 import { mapImages } from "../../../model/spec/pod.ts";
+import { isHaltedByRelease } from "../../../model/state/automation/source-drift.ts";
 import { fingerprint } from "../../../model/state/automation/source-fingerprints.ts";
 import {
   composeKind,
@@ -25,6 +25,7 @@ import { objectKey } from "../../../model/state/objects/stored-object.ts";
 import { type RenderedCompose, sealedSuffix } from "../render/rendered.ts";
 import { findObstacles, hasSuccessor } from "./predecessors.ts";
 import type { Desired, SyncProgress } from "./sync-progress.ts";
+import { listUndoneServices } from "./undone-services.ts";
 
 type ServiceSync = Pick<DeployContext, "client" | "signal"> & {
   readonly progress: SyncProgress;
@@ -44,8 +45,9 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
     name,
     definition: { digest },
   }));
+  const undone = listUndoneServices(progress, project, declared);
   progress.declare(declared);
-  redeployRolledBackJobs(progress, project, declared);
+  for (const each of undone) progress.invalidate(each);
   const only = declared.filter((each) => progress.needsWrite(each)).map(({ name }) => name);
   if (only.length > 0) await updateServices(sync, project, only);
   for (const { spec } of project.services)
@@ -54,24 +56,6 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
     sync,
     declared.filter(({ name }) => !only.includes(name)),
   );
-}
-
-/** A changed service must not start after an older migration than the one in the repository. */
-function redeployRolledBackJobs(
-  progress: SyncProgress,
-  project: RenderedCompose,
-  declared: readonly Desired[],
-): void {
-  const changed = new Set(
-    declared.filter((each) => progress.needsWrite(each)).map(({ name }) => name),
-  );
-  const awaited = project.services
-    .filter(({ spec }) => changed.has(spec.name))
-    .flatMap(({ spec }) => awaitedJobsOf(spec));
-  for (const name of awaited) {
-    const job = { kind: composeKind, name };
-    if (progress.findDrift(job) === "rolled_back") progress.invalidate(job);
-  }
 }
 
 /** An upgrade replaces no container, so a service is sealed with its next change. */
@@ -266,11 +250,13 @@ function readVersions({ progress, namespace }: ServiceSync, services: readonly R
   );
 }
 
-/** Keeps a stop or suspension by an operator. Correcting drift does not resolve tags again. */
+/** Keeps a stop or suspension by an operator, but not by a release. Correcting drift does not resolve tags again. */
 function adaptToLive(desired: DesiredService, progress: SyncProgress): ServiceSpec {
   const { spec } = desired;
-  const { applied } = progress.entryOf(desired);
-  const live = progress.findLive(desired)?.service?.spec;
+  const entry = progress.entryOf(desired);
+  const { applied } = entry;
+  const found = progress.findLive(desired);
+  const live = isHaltedByRelease(entry, found) ? undefined : found?.service?.spec;
   const isCorrection =
     !progress.isChanged(desired) && progress.findDrift(desired) !== "rolled_back";
   const pins = (isCorrection && applied?.pins) || [];

@@ -76,7 +76,12 @@ async function waitForSync(
   const quorum = new QuorumWatch(session);
   const name = initial.name;
   let source = initial;
+  let announced: string | undefined;
   while (source.phase === "syncing" || isBusy?.(source)) {
+    const { awaitedMigration } = source;
+    if (awaitedMigration !== undefined && awaitedMigration !== announced)
+      session.note(`waiting for the migration ${awaitedMigration} to end\n`);
+    announced = awaitedMigration ?? announced;
     await quorum.check();
     await sleep(pollMs, undefined, { signal });
     source = await client.call("getSource", { params: { namespace: name }, signal });

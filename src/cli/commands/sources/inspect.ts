@@ -2,6 +2,7 @@
 
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
 import { describeRef, shortCommit } from "../../../lib/git-names.ts";
+import { formatReleaseOutcome } from "../../../lib/release-outcome.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { type DetailRows, formatAge, formatDetails, formatTable } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
@@ -65,7 +66,7 @@ export async function showSource(session: Session, name: string): Promise<void> 
 }
 
 function formatSource(source: SourceView, nowMs: number): string {
-  const { synced, rollout, attemptedCommit, error, prunes, selfHeals } = source;
+  const { synced, rollout, attemptedCommit, awaitedMigration, error, prunes, selfHeals } = source;
   return formatDetails(
     [
       ["repository", source.url],
@@ -90,12 +91,15 @@ function formatSource(source: SourceView, nowMs: number): string {
         "rollout",
         synced
           ? [
-              rollout.state,
+              rollout.release
+                ? `${rollout.state} (${formatReleaseOutcome(rollout.release)})`
+                : rollout.state,
               ...rollout.incomplete.map(({ resource, reason }) => `${resource}: ${reason}`),
             ]
           : [],
       ),
       ...toRows("attempted", attemptedCommit ? [shortCommit(attemptedCommit)] : []),
+      ...toRows("waits for", awaitedMigration ? [`the migration ${awaitedMigration}`] : []),
       ...toRows("error", error?.message.split("\n") ?? []),
       ...toRows(
         "drift",

@@ -2,6 +2,7 @@
 
 import { containersOf } from "../../spec/index.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
+import { findSpecToSave } from "../migrations.ts";
 import {
   findLive,
   fingerprintSettings,
@@ -10,6 +11,7 @@ import {
 } from "./source-fingerprints.ts";
 import {
   type Applied,
+  composeKind,
   formatResource,
   type Inventory,
   type InventoryEntry,
@@ -22,6 +24,8 @@ export type Drift = {
 };
 
 const maxEarlierTemplates = 5;
+/** Equals no fingerprint. */
+const noTemplate = "";
 
 /** The last comparison of each entry, so that only changed resources are hashed again. */
 const comparisons = new WeakMap<
@@ -47,6 +51,7 @@ export function classifyDrift(
 ): Drift["kind"] | undefined {
   if (applied === undefined) return undefined;
   if (live === undefined) return isRemoved || applied.isTransient ? undefined : "missing";
+  if (live.isLeftOut && !isRemoved) return "rolled_back";
   let last = comparisons.get(applied);
   if (last?.version !== live.version) {
     last = { version: live.version, kind: compare(applied, live) };
@@ -107,6 +112,7 @@ export function exportInventory(
 ): Inventory {
   const resources = settleInventory(state, namespace, inventory).resources.map(
     (entry): InventoryEntry => {
+      if (entry.kind === composeKind) return markRolledBack(state, namespace, entry);
       if (entry.applied === undefined || !["Job", "Pod"].includes(entry.kind)) return entry;
       const lastRun = findLive(state, namespace, entry)?.service?.runs?.at(-1);
       if (lastRun?.state !== "succeeded") return entry;
@@ -114,6 +120,32 @@ export function exportInventory(
     },
   );
   return { ...inventory, resources };
+}
+
+/** A backup has no releases, so the entry itself must say that its service went back with one. */
+function markRolledBack(
+  state: ClusterState,
+  namespace: string,
+  entry: InventoryEntry,
+): InventoryEntry {
+  const { applied } = entry;
+  const live = findLive(state, namespace, entry);
+  if (!applied || !live?.service || classifyDrift(entry, live) !== "rolled_back") return entry;
+  const saved = findSpecToSave(state.services, live.service);
+  const earlierTemplates = [fingerprintTemplate(saved, applied)];
+  const template = live.isLeftOut ? noTemplate : applied.template;
+  return { ...entry, applied: { ...applied, template, earlierTemplates } };
+}
+
+/** Whether a Compose service was rolled back when the backup that restored it was taken. */
+export function wasSavedRolledBack({ kind, applied }: InventoryEntry): boolean {
+  return kind === composeKind && applied?.earlierTemplates !== undefined;
+}
+
+/** Whether a service is halted because its project went back, also if that was before a restore. */
+export function isHaltedByRelease(entry: InventoryEntry, live: LiveResource | undefined): boolean {
+  const wasLeftOut = wasSavedRolledBack(entry) && entry.applied?.template === noTemplate;
+  return wasLeftOut || live?.isLeftOut === true;
 }
 
 function settleEntry(entry: InventoryEntry, live: LiveResource | undefined): InventoryEntry {

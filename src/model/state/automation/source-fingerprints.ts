@@ -5,6 +5,7 @@ import { hashText } from "../../../lib/text-hash.ts";
 import { mapValueMounts, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
 import { findObject, type StoredObject } from "../objects/stored-object.ts";
+import { isLeftOut } from "../releases/undone-releases.ts";
 import { storedValueKey } from "../secrets/stored-values.ts";
 import {
   composeKind,
@@ -17,6 +18,8 @@ import {
 export type LiveResource = Pick<Service, "version" | "createdAtMs"> & {
   readonly object?: StoredObject;
   readonly service?: Service | undefined;
+  /** The project went back to a release without this service, and has stopped it for that. */
+  readonly isLeftOut?: boolean;
 };
 
 export const restartAnnotation = "kubectl.kubernetes.io/restartedAt";
@@ -33,7 +36,8 @@ export function findLive(
   if (resource.kind === composeKind) {
     const service = state.services.get(serviceKey(namespace, resource.name));
     if (service === undefined || service.spec.owner) return undefined;
-    return { service, version: service.version, createdAtMs: service.createdAtMs };
+    const { version, createdAtMs } = service;
+    return { service, version, createdAtMs, isLeftOut: isLeftOut(state, service) };
   }
   const object = findObject(state, toObjectName(resource, namespace));
   if (object === undefined || object.deletedAtMs !== undefined) return undefined;

@@ -29,7 +29,10 @@ const appliedSchema = definitionSchema.extend({
   /** Fingerprints of what was stored: the task template, and the rest. */
   template: digest.optional(),
   settings: digest,
-  /** The templates of earlier syncs, by which `kubectl rollout undo` is recognized. */
+  /**
+   * The templates of earlier syncs, by which `kubectl rollout undo` is recognized. For a Compose
+   * service, the one that it had gone back to when a backup was taken.
+   */
   earlierTemplates: z.array(digest).optional(),
   /** What the tags of a Compose service resolved to. */
   pins: z.array(z.string()).optional(),

@@ -1,10 +1,13 @@
 // Summarizes a source for its controller, the API, alerts and metrics.
 
 import type { ClusterState } from "../cluster-state.ts";
+import { isRunningMigration } from "../releases/redeploys.ts";
 import type { Automation } from "./automation.ts";
 import type { SyncTarget } from "./source.ts";
 import { type Drift, findDrift } from "./source-drift.ts";
+import { findLive } from "./source-fingerprints.ts";
 import { namespaceOfSource } from "./source-grant.ts";
+import { composeKind } from "./source-inventory.ts";
 
 export type Source = Automation<"source">;
 
@@ -19,6 +22,15 @@ export const sourcePhases = [
 
 export function driftOf(state: ClusterState, source: Source): Drift[] {
   return findDrift(state, namespaceOfSource(source), source.status?.inventory);
+}
+
+/** A Compose service of the source that is a running migration, for which a commit has to wait. */
+export function findRunningMigration(state: ClusterState, source: Source): string | undefined {
+  return source.status?.inventory?.resources.find((entry) => {
+    if (entry.kind !== composeKind) return false;
+    const service = findLive(state, namespaceOfSource(source), entry)?.service;
+    return service !== undefined && isRunningMigration(state, service);
+  })?.name;
 }
 
 export function isSameTarget(a: SyncTarget | undefined, b: SyncTarget): boolean {

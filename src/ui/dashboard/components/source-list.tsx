@@ -1,6 +1,7 @@
 // The Git sources of namespaces. Both components show nothing while there is none.
 
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
+import { formatReleaseOutcome } from "../../../lib/release-outcome.ts";
 import type { Phrase } from "../../model/index.ts";
 import { useLive, usePolled } from "../hooks.ts";
 import { Link, PropertyList, Section, Time } from "./primitives.tsx";
@@ -75,6 +76,7 @@ function SourceSection({ source }: { readonly source: SourceView }) {
           ["Path", path],
           ["Commit", synced && <Commit {...synced} />],
           ["Synced", synced && <Time of={synced.at} />],
+          ["Rollout", source.rollout.release && formatReleaseOutcome(source.rollout.release)],
           ["Attempted", attemptedCommit && <Commit commit={attemptedCommit} />],
           ["Error", error && lines(error.message.split("\n"))],
           [

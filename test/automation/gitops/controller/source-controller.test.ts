@@ -1,6 +1,8 @@
 import t, { type Test } from "tap";
 import { serviceKey } from "../../../../src/lib/index.ts";
 import type { SourceSpec } from "../../../../src/model/state/automation/source.ts";
+import { parseValid } from "../../../compose/parse.ts";
+import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
 import { SourceWorld } from "./world.ts";
 
 async function startSynced(t: Test, settings: Partial<SourceSpec> = {}) {
@@ -175,4 +177,31 @@ t.test("a prune that becomes due causes one more sync, also under a new leader",
   world.pendingPrune = "due";
   await world.run(5);
   t.strictSame([world.syncs, world.phase], [["a none"], "synced"]);
+});
+
+t.test("a commit that would stop a migration waits for it, and does not fail", async (t) => {
+  const world = await startSynced(t);
+  const { services: specs } = parseValid(`
+name: shop
+services:
+  worker: {image: "app:a"}
+  web: {image: "app:a", depends_on: {worker: {condition: service_completed_successfully}}}
+`);
+  const cluster = new FakeCluster(["n1"], { behaviourOf: () => "completes", workMs: 60_000 });
+  cluster.state = world.state.get();
+  cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
+  cluster.run(10_000);
+  world.state.set(cluster.state);
+  world.push("removal");
+  world.request();
+  await world.run(600);
+  t.equal(world.phase, "syncing");
+  t.equal(world.source?.status?.failure, undefined);
+  t.equal(world.syncs.length, 1, "the wait fetches nothing");
+  cluster.state = world.state.get();
+  cluster.run(70_000);
+  world.state.set(cluster.state);
+  await world.run(10);
+  t.equal(world.deployed, "removal removal");
+  t.equal(world.syncs.at(-1), "removal all", "the request has outlasted the wait");
 });

@@ -7,13 +7,23 @@ import {
 } from "../../../../src/automation/gitops/controller/source-controller.ts";
 import type { SyncStep } from "../../../../src/automation/gitops/controller/source-reconciler.ts";
 import { RenderError } from "../../../../src/automation/gitops/render/rendered.ts";
-import { type Abortable, Cell, seededRandom, silentLogger } from "../../../../src/lib/index.ts";
+import {
+  type Abortable,
+  Cell,
+  CodedError,
+  seededRandom,
+  silentLogger,
+} from "../../../../src/lib/index.ts";
 import { runWhile } from "../../../../src/lib/run-while.ts";
 import { findAutomation, toUpdateCommand } from "../../../../src/model/state/automation/records.ts";
 import type { SourceSpec } from "../../../../src/model/state/automation/source.ts";
 import { completeEntry } from "../../../../src/model/state/automation/source-drift.ts";
 import { findLive } from "../../../../src/model/state/automation/source-fingerprints.ts";
-import { phaseOf, type Source } from "../../../../src/model/state/automation/source-phase.ts";
+import {
+  findRunningMigration,
+  phaseOf,
+  type Source,
+} from "../../../../src/model/state/automation/source-phase.ts";
 import { apply, type Command, maxClusterVersion } from "../../../../src/model/state/index.ts";
 import { WatchedClock } from "../../../agent/watched-clock.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
@@ -33,7 +43,10 @@ export class SourceWorld implements AsyncDisposable {
   readonly state = new Cell(
     applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf("n1")),
   );
-  /** The commit `broken` does not render, and `refused` is rejected after its first service. */
+  /**
+   * The commit `broken` does not render, and `refused` is rejected after its first service.
+   * `removal` is rejected while a migration runs.
+   */
   head: string | undefined = "a";
   isServerDown = false;
   pendingPrune: "awaits_rollout" | "due" | undefined;
@@ -160,6 +173,8 @@ export class SourceWorld implements AsyncDisposable {
   async #sync({ name: namespace }: Source, { commit, corrects }: SyncStep, options: Abortable) {
     this.syncs.push(`${commit} ${corrects}`);
     if (commit === "broken") throw new RenderError("render_failed", "The file is broken.");
+    if (commit === "removal" && this.source && findRunningMigration(this.state.get(), this.source))
+      throw new CodedError("conflict", "A migration runs.", { reason: "migration_running" });
     this.activeSyncs += 1;
     const resources = [];
     try {

@@ -1,41 +1,16 @@
 import t from "tap";
-import type { Rendered } from "../../../../src/automation/gitops/render/rendered.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
-import type { MountSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
-import { fingerprint } from "../../../../src/model/state/automation/source-fingerprints.ts";
+import type { MountSpec } from "../../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../../builders.ts";
 import { parseValid } from "../../../compose/parse.ts";
+import { listServices, sync } from "./compose-project.ts";
 import { SyncedCluster } from "./synced-cluster.ts";
-
-type Options = Parameters<SyncedCluster["sync"]>[1];
 
 const service = (name: string, fields: Parameters<typeof template>[0] = {}) =>
   serviceSpec({ name, template: template(fields) });
 const web = service("web");
 const old = service("old");
 const updated = service("web", { image: "web:2" });
-
-/** Syncs a Compose project that needs no build or upload. Its decrypted value is `hunter2`. */
-function sync(shop: SyncedCluster, specs: readonly ServiceSpec[], options: Options = {}) {
-  const rendered: Rendered = {
-    format: "compose",
-    services: specs.map((spec) => ({ spec, digest: fingerprint(spec) })),
-    prepare: async (_, { only }) => ({
-      services: specs.filter(({ name }) => only.includes(name)),
-      images: {},
-    }),
-    commit: fingerprint(specs),
-    subject: "",
-    warnings: [],
-    redact: async (text) => text.replaceAll("hunter2", "***"),
-    [Symbol.asyncDispose]: async () => undefined,
-  };
-  return shop.sync([], { ...options, rendered });
-}
-
-function listServices({ kube }: SyncedCluster): readonly string[] {
-  return Array.from(kube.cluster.state.services.values(), ({ spec }) => spec.name).sort();
-}
 
 t.test("a service is not pruned by a diff, a refused commit or with pruning off", async (t) => {
   await using shop = await SyncedCluster.start();

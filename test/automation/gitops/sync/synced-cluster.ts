@@ -1,6 +1,7 @@
 // A source that syncs manifests through the real Kubernetes API and state machine.
 
 import { bindHandlers } from "../../../../src/api/server/handler.ts";
+import { sourceRolloutView } from "../../../../src/api/views/source-rollout.ts";
 import type { Rendered } from "../../../../src/automation/gitops/render/rendered.ts";
 import { syncCommit } from "../../../../src/automation/gitops/sync/io/sync-commit.ts";
 import type { SyncRequest } from "../../../../src/automation/gitops/sync/sync-request.ts";
@@ -99,6 +100,11 @@ export class SyncedCluster implements AsyncDisposable {
     return findDrift(this.kube.cluster.state, "shop", this.#inventory).map(
       ({ kind, resource }) => `${kind} ${resource}`,
     );
+  }
+
+  get rollout() {
+    const facts = { ...this.kube.deps.facts(), nowMs: this.kube.cluster.now };
+    return sourceRolloutView(facts, "shop", this.#inventory);
   }
 
   get objects(): string[] {

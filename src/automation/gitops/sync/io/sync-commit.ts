@@ -35,6 +35,7 @@ export async function syncCommit(
     throw new CodedError(
       codeOf(error) ?? "failed",
       (await redact(messageOf(error))) + explainGrant(deps, request, error),
+      { reason: error instanceof CodedError ? error.reason : undefined },
     );
   });
   return {

@@ -1,0 +1,28 @@
+import type { Rendered } from "../../../../src/automation/gitops/render/rendered.ts";
+import type { ServiceSpec } from "../../../../src/model/spec/index.ts";
+import { fingerprint } from "../../../../src/model/state/automation/source-fingerprints.ts";
+import type { SyncedCluster } from "./synced-cluster.ts";
+
+type Options = Parameters<SyncedCluster["sync"]>[1];
+
+/** Syncs a Compose project that needs no build or upload. Its decrypted value is `hunter2`. */
+export function sync(shop: SyncedCluster, specs: readonly ServiceSpec[], options: Options = {}) {
+  const rendered: Rendered = {
+    format: "compose",
+    services: specs.map((spec) => ({ spec, digest: fingerprint(spec) })),
+    prepare: async (_, { only }) => ({
+      services: specs.filter(({ name }) => only.includes(name)),
+      images: {},
+    }),
+    commit: fingerprint(specs),
+    subject: "",
+    warnings: [],
+    redact: async (text) => text.replaceAll("hunter2", "***"),
+    [Symbol.asyncDispose]: async () => undefined,
+  };
+  return shop.sync([], { ...options, rendered });
+}
+
+export function listServices({ kube }: SyncedCluster): readonly string[] {
+  return Array.from(kube.cluster.state.services.values(), ({ spec }) => spec.name).sort();
+}
