@@ -9,8 +9,8 @@ import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
-import { findSpecToSave } from "../../model/state/migrations.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";
+import { listSpecsToSave } from "../../model/state/releases/saved-specs.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -34,12 +34,9 @@ export const backupHandlers: Handlers<"backup", Deps> = {
           throw error;
         },
       );
-      const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
-      const specs = [...services.values()]
-        .filter(({ spec }) => spec.owner === undefined)
-        .map((service) =>
-          withUndeclaredProtection(facts().state, findSpecToSave(services, service)),
-        );
+      const { clusterId, index, maxVoters = null, quotas } = facts().state;
+      const { specs: saved, leftOut } = listSpecsToSave(facts().state);
+      const specs = saved.map((spec) => withUndeclaredProtection(facts().state, spec));
       const objects = facts().state.objects?.size && { hasObjects: true };
       const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
@@ -49,6 +46,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
         ...(restrictedNamespaces.length > 0 && { restrictedNamespaces: [...restrictedNamespaces] }),
         ...(limits && { limits }),
         ...(addresses && isPrivateRange(addresses.range) && { privateRange: addresses.range }),
+        ...(leftOut.length > 0 && { leftOut: [...leftOut] }),
         ...owners,
         ...objects,
         ...automations,
@@ -87,6 +85,7 @@ function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteRe
         })),
       })),
     services: filterByNamespace(view.services, scope),
+    leftOut: view.leftOut?.filter((key) => scope.hasKey(key)),
     quotas: Object.fromEntries(quotas),
   };
 }

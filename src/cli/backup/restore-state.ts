@@ -6,7 +6,7 @@ import { restoreAutomations, restoreNodeSettings } from "../../client/backup/bac
 import type { BackupContent } from "../../client/backup/backup-format.ts";
 import { prepareObjectRestore } from "../../client/backup/backup-objects.ts";
 import { prepareBlobRestore } from "../../client/backup/backup-synced-files.ts";
-import { splitIntoBatches } from "../../client/backup/batches.ts";
+import { splitServicesIntoBatches } from "../../client/backup/batches.ts";
 import {
   isStateFull,
   restoreLimits,
@@ -38,7 +38,7 @@ export async function prepareRestore(
     seed,
   );
   const { services } = values;
-  const batches = splitIntoBatches(services);
+  const batches = splitServicesIntoBatches(services);
   const jobs: string[] = [];
   for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
   const objects = await prepareObjectRestore(session, content, seed);
@@ -104,7 +104,8 @@ async function checkServices(session: Session, services: readonly ServiceSpec[])
     if (!isStateFull(error)) throw error;
     return previewWhenFull(session, services);
   });
-  const other = changes.find(({ action }) => action === "update");
+  // A migration that has failed is an update without a changed field: it runs again.
+  const other = changes.find(({ action, fields }) => action === "update" && fields !== undefined);
   if (other !== undefined) {
     const key = `${other.namespace}/${other.name}`;
     throw new CliError(
@@ -145,7 +146,7 @@ async function previewChanges(
 async function previewWhenFull(
   session: Session,
   services: readonly ServiceSpec[],
-): Promise<readonly Pick<Change, "action" | "namespace" | "name">[]> {
+): Promise<readonly Pick<Change, "action" | "namespace" | "name" | "fields">[]> {
   const { client, signal } = session;
   const existing = new Set((await client.call("listServices", { signal })).map(serviceKeyOf));
   const kept = services.filter((spec) => existing.has(serviceKeyOf(spec)));

@@ -1,3 +1,5 @@
+import type { ServiceSpec } from "../../model/spec/index.ts";
+
 /** Size limit for the items in one request, well below that of a Raft log entry. */
 const maxBatchBytes = 512 * 1024;
 
@@ -14,4 +16,24 @@ export function splitIntoBatches<T>(items: readonly T[], maxLength = Infinity): 
     bytes += size;
   }
   return batches;
+}
+
+/**
+ * Each batch is a release, whose order is fixed from the services that exist by then. So a service
+ * follows those that it depends on, or a migration could hold back what it needs.
+ */
+export function splitServicesIntoBatches(specs: readonly ServiceSpec[]): readonly ServiceSpec[][] {
+  const batches = splitIntoBatches(specs);
+  if (batches.length <= 1) return batches;
+  const unvisited = new Map(specs.map((spec) => [`${spec.namespace}/${spec.name}`, spec]));
+  const ordered: ServiceSpec[] = [];
+  const visit = (key: string) => {
+    const spec = unvisited.get(key);
+    if (spec === undefined) return;
+    unvisited.delete(key);
+    for (const { service } of spec.dependsOn ?? []) visit(`${spec.namespace}/${service}`);
+    ordered.push(spec);
+  };
+  for (const key of unvisited.keys()) visit(key);
+  return splitIntoBatches(ordered);
 }

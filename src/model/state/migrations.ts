@@ -84,6 +84,10 @@ export function findSpecToSave(services: ClusterState["services"], job: Service)
   const isOlder = deployed < required;
   // The failed job of an abandoned update would keep the old version from starting.
   const isAbandoned = dependents.every(isRolledBack) && !hasSucceededSince(job, deployed);
+  // Many migration tools refuse a schema that is newer than their own.
+  const last = job.runs?.findLast(({ state }) => state === "succeeded")?.revision;
+  if (isWithheld(job) && last !== undefined && findDeployedRevision(job, last) >= required)
+    return atRevision(job, last).spec;
   return isOlder || isAbandoned ? atRevision(job, required).spec : job.spec;
 }
 

@@ -17,6 +17,8 @@ export const backupSchema = z.object({
   /** Whether a quorum confirmed that the responding node had the latest state. */
   isConfirmed: z.boolean(),
   services: z.array(serviceSpecSchema),
+  /** The services, as `NAMESPACE/NAME`, that only a release which went back had. They do not run. */
+  leftOut: z.array(z.string()).optional(),
   /** There are Kubernetes objects. They and their services are exported separately. */
   hasObjects: z.boolean().optional(),
   /** There are sources, policies, receivers or hooks, which are exported separately. */

@@ -82,7 +82,11 @@ export async function exportManifest(
 ): Promise<void> {
   const isJson = parseFormat(session, flags.format) === "json";
   await requireKnownSettings(session);
-  const { services, hasObjects } = await session.client.call("backup", { signal: session.signal });
+  const backup = await session.client.call("backup", { signal: session.signal });
+  const { hasObjects, leftOut = [] } = backup;
+  const services = backup.services.filter(
+    ({ namespace, name }) => !leftOut.includes(`${namespace}/${name}`),
+  );
   if (hasObjects)
     session.note(
       "notice: Kubernetes objects are left out. Export them with: kubectl get -o yaml\n",
@@ -96,6 +100,8 @@ export async function exportManifest(
       `There is no service in namespace "${namespace}", and only whole namespaces are exported. See: skein ls`,
     );
   }
+  for (const key of leftOut.filter((each) => each.startsWith(`${namespace}/`)))
+    session.note(`notice: ${key} is left out: the project went back to a release without it.\n`);
   const sorted = found.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   printManifest(session, { namespace, services: sorted }, isJson);
   await warnWithoutQuorum(session);
