@@ -1,7 +1,7 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import { compareSpecs, type SpecDiffOptions } from "../../model/spec/index.ts";
-import type { Service } from "../../model/state/index.ts";
+import type { RevisionRecord, Service } from "../../model/state/index.ts";
 import type { RevisionView } from "../contract/workloads/rollouts.ts";
 
 /** Builds the revision history of a service, newest first. */
@@ -41,7 +41,16 @@ export function historyView(
         : {}),
       status: isCurrent ? "current" : isKept ? "kept" : "forgotten",
       hasFailed: "hasFailed" in record,
+      failedService:
+        "hasFailed" in record ? findOtherFailure(revisions, record.revision) : undefined,
+      ...("skipsRun" in record && { skipsRun: true }),
       ...("hasNotRun" in record && { hasNotRun: true }),
     };
   });
+}
+
+/** The other service of its release for whose failure a revision was abandoned. */
+function findOtherFailure(records: readonly RevisionRecord[] | undefined, revision: number) {
+  const rollback = records?.find((each) => each.revision > revision && !each.hasFailed);
+  return rollback?.failedService;
 }

@@ -5,6 +5,7 @@ import { type NodeId, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { type Audience, redactWarning } from "../../model/reasons/redact.ts";
 import type { WarningFields } from "../../model/reasons/warning.ts";
 import {
+  type ClusterState,
   compareText,
   defaultMaxVoters,
   fullDiskPercent,
@@ -21,6 +22,7 @@ import {
   listAddressHolders,
 } from "../../model/state/network/address-holders.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { findMembership } from "../../model/state/releases/release.ts";
 import type { StatusView } from "../contract/cluster/cluster.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { oldProxiesField } from "./old-proxies.ts";
@@ -130,7 +132,7 @@ function unsettledServices(
         troubles: problems = [],
       }) => {
         const service = serviceKey(namespace, name);
-        const halted = describeHaltedRollout(service, { rollout, pauseCause });
+        const halted = describeHaltedRollout(service, { rollout, pauseCause }, facts.state);
         // Missing replicas need their own explanation, whatever the outcome of the last update.
         const isExplained = pending.length > 0 || running >= desired;
         const tasks = isExplained ? [] : findUnreadyTasks(facts, service);
@@ -161,15 +163,23 @@ export function describeHaltedRollout(
     rollout,
     pauseCause,
   }: Pick<Service, "rollout"> & { readonly pauseCause?: PauseCause | null | undefined },
+  state: ClusterState,
 ): string {
-  if (rollout === "rolled_back") return "the update was rolled back: new tasks failed";
+  if (rollout === "rolled_back") {
+    const { failedService, skipsRun } = state.services.get(key)?.revisions?.at(-1) ?? {};
+    if (failedService !== undefined)
+      return `the update was rolled back with its release: ${failedService} failed`;
+    return `the update was rolled back: ${skipsRun ? "its run" : "new tasks"} failed`;
+  }
   if (rollout !== "paused") return "";
   const resumeCommand = `skein rollout resume ${key}`;
   if (pauseCause === "canary")
     return `the update is paused after its canary; check the canary, then run: ${resumeCommand}`;
   if (pauseCause === "asked")
     return `the update was paused manually; resume it with: ${resumeCommand}`;
-  return "the update was paused: new tasks failed";
+  const isDatabase = findMembership(state, key)?.member.exception === "database";
+  const obstacle = isDatabase ? ", and a database that has run a new image is not rolled back" : "";
+  return `the update was paused: new tasks failed${obstacle}`;
 }
 
 const maxNamedTasks = 3;

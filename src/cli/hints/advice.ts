@@ -1,7 +1,11 @@
 // Suggests the right command when one does not apply to its target, such as `stop` on a job.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { runOnceAgainRemedy, runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
+import {
+  runOnceAgainRemedy,
+  runsOnlyOnce,
+  withheldJobRemedy,
+} from "../../model/spec/pods/run-once.ts";
 import type { Session } from "../session/session.ts";
 import { formatSidecarNote } from "../session/sidecars.ts";
 import { wholeServiceNote } from "./shared-aliases.ts";
@@ -41,6 +45,7 @@ const hasActiveRun = ({ job }: ServiceView) => job?.runs.some(({ state }) => sta
 const runAgain: Adviser = ({ service, key }) => {
   if (hasActiveRun(service)) return { reason: `${key} is a job, and is running now.` };
   if (runsOnlyOnce(service.spec)) return { reason: `${key} is a job. ${runOnceAgainRemedy}` };
+  if (service.job?.skipsRun) return { reason: `${key} is a job. ${withheldJobRemedy}` };
   return {
     reason: `${key} is a job: start a new run instead.`,
     suggestion: `skein job run ${key}`,

@@ -40,6 +40,7 @@ import { detectPolicyAlerts } from "./policy-alerts.ts";
 import { detectQuorumAlerts } from "./quorum-alerts.ts";
 import { type AlertFindings, describeUnconfirmed, findRecord } from "./records.ts";
 import { hasRecovered } from "./recovery.ts";
+import { detectRolledBack } from "./release-alerts.ts";
 import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
 import { detectServiceAlerts, detectStalledUpdate } from "./service-alerts.ts";
@@ -148,6 +149,7 @@ export class AlertEvaluator {
       ...detectQuorumAlerts(context),
       ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
+      ...detectRolledBack(context, services),
       ...services.flatMap((subject) => detectFailedRun(context, subject)),
       ...detectExpiredJobs(context),
       ...detectNotificationAlerts(context),

@@ -6,6 +6,7 @@ import { isJobMode, nextDueMs, parseCron, type TaskTemplate } from "../../model/
 import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { areRevisionsEquivalent, type JobRun, type Service } from "../../model/state/index.ts";
+import { isWithheld } from "../../model/state/migrations.ts";
 import { runFailureOf } from "../../model/state/stored-reasons.ts";
 import { commandAction, logsAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./alert.ts";
@@ -27,6 +28,7 @@ export function detectFailedRun(
   // The client of a one-off command gets the result directly.
   if (!isJobMode(spec.mode) || spec.removedAtEnd) return [];
   if (run?.state !== "failed" || run.isDismissed) return [];
+  if (hasGoneBack(service, run)) return [];
   // A changed job runs again at once, unless it has a schedule.
   if (!spec.schedule && !areRevisionsEquivalent(service, run.revision, service.revision)) return [];
   const { hasOutput, ...alert } = describeFailedRun(context, run, spec.template);
@@ -62,7 +64,13 @@ export function detectExpiredJobs(context: AlertContext): readonly AlertCandidat
 /** Neither a new revision is evidence, nor that skipped runs have displaced the failed one. */
 export function hasJobRecovered(service: Service): boolean {
   const run = findLastOutcome(service);
-  return !isJobMode(service.spec.mode) || run?.state === "succeeded" || run?.isDismissed === true;
+  if (!isJobMode(service.spec.mode) || hasGoneBack(service, run)) return true;
+  return run?.state === "succeeded" || run?.isDismissed === true;
+}
+
+/** Whether the project has gone back since a run, so that only a deploy repeats it. */
+function hasGoneBack(service: Service, run: JobRun | undefined): boolean {
+  return isWithheld(service) && run?.revision !== service.revision;
 }
 
 /** Includes runs that a time to live or a history limit has deleted. */
@@ -70,7 +78,7 @@ function findLastOutcome({ runs }: Service): JobRun | undefined {
   return runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
 }
 
-function describeFailedRun(
+export function describeFailedRun(
   { audience }: AlertContext,
   run: JobRun,
   template: TaskTemplate | undefined,

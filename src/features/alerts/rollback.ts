@@ -1,7 +1,17 @@
 // Decides whether an alert should suggest a rollback, by simulating it.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
-import { apply, areRevisionsEquivalent, type Service } from "../../model/state/index.ts";
+import { templatesBefore } from "../../model/state/fsm/apply-rollback.ts";
+import {
+  apply,
+  areRevisionsEquivalent,
+  type ClusterState,
+  type Service,
+} from "../../model/state/index.ts";
+import {
+  findDatabaseRevision,
+  keepsNewData,
+} from "../../model/state/releases/database-revision.ts";
 import { isSchedulable } from "../../scheduler/index.ts";
 import { rollbackAction, type SuggestedAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./context.ts";
@@ -19,7 +29,7 @@ type CachedResult = {
 export class RollbackChecker {
   readonly #cache = new WeakMap<Service, CachedResult>();
 
-  /** Undefined if the rollback would be rejected, or its revision could not be scheduled. */
+  /** Undefined if the rollback would be rejected or endanger data, or could not be scheduled. */
   findTarget(
     { state, observations, nowMs }: AlertInputs,
     subject: EvaluatedService,
@@ -29,6 +39,7 @@ export class RollbackChecker {
     const after = apply(state, state.index + 1, command);
     const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
+    if (keepsNewImage(state, service, revision)) return undefined;
     const isRunning = taskObservations.some(
       ({ task, isReachable }) =>
         isReachable && shouldRun(task) && areRevisionsEquivalent(service, task.revision, revision),
@@ -44,6 +55,17 @@ export class RollbackChecker {
     }
     return cached?.fits ? revision : undefined;
   }
+}
+
+/** Whether a service is a database that has run an image which an earlier revision lacks. */
+export function keepsNewImage(
+  state: ClusterState,
+  service: Service,
+  revision = templatesBefore(service)[0]?.[0],
+): boolean {
+  const { spec } = service;
+  if (revision === undefined || spec.owner !== undefined || !keepsNewData(spec)) return false;
+  return findDatabaseRevision(state, service, revision) !== undefined;
 }
 
 export function suggestRollback(

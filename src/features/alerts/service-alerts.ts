@@ -1,9 +1,7 @@
-// Detects failing tasks, and rollouts that are paused, stalled or rolled back.
+// Detects failing tasks, and rollouts that are paused or stalled.
 
 import { minStableMs, shouldRun, slotKeyOf } from "../../api/views/rollout/replica-failures.ts";
-import { elapsedMs, pluralize } from "../../lib/index.ts";
-import type { TaskFailure } from "../../model/reasons/schemas.ts";
-import type { TaskTemplate } from "../../model/spec/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import type { AlertRecovery } from "../../model/state/alert-record.ts";
 import {
   areRevisionsEquivalent,
@@ -15,7 +13,6 @@ import {
 } from "../../model/state/index.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
 import {
-  commandAction,
   logsAction,
   restartAction,
   resumeRolloutAction,
@@ -30,19 +27,18 @@ import {
   isUpdating,
   recoveryOfRevision,
 } from "./context.ts";
-import { describeFailureForAlert, type FailureDescription } from "./describe-failure.ts";
+import type { FailureDescription } from "./describe-failure.ts";
 import { type FailingSlot, findFailingSlots } from "./failing-slots.ts";
 import { byCount, formatTaskShare, toSentence } from "./grammar.ts";
-import { findRecord } from "./records.ts";
+import { describeOthers, findPausedRelease } from "./release-alerts.ts";
+import { describeOnce, describeRevisionFailure, formatPastFailure } from "./revision-failure.ts";
 import {
   formatRolloutName,
   isRestartRevision,
+  keepsNewImage,
   restoredRevisionOf,
   suggestRollback,
 } from "./rollback.ts";
-
-/** An older rollback raises no new alert. */
-const rolledBackAlertMs = 86_400_000;
 
 /** Failures after which the task may have logs. */
 const reasonsWithLogs: ReadonlySet<AlertReason> = new Set([
@@ -70,7 +66,6 @@ export function detectServiceAlerts(
       .flatMap((slots) => detectFailingTasks(context, subject, slots)),
     ...(hasFailed ? [failedRolloutAlert(context, subject, rolloutFailures)] : []),
     ...(isPaused && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
-    ...detectRolledBack(context, subject),
     ...detectPrefetchFailure(context, subject),
   ];
 }
@@ -149,10 +144,8 @@ function failedRolloutAlert(
     isFailing: slots.length > 0,
     rollbackActions: suggestUsefulRollback(context, subject, failure),
   };
-  const text =
-    restoredRevisionOf(service) === undefined
-      ? describeFailedUpdate(subject, failed)
-      : describeFailedRollback(subject, failed);
+  const text = describePause(context, subject, failed);
+  const release = findPausedRelease(context.state, key);
   return {
     ...serviceSubject(key, "update_failed"),
     recovery: recoveryOfSlots(subject, slots),
@@ -160,6 +153,7 @@ function failedRolloutAlert(
     tasks: count,
     sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
     ...text,
+    cause: text.cause + (release ? describeOthers(release) : ""),
     actions: [...inspectionActions(subject, failure), ...text.actions],
   };
 }
@@ -172,6 +166,18 @@ type RolloutFailure = {
 };
 
 type AlertText = Pick<AlertCandidate, "cause" | "remedy" | "actions">;
+
+function describePause(
+  { state }: AlertContext,
+  subject: EvaluatedService,
+  failed: RolloutFailure,
+): AlertText {
+  const { service } = subject;
+  if (restoredRevisionOf(service) !== undefined) return describeFailedRollback(subject, failed);
+  if (service.spec.update.failureAction === "rollback" && keepsNewImage(state, service))
+    return describePausedDatabase(subject, failed);
+  return describeFailedUpdate(subject, failed);
+}
 
 function describeFailedUpdate(
   { key, service, taskObservations }: EvaluatedService,
@@ -197,15 +203,28 @@ function describeFailedUpdate(
   };
 }
 
+function describePausedDatabase(
+  { key, service }: EvaluatedService,
+  { what, isFailing }: RolloutFailure,
+): AlertText {
+  return {
+    cause: `${formatRolloutName(service)} is paused: ${what}. It was not rolled back, because the new image may have converted the database's files.`,
+    remedy: `Read its logs, fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}. Return to the old image only if the files are unchanged, or with a backup from before the update.`,
+    actions: isFailing ? [] : [resumeRolloutAction(key)],
+  };
+}
+
 /** The restored revision fails too, so the change may not be the cause. */
 function describeFailedRollback(
   { key, service }: EvaluatedService,
   { what, isFailing, rollbackActions }: RolloutFailure,
 ): AlertText {
-  const isAutomatic = service.revisions?.at(-1)?.cause === "failed";
-  const failed = isAutomatic
-    ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${restoredRevisionOf(service)}`
-    : `${formatRolloutName(service)} failed`;
+  const { cause: origin, failedService } = service.revisions?.at(-1) ?? {};
+  const isAutomatic = origin === "failed";
+  const failed =
+    isAutomatic && failedService === undefined
+      ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${restoredRevisionOf(service)}`
+      : `${formatRolloutName(service)} failed`;
   const outside = "look for a cause outside the service, such as its data or its dependencies";
   const cause = isAutomatic
     ? `the previous revision fails too: ${outside}`
@@ -238,36 +257,6 @@ function pausedRolloutAlert(context: AlertContext, subject: EvaluatedService): A
   };
 }
 
-function detectRolledBack(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
-  const { key, service } = subject;
-  if (service.rollout !== "rolled_back") return [];
-  const { atMs = service.updatedAtMs, source } = service.revisions?.at(-1) ?? {};
-  const about = serviceSubject(key, "update_rolled_back");
-  const isOld = elapsedMs(atMs, context.nowMs) > rolledBackAlertMs;
-  if (isOld && !findRecord(context.state, about)) return [];
-  const revision = service.revision - 1;
-  const failure = describeRevisionFailure(context, subject, revision);
-  const isRestart = service.revisions?.at(-2)?.cause === "restart";
-  const before = source === undefined ? "The previous revision" : `Revision ${source}`;
-  return [
-    {
-      ...about,
-      severity: "warning",
-      tasks: 0,
-      sinceMs: atMs,
-      cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${formatPastFailure(failure)}.`,
-      remedy: isRestart
-        ? "Fix what prevents new tasks from running, then restart or redeploy."
-        : `${before} was restored: fix or revert the change, and redeploy.`,
-      actions: [
-        whyAction(key),
-        ...(failure?.actions ?? []),
-        ...(isRestart ? [] : [commandAction("Show changes", `skein history ${key}`, key)]),
-      ],
-    },
-  ];
-}
-
 /** Suggests a rollback, unless the target revision is not serving and failed the same way. */
 function suggestUsefulRollback(
   context: AlertContext,
@@ -286,31 +275,6 @@ function suggestUsefulRollback(
   return before !== undefined && before.reason === failure?.reason
     ? []
     : [rollbackAction(subject.key)];
-}
-
-function describeRevisionFailure(
-  context: AlertContext,
-  { key, service }: EvaluatedService,
-  revision: number,
-): FailureDescription | undefined {
-  const { atMs = service.createdAtMs } =
-    service.revisions?.find((each) => each.revision === revision) ?? {};
-  const reported = context.findPastFailure(key, { revision, atMs });
-  return reported && describeOnce(context, reported, service.templates.get(revision));
-}
-
-function describeOnce(
-  { audience }: AlertContext,
-  reported: TaskFailure,
-  template: TaskTemplate | undefined,
-  node = "its node",
-): FailureDescription {
-  return describeFailureForAlert(reported, { audience, template, node, isRepeated: false });
-}
-
-function formatPastFailure(failure: FailureDescription | undefined): string {
-  if (failure === undefined) return "its new tasks failed";
-  return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
 }
 
 /**

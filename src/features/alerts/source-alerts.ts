@@ -2,8 +2,10 @@
 
 import { describeRef, shortCommit } from "../../lib/git-names.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";
-import { soleNamespaceOf } from "../../model/state/automation/source-grant.ts";
+import { namespaceOfSource, soleNamespaceOf } from "../../model/state/automation/source-grant.ts";
+import { composeKind, formatResource } from "../../model/state/automation/source-inventory.ts";
 import { driftOf, type Source } from "../../model/state/automation/source-phase.ts";
+import { listUnresolvedReleases } from "../../model/state/releases/undone-releases.ts";
 import { commandAction } from "./actions.ts";
 import type { AlertCandidate } from "./alert.ts";
 import { type AlertContext, quoteError } from "./context.ts";
@@ -61,7 +63,16 @@ function* findFailure(context: AlertContext, { name, spec, status }: Source): It
 
 function* findDifferences({ state }: AlertContext, source: Source): Iterable<Problem> {
   const { name, spec, status } = source;
-  const drift = driftOf(state, source);
+  const namespace = namespaceOfSource(source);
+  // A release that went back by itself has its own alert.
+  const reported = new Set(
+    listUnresolvedReleases(state, namespace).flatMap(({ members }) =>
+      members.map((member) => formatResource({ kind: composeKind, name: member.name })),
+    ),
+  );
+  const drift = driftOf(state, source).filter(
+    ({ kind, resource }) => kind !== "rolled_back" || !reported.has(resource),
+  );
   const describe = (...kinds: readonly string[]) => {
     const names = drift.flatMap(({ kind, resource }) => (kinds.includes(kind) ? resource : []));
     return (

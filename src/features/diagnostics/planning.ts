@@ -62,7 +62,8 @@ export function whyView(
     revision: service.revision,
     index: state.index,
     leader: log.leader === undefined ? null : nodeName(state, log.leader),
-    rollout: describeHaltedRollout(key, service) || formatDelay(explained.delayedUntilMs, now),
+    rollout:
+      describeHaltedRollout(key, service, state) || formatDelay(explained.delayedUntilMs, now),
     tasks,
     pending: explained.pending.map(pendingView),
     nodes: sortByNodeName(explained.nodes).map(({ nodeName, fits, message }) => {

@@ -5,6 +5,7 @@ import { describeLoss, getStoredHost, locationNodeName } from "../../model/state
 import { findObject } from "../../model/state/objects/stored-object.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { nodeEvents } from "./committed-node-events.ts";
+import { releaseEvents } from "./committed-release-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
 import { sourceEvents } from "./committed-source-events.ts";
 import { taskEvents } from "./committed-task-events.ts";
@@ -39,6 +40,7 @@ function collectDrafts(step: StateTransition): EventDraft[] {
     ...storageEvents(step),
     ...volumeGroupEvents(step),
     ...sourceEvents(step),
+    ...releaseEvents(step),
     ...serviceEvents(step),
     ...taskEvents(step),
     ...objectEvents(step),

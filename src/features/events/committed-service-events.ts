@@ -13,6 +13,7 @@ import {
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
+import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { runFailureOf, stopFailureOf } from "../../model/state/stored-reasons.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
@@ -55,9 +56,12 @@ function changeEvents(state: ClusterState, key: ServiceKey, change: Change): Eve
   if (revision !== previous.revision) drafts.push(revisionEvent(state, key, change));
   drafts.push(...scalingEvents(change));
   if (previous.spec.isStopped !== service.spec.isStopped) {
+    const message = isLeftOut(state, service)
+      ? "The project went back to a release without it. The next deploy starts it."
+      : `Start it again with: skein start ${key}`;
     drafts.push(
       service.spec.isStopped === true
-        ? { reason: "ServiceStopped", object, message: `Start it again with: skein start ${key}` }
+        ? { reason: "ServiceStopped", object, message }
         : { reason: "ServiceStarted", object, message: "Its tasks are being scheduled again." },
     );
   }
@@ -163,6 +167,10 @@ function revisionEvent(state: ClusterState, key: ServiceKey, change: Change): Ev
   const subject = { object, revision };
   switch (record?.cause) {
     case "failed": {
+      if (record.failedService !== undefined) {
+        const message = `${record.failedService} failed. ${formatRestoredRevision(record)}`;
+        return { reason: "RolledBackWithRelease", ...subject, message };
+      }
       const { why, ...cause } = findLatestFailure(state, key, previous.revision);
       const message = `Revision ${previous.revision} failed: ${why} ${formatRestoredRevision(record)}`;
       return { reason: "RolledBack", ...subject, message, ...cause };
@@ -180,8 +188,9 @@ function revisionEvent(state: ClusterState, key: ServiceKey, change: Change): Ev
   }
 }
 
-function formatRestoredRevision({ revision, source }: RevisionRecord): string {
-  return `Revision ${revision} is revision ${source ?? revision - 1} again.`;
+function formatRestoredRevision({ revision, source, skipsRun }: RevisionRecord): string {
+  const run = skipsRun ? ", and does not run" : "";
+  return `Revision ${revision} is revision ${source ?? revision - 1} again${run}.`;
 }
 
 function summarizeSpecChanges(previous: Service, service: Service): string {

@@ -15,7 +15,7 @@ import { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 
 /** The subject of an event. `kind` is a string because newer daemons may add kinds. */
 export type EventObject = {
-  /** `service`, `task`, `volume`, `node` or `cluster`. */
+  /** `service`, `task`, `release`, `volume`, `node` or `cluster`. */
   readonly kind: string;
   /** `web`, `web.2`, a node name or `cluster`. */
   readonly name: string;

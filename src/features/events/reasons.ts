@@ -8,6 +8,15 @@ export type EventType = "Normal" | "Warning";
  * from changes in what a node observes. Other events are emitted directly on the `EventRecorder`.
  */
 export const eventReasons = {
+  ReleaseStarted: normal("A deploy, rollback, promotion or new secret value changes a project."),
+  ReleaseSucceeded: normal("All services of a release run their new versions."),
+  ReleaseSuperseded: normal("Another change took over the services of an unfinished release."),
+  ReleaseFailed: warning(
+    "A service of a release failed, and nothing could go back. See `skein status`.",
+  ),
+  ReleaseRolledBack: warning(
+    "A service of a release failed, and the release goes back. See `skein status`.",
+  ),
   ServiceCreated: normal("A service was deployed for the first time."),
   ServiceUpdated: normal("A new revision of a service is rolling out."),
   ServiceChanged: normal("A service changed without a new revision, so nothing restarts."),
@@ -20,7 +29,9 @@ export const eventReasons = {
     "Metrics of an autoscaled service are missing, so it is not scaled down. See `skein doctor`.",
   ),
   ServiceRestarted: normal("A user restarted a service."),
-  ServiceStopped: normal("A user stopped a service."),
+  ServiceStopped: normal(
+    "A user stopped a service, or a release that went back stopped a new one.",
+  ),
   ServiceStarted: normal("A stopped service was started."),
   ServiceRemoved: normal("A service was removed."),
   RolledOut: normal("All desired tasks are at the current revision."),
@@ -41,6 +52,7 @@ export const eventReasons = {
     "New tasks failed, and the previous revision was restored.",
     "Fix the cause and deploy again.",
   ),
+  RolledBackWithRelease: normal("A service went back, because another one of its release failed."),
   RollbackRequested: normal("A user rolled back to an earlier revision."),
   Synced: normal("A Git source has applied changes."),
   SyncFailed: warning(

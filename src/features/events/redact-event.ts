@@ -11,6 +11,11 @@ import { describeEventReason, type EventReason, eventReasons } from "./reasons.t
  * quote a container or another program. A new reason does not compile until it is listed.
  */
 const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
+  ReleaseStarted: true,
+  ReleaseSucceeded: true,
+  ReleaseSuperseded: true,
+  ReleaseFailed: true,
+  ReleaseRolledBack: true,
   ServiceCreated: true,
   ServiceUpdated: true,
   ServiceChanged: true,
@@ -31,6 +36,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   CanaryWaits: true,
   TrafficMoved: true,
   RolledBack: true,
+  RolledBackWithRelease: true,
   RollbackRequested: true,
   Synced: true,
   SyncFailed: false,

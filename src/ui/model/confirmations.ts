@@ -169,10 +169,11 @@ async function draftRollback(
       `${id} already matches revision ${revision}. Choose another revision.`,
     );
   }
+  const failed = target.failedService === undefined ? "Revision" : "The release of revision";
   return {
     title: `Roll ${id} back from revision ${current} to ${revision}?`,
     effect: [
-      ...(hasFailed ? [warningPhrase(`Revision ${revision} has failed before.`)] : []),
+      ...(hasFailed ? [warningPhrase(`${failed} ${revision} has failed before.`)] : []),
       ...pairChangeLines(changesBack, fieldsBack).map((line) => ({
         ...line,
         ...plainPhrase(line.text),

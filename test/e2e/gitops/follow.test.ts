@@ -232,7 +232,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
       const before = await service("web");
       t.equal((await push({ "README.md": "Our shop" }))?.phase, "rolled_back");
       t.equal((await service("web"))?.revision, before?.revision);
-      t.match(await alerts(), "sync_rolled_back");
+      t.match(await alerts(), "update_rolled_back");
       t.equal((await push(compose()))?.phase, "synced");
     },
   );

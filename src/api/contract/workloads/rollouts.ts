@@ -29,6 +29,10 @@ export const revisionViewSchema = z.object({
   status: z.enum(["current", "kept", "forgotten"]),
   /** Its rollout failed, so automatic rollbacks skip it. */
   hasFailed: z.boolean().default(false),
+  /** With `hasFailed`: it went back only because this other service of its release failed. */
+  failedService: z.string().optional(),
+  /** The job got this template back with its project, and did not run for it. */
+  skipsRun: z.literal(true).optional(),
   /** It was superseded before it had a task, so automatic rollbacks skip it too. */
   hasNotRun: z.literal(true).optional(),
 });

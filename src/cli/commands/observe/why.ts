@@ -10,6 +10,7 @@ import type {
 } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { pluralize } from "../../../lib/index.ts";
+import { formatRevisionFailure } from "../../../lib/release-outcome.ts";
 import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output/table.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -214,5 +215,7 @@ function formatChanges({ revision, changes }: RevisionView, all: readonly Revisi
 function formatStatus(view: RevisionView, all: readonly RevisionView[]): string {
   const kept = findKeptRevision(all, view.revision);
   const status = kept === view.revision ? view.status : `same as ${kept}`;
-  return `${view.hasFailed ? "failed, " : view.hasNotRun ? "never ran, " : ""}${status}`;
+  if (view.hasFailed) return `${formatRevisionFailure(view)}, ${status}`;
+  if (view.hasNotRun) return `never ran, ${status}`;
+  return view.skipsRun ? `not run, ${status}` : status;
 }

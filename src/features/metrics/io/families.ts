@@ -2,7 +2,7 @@
 
 import type { NodeView, ServiceView } from "../../../api/contract/index.ts";
 import type { ClusterFacts } from "../../../api/views/service-views.ts";
-import { splitServiceKey } from "../../../lib/index.ts";
+import { serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import {
   type NetworkBytes,
   type SeriesEntry,
@@ -17,6 +17,10 @@ import {
   sourcePhases,
 } from "../../../model/state/automation/source-phase.ts";
 import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
+import {
+  isRolledBackAlone,
+  listUnresolvedReleases,
+} from "../../../model/state/releases/undone-releases.ts";
 import { isShuttingDown } from "../../../model/state/scheduling/shutdown.ts";
 import { type VolumeScrape, volumeFamilies } from "./volume-families.ts";
 
@@ -84,15 +88,24 @@ function taskFamily(
 function serviceFamily(
   name: string,
   help: string,
-  value: (service: ServiceView) => Value,
+  value: (service: ServiceView, facts: ClusterFacts) => Value,
 ): MetricFamily {
   return {
     name,
     help: `${help} Exported by the leader only.`,
     labelNames: ["namespace", "service"],
-    samples: ({ services }) =>
-      services.map((each) => [{ namespace: each.namespace, service: each.name }, value(each)]),
+    samples: ({ services, facts }) =>
+      services.map((each) => [
+        { namespace: each.namespace, service: each.name },
+        value(each, facts),
+      ]),
   };
+}
+
+function hasUpdateFailed({ namespace, name, pauseCause }: ServiceView, { state }: ClusterFacts) {
+  const service = state.services.get(serviceKey(namespace, name));
+  if (pauseCause === "failed" || (service && isRolledBackAlone(state, service))) return true;
+  return listUnresolvedReleases(state, namespace).some((each) => each.failedService === name);
 }
 
 export const routeLabelNames = ["namespace", "service", "route", "node"];
@@ -300,8 +313,8 @@ const clusterFamilies: readonly MetricFamily[] = [
   serviceFamily("skein_service_revision", "Current revision.", (each) => each.revision),
   serviceFamily(
     "skein_service_update_failed",
-    "1 while the last update is paused or rolled back because new tasks failed.",
-    ({ rollout, pauseCause }) => rollout === "rolled_back" || pauseCause === "failed",
+    "1 while the last update is paused or rolled back because this service's new tasks failed.",
+    hasUpdateFailed,
   ),
   {
     name: "skein_certificate_expiry_timestamp_seconds",

@@ -8,3 +8,7 @@ export const podExitRemedy = "A container that exits is restarted: to run it onl
 export function runsOnlyOnce({ batch, schedule }: ServiceSpec): boolean {
   return batch !== undefined && schedule === undefined;
 }
+
+/** Running such a job by hand would repeat its previous version. */
+export const withheldJobRemedy =
+  "It went back with its project. To run its new version, deploy again.";

@@ -1,8 +1,9 @@
 import { withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode, type ServiceSpec } from "../../spec/index.ts";
-import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
+import { runOnceAgainRemedy, runsOnlyOnce, withheldJobRemedy } from "../../spec/pods/run-once.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
+import { isWithheld } from "../migrations.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
@@ -45,12 +46,14 @@ function explainNoRestart(key: string, { update: { pods } }: ServiceSpec): strin
 
 function suggestJobCommand(
   key: string,
-  { spec, runs = [] }: Service,
+  service: Service,
   action: CommandOf<"steer_service">["action"],
 ): string {
+  const { spec, runs = [] } = service;
   if (action !== "stop") {
     const isActive = runs.some(({ state }) => state === "active");
     if (!isActive && runsOnlyOnce(spec)) return runOnceAgainRemedy;
+    if (!isActive && isWithheld(service)) return withheldJobRemedy;
     return isActive ? "It is already running." : `Run it with: skein job run ${key}`;
   }
   return spec.schedule === undefined

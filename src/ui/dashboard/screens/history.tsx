@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { formatRevisionFailure } from "../../../lib/release-outcome.ts";
 import { pairChangeLines } from "../../../model/reasons/field-change.ts";
 import { formatImageCell, toServiceParams } from "../../model/index.ts";
 import { ChangeButton } from "../components/heading.tsx";
@@ -48,7 +49,7 @@ export function HistoryScreen({ service }: { readonly service: LiveService }) {
                 <div>
                   <h3>
                     Revision {revision} {status === "current" && <span class="tag">current</span>}{" "}
-                    {hasFailed && <span class="tag broken">failed</span>}
+                    {hasFailed && <span class="tag broken">{formatRevisionFailure(lines)}</span>}
                   </h3>
                   <p class="quiet">
                     {createdAt && <Time of={createdAt} />} {causes[by]}

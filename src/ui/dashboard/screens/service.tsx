@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { formatRevisionFailure } from "../../../lib/release-outcome.ts";
 import { type ChangeLine, pairChangeLines } from "../../../model/reasons/field-change.ts";
 import {
   findServiceAlerts,
@@ -206,7 +207,7 @@ function Revision({ of }: { readonly of: RevisionView }) {
       <span class="spread">
         <code>{formatImageCell(image)}</code>
         <span class={hasFailed ? "broken" : "quiet"}>
-          {hasFailed ? "failed, " : status === "current" && "current, "}
+          {hasFailed ? `${formatRevisionFailure(of)}, ` : status === "current" && "current, "}
           {createdAt && (
             <>
               <Age since={createdAt} /> ago

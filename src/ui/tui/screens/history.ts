@@ -1,6 +1,7 @@
 // The revision history screen of a service.
 
 import type { LiveService, RevisionView } from "../../../api/contract/index.ts";
+import { formatRevisionFailure } from "../../../lib/release-outcome.ts";
 import { formatAgeCell, formatImageCell, toServiceParams } from "../../model/index.ts";
 import { changeCommand, serviceKeyCommands } from "../key-commands.ts";
 import { blank, bold, type Line, quiet, span, truncateLine, wrapHanging } from "../line.ts";
@@ -24,13 +25,13 @@ function pollHistory({ id, version, rollout }: LiveService, { screenState }: Scr
 const origins = { submitted: "", restart: "restart", rollback: "rollback", failed: "restored" };
 
 function revisionHeader(
-  { revision, createdAt, image, by, status, hasFailed, commit }: RevisionView,
+  { revision, createdAt, image, by, status, hasFailed, failedService, commit }: RevisionView,
   nowMs: number,
 ): Line {
   const notes = [
     origins[by] !== "" && quiet(origins[by]),
     commit !== undefined && quiet(`commit ${commit.slice(0, 12)}`),
-    hasFailed && span("failed", "broken"),
+    hasFailed && span(formatRevisionFailure({ failedService }), "broken"),
     status !== "kept" && span(status, status === "current" ? "good" : "quiet"),
   ];
   return [
