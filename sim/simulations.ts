@@ -15,6 +15,8 @@ import { runGossipWorld } from "./gossip/world.ts";
 import { MutatedWorlds } from "./planted-source.ts";
 import { plantedRaftBugs } from "./raft/planted-bugs.ts";
 import { runRaftWorld } from "./raft/world.ts";
+import { plantedReleaseBugs } from "./releases/planted-bugs.ts";
+import { runReleaseWorld } from "./releases/world.ts";
 import { plantedReplicationBugs } from "./replication/planted-bugs.ts";
 import { runReplicationWorld } from "./replication/world.ts";
 import { plantedRotationBugs } from "./rotation/planted-bugs.ts";
@@ -272,6 +274,23 @@ const shutdown: Simulation = {
   },
 };
 
+const releaseWorlds = new MutatedWorlds<typeof import("./releases/world.ts")>({
+  url: new URL("./releases/world.ts", import.meta.url),
+  bugs: plantedReleaseBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const releases: Simulation = {
+  name: "releases",
+  summary: "a project with migrations and a store, through good, bad and overlapping deploys",
+  bugs: plantedReleaseBugs,
+  prepare: (bug) => releaseWorlds.load(bug),
+  run: async ({ bug, ...options }) => {
+    const world = bug === undefined ? { runReleaseWorld } : await releaseWorlds.load(bug);
+    return await world.runReleaseWorld(options);
+  },
+};
+
 const failoverWorlds = new MutatedWorlds<typeof import("./cluster/failover.ts")>({
   url: new URL("./cluster/failover.ts", import.meta.url),
   bugs: plantedFailoverBugs,
@@ -334,6 +353,7 @@ export const simulations: readonly Simulation[] = [
   storage,
   replication,
   shutdown,
+  releases,
   failover,
   rotation,
   staleDisk,

@@ -378,6 +378,7 @@ function describeCommand(command: Command): string {
       ...command.stop.map(({ id, reason }) => `stop ${id}: ${reason}`),
       ...command.forget.map((id) => `forget ${id}`),
       ...command.rollouts.map(({ service, state }) => `${service} is ${state}`),
+      ...(command.releases ? [`releases ${JSON.stringify(command.releases)}`] : []),
     ].join("; ");
   }
   // The ids of locks do not follow from the seed.

@@ -36,6 +36,10 @@ export type EngineObserver = {
   onWrite?(attachments: readonly Attachment[]): void;
   /** Called before Skein deletes a volume. */
   onDelete(directory: Directory): void;
+  /** Called after the container's first write. It may end the container, and handle its signals. */
+  onStarted?(host: string, process: MemoryProcess): void;
+  /** The result of a health check. By default it passes. */
+  isHealthy?(request: ContainerRequest): boolean;
 };
 
 type Options = {
@@ -66,7 +70,14 @@ export class StorageEngine {
       new MemoryHost({
         clock: context.newProcess(nodeId(options.host)).clock,
         startDelayMs: () => context.pickOne([0, 0, 300]),
-        program: (process) => this.runProgram(process),
+        program: (process) => {
+          this.runProgram(process);
+          options.observer.onStarted?.(options.host, process);
+        },
+        exec: (request) => {
+          const isHealthy = options.observer.isHealthy?.(request) ?? true;
+          return { exitCode: isHealthy ? 0 : 1, output: "" };
+        },
       });
   }
 

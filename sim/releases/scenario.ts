@@ -1,0 +1,126 @@
+// The cluster, project and operator of one run of the release simulation.
+
+import type { ServiceKey } from "../../src/lib/index.ts";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { type Release, releasesOf } from "../../src/model/state/releases/release.ts";
+import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
+import type { StorageContext } from "../storage/context.ts";
+import { Programs, type Run } from "./programs.ts";
+import { namespace, Project, versionOf } from "./project.ts";
+import { SafetyChecker } from "./safety-checker.ts";
+
+/** The version of each service. */
+export type Side = ReadonlyMap<string, string>;
+
+export type Deploy = {
+  readonly specs: readonly ServiceSpec[];
+  readonly side: Side;
+  /** The number of the namespace's last release, once it was accepted. */
+  readonly release: number;
+};
+
+type Outage = { readonly host: StorageHost; readonly fromMs: number; readonly untilMs: number };
+
+/** A shorter outage ends before the scheduler gives up the node's tasks. */
+const minLossMs = 6_000;
+/** How long the leader may act on an outage after it has ended. */
+const aftermathMs = 10_000;
+
+export class ReleaseScenario {
+  readonly context: StorageContext;
+  readonly cluster: StorageCluster;
+  readonly project: Project;
+  readonly programs: Programs;
+  /** Oldest first. */
+  readonly deploys: Deploy[] = [];
+  /** When the last fault ends. */
+  faultsEndAtMs = 0;
+  /** When the last fault ends that can make a sound release fail. */
+  harmEndsAtMs = -Infinity;
+  readonly #outages: Outage[] = [];
+
+  constructor(context: StorageContext, directory: string) {
+    this.context = context;
+    this.project = new Project(context);
+    const programs = new Programs(context, this.project);
+    this.programs = programs;
+    programs.observers.push(new SafetyChecker(this));
+    this.cluster = new StorageCluster(
+      context,
+      {
+        onMounted: () => undefined,
+        onDelete: () => undefined,
+        onCommitted: () => undefined,
+        onPrestart: (_host, request) => {
+          programs.checkStart(request);
+          return new DisposableStack();
+        },
+        onStarted: (name, process) => {
+          const host = this.cluster.hosts.find((each) => each.name === name);
+          if (host !== undefined) programs.start(host, process);
+        },
+        isHealthy: (request) => programs.isHealthy(request),
+      },
+      directory,
+    );
+    for (const host of this.cluster.hosts) programs.watch(host);
+  }
+
+  get releases(): readonly Release[] {
+    return releasesOf(this.cluster.state, namespace);
+  }
+
+  tickEverySecond(): void {
+    this.cluster.tick();
+    this.context.after(1_000, () => this.tickEverySecond());
+  }
+
+  /** `skein up` */
+  up(restart: readonly ServiceKey[] = []): void {
+    const { cluster, project } = this;
+    const specs = project.compile();
+    const side = new Map(specs.map(({ name, template }) => [name, versionOf(template)]));
+    this.context.trace.line(() => `operator: UP ${describeSide(side)} ${restart.join(" ")}`);
+    const command = { kind: "put_services", specs, restart, nowMs: cluster.wallMs } as const;
+    if (!cluster.commit(command)) throw new Error("liveness: a deploy was refused");
+    this.deploys.push({ specs, side, release: this.releases.at(-1)?.number ?? 0 });
+  }
+
+  /** Runs `end` after a fault of `ms`. */
+  endFault(ms: number, end: () => void): void {
+    this.faultsEndAtMs = Math.max(this.faultsEndAtMs, this.context.now + ms);
+    this.context.after(ms, end);
+  }
+
+  /** Records that a host is unreachable from now on. Outages that touch count as one. */
+  addOutage(host: StorageHost, ms: number): void {
+    const { now } = this.context;
+    const earlier = this.#outages.findLast((each) => each.host === host);
+    const fromMs = earlier && now < earlier.untilMs + aftermathMs ? earlier.fromMs : now;
+    this.#outages.push({ host, fromMs, untilMs: Math.max(now + ms, earlier?.untilMs ?? 0) });
+    if (now + ms - fromMs >= minLossMs) this.harm(ms + aftermathMs);
+  }
+
+  harm(ms: number): void {
+    this.harmEndsAtMs = Math.max(this.harmEndsAtMs, this.context.now + ms);
+  }
+
+  /** Whether the leader may have given up a run, because its node was away for too long. */
+  mayBeLost({ host, startedAtMs }: Run): boolean {
+    return this.#outages.some(
+      ({ host: away, fromMs, untilMs }) =>
+        away === host && untilMs - fromMs >= minLossMs && untilMs + aftermathMs > startedAtMs,
+    );
+  }
+
+  /** Whether a service's node has been away so recently that the leader may take it for down. */
+  wasDisturbed(service: string): boolean {
+    const { now } = this.context;
+    const host = this.programs.runs.findLast((run) => run.service === service)?.host;
+    return this.#outages.some((each) => each.host === host && now < each.untilMs + aftermathMs);
+  }
+}
+
+export function describeSide(side: Side): string {
+  return [...side].map(([name, version]) => `${name}=${version}`).join(" ");
+}
