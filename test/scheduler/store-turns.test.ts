@@ -1,9 +1,10 @@
 import t from "tap";
+import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { releasesOf } from "../../src/model/state/releases/release.ts";
 import { listStorePeers } from "../../src/model/state/volumes/store-members.ts";
 import { whatIf } from "../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { type Change, keyOf, Store, three } from "./fake-store.ts";
+import { type Change, keyOf, member, Store, three } from "./fake-store.ts";
 
 /** The members of a store take turns, however they are stopped. */
 
@@ -203,6 +204,27 @@ t.test("a later deploy does not give another member the image that has failed", 
   store.run(30_000);
   store.deploy({ image: "db:2" }, ["db2"]);
   t.equal(store.fewestUp(), 3);
+  t.end();
+});
+
+t.test("a member that went back for another service does not hold back its image", (t) => {
+  const store = new Store(three, {
+    behaviourOf: (image) => (image === "web:2" ? "fails" : "serves"),
+  });
+  const dependsOn = [
+    { service: "db1", condition: "healthy", isRequired: true, restart: false } as const,
+  ];
+  const deployWeb = (image: string, ...others: readonly ServiceSpec[]) => {
+    const web = serviceSpec({ template: template({ image }), dependsOn });
+    store.submit({ kind: "put_services", specs: [web, ...others], nowMs: store.now });
+    store.run(60_000);
+  };
+  deployWeb("web:1");
+  deployWeb("web:2", member("db1", { image: "db:2" }));
+  t.equal(releasesOf(store.state, "shop").at(-1)?.outcome, "rolled_back");
+  store.deploy({ image: "db:2" }, ["db2"]);
+  store.run(60_000);
+  t.strictSame(store.images, ["db:1", "db:2", "db:1"]);
   t.end();
 });
 

@@ -1,7 +1,6 @@
 // Decides whether the cluster may put a service back on its previous revision by itself.
 
 import type { ReleaseException } from "../../model/reasons/release-codes.ts";
-import { isDatabase } from "../../model/spec/database.ts";
 import { templatesBefore } from "../../model/state/fsm/apply-rollback.ts";
 import {
   activeRolloutSpec,
@@ -10,6 +9,7 @@ import {
   serviceKeyOf,
   type Task,
 } from "../../model/state/index.ts";
+import { findRevertTarget, keepsNewData } from "../../model/state/releases/database-revision.ts";
 import type { ReleaseMember } from "../../model/state/releases/release.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { wasNotStarted } from "../stop-reasons.ts";
@@ -20,14 +20,20 @@ export function findRollbackObstacle(
   member?: ReleaseMember,
 ): ReleaseException | undefined {
   if (activeRolloutSpec(service).failureAction !== "rollback") return "failure_action";
-  if (service.spec.rollsBackDatabase) return undefined;
   const previous = member ? member.previous : templatesBefore(service)[0]?.[0];
-  const old = previous === undefined ? undefined : service.templates.get(previous);
-  const { template } = service.spec;
-  if (previous === undefined || old === undefined || !isDatabase(template)) return undefined;
-  if (imagesOf(template).isSubsetOf(imagesOf(old))) return undefined;
+  if (previous === undefined || !keepsNewData(service.spec)) return undefined;
+  const target = findRevertTarget(service, member?.revision ?? service.revision, previous);
+  // Only a release can go back to a revision that has failed.
+  if (member === undefined && target !== previous) return "database";
+  const old = service.templates.get(target);
+  if (old === undefined) return undefined;
+  const hasNewImage = (revision: number) =>
+    !imagesOf(service.templates.get(revision) ?? old).isSubsetOf(imagesOf(old));
+  if (!hasNewImage(service.revision)) return undefined;
   const tasks = draft.view.committedTasks(serviceKeyOf(service.spec));
-  const hasRun = tasks.some((task) => task.revision > previous && mayHaveRun(draft, task));
+  const hasRun = tasks.some(
+    (task) => task.revision > target && hasNewImage(task.revision) && mayHaveRun(draft, task),
+  );
   return hasRun || member?.isDone ? "database" : undefined;
 }
 

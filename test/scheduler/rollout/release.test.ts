@@ -272,7 +272,34 @@ t.test("a database", async (t) => {
     shop.deploy(app(1) + db(17, does("fails")));
     shop.deploy(app(1) + db(18, does("is refused")));
     t.equal(shop.state.services.get(keyOf("db"))?.spec.template.image, "postgres:17");
+    t.equal(shop.exceptions, "db: database");
   });
+
+  t.test("goes back past the settings of a superseded release, but not its image", async (t) => {
+    for (const [superseded, image, exceptions] of [
+      [db(16, does("hangs")), "postgres:16", ""],
+      [db(17), "postgres:17", "db: database"],
+    ] as const) {
+      const shop = new Shop(app(1) + db(16));
+      shop.begin(app(2) + superseded);
+      shop.run(4_000);
+      shop.deploy(app(2) + db(18, does("is refused")));
+      t.equal(shop.outcomes, "succeeded superseded rolled_back");
+      t.equal(shop.images("web", "db"), `app:1 ${image}`);
+      t.strictSame(shop.state.services.get(keyOf("db"))?.spec.template.environment, {});
+      t.equal(shop.exceptions, exceptions);
+    }
+  });
+});
+
+t.test("a release whose only unfinished member is new goes back with its successor", async (t) => {
+  const shop = new Shop(app(1));
+  const added = `  queue: {${does("fails")} image: "queue:1"}\n`;
+  shop.begin(app(2) + added);
+  shop.run(20_000);
+  shop.deploy(app(2) + added, { restart: [keyOf("worker")] });
+  t.equal(shop.outcomes, "succeeded superseded rolled_back");
+  t.equal(shop.images("web", "worker", "queue"), "app:1 app:1");
 });
 
 t.test("a migration", async (t) => {

@@ -5,6 +5,7 @@ import { editMap, type MapDraft, withEntry } from "../../../lib/persistent-map.t
 import { isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ClusterState, RevisionRecord, Service } from "../cluster-state.ts";
 import { addRevision, markOutgoingRevision, setRevisionFailed } from "../fsm/apply-rollback.ts";
+import { findRevertTarget } from "./database-revision.ts";
 import {
   completeIfDone,
   findMembership,
@@ -78,8 +79,7 @@ function failRelease(
     const key = serviceKey(namespace, member.name);
     const exception = exceptions.get(member.name);
     if (!reverted.has(member.name)) return { ...member, ...(exception && { exception }) };
-    const isStopped = revert(state, services, { key, member, failedService, atMs });
-    return { ...member, ...(isStopped && { isStopped }) };
+    return { ...member, ...revert(state, services, { key, member, failedService, atMs }) };
   });
   const outcome = reverted.size > 0 ? "rolled_back" : "failed";
   return replaceRelease({ ...state, services: services.finish() }, [failure.service], {
@@ -98,23 +98,24 @@ type Reversal = {
   readonly atMs: number;
 };
 
-/** Gives a member its previous template as a new revision. Returns true if it is stopped instead. */
+/** Gives a member its previous template as a new revision. Returns how it differs from that. */
 function revert(
   state: ClusterState,
   services: MapDraft<ServiceKey, Service>,
-  { key, member: { name, previous }, failedService, atMs }: Reversal,
-): boolean {
+  { key, member, failedService, atMs }: Reversal,
+): Pick<ReleaseMember, "isStopped" | "exception"> {
   const service = services.get(key);
-  if (service === undefined) return false;
+  if (service === undefined) return {};
+  const previous = member.previous && findRevertTarget(service, member.revision, member.previous);
   const { index } = state;
   const { spec } = service;
   const template = previous === undefined ? undefined : service.templates.get(previous);
   if (template === undefined && !runsOncePerRevision(spec)) {
     const stopped = withHalt(spec, true);
     services.set(key, { ...service, spec: stopped, version: index, updatedAtMs: atMs });
-    return true;
+    return { isStopped: true };
   }
-  const isCause = name === failedService;
+  const isCause = member.name === failedService;
   const marked = isCause ? setRevisionFailed(service, true) : markOutgoingRevision(state, service);
   const abandoned = isJobMode(spec.mode) ? marked : markFailedSince(marked, previous ?? 0);
   const record: Omit<RevisionRecord, "revision"> = {
@@ -127,7 +128,7 @@ function revert(
   };
   const next = addRevision(abandoned, template ?? spec.template, record);
   services.set(key, { ...next, rollout: "rolled_back" });
-  return false;
+  return previous === member.previous ? {} : { exception: "database" };
 }
 
 /** Keeps a rollback of one service from returning to a release that failed. */

@@ -6,7 +6,7 @@ import { isJobMode } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { markOutgoingRevision, templatesBefore } from "../fsm/apply-rollback.ts";
+import { markOutgoingRevision } from "../fsm/apply-rollback.ts";
 import { imagesOf } from "../image-prefetch.ts";
 import { sameValue } from "../same-value.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -17,10 +17,21 @@ export function keepsNewData({ mode, template, rollsBackDatabase }: ServiceSpec)
   return !isJobMode(mode) && !rollsBackDatabase && isDatabase(template);
 }
 
-/** The data of a database fits the last image that has run on it, even one that then failed. */
-export function findPrevious(service: Service): number | undefined {
-  const { spec, revision, revisions = [] } = service;
-  if (!keepsNewData(spec)) return templatesBefore(service)[0]?.[0];
+/**
+ * The revision to which a failed `revision` goes back. That is `previous`, unless a database has run
+ * another image in between, even one that then failed or was superseded.
+ */
+export function findRevertTarget(service: Service, revision: number, previous: number): number {
+  const { spec, templates } = service;
+  const wanted = templates.get(previous);
+  const last = findLastRunBefore(service, revision) ?? previous;
+  if (!keepsNewData(spec) || wanted === undefined || last <= previous) return previous;
+  const template = templates.get(last);
+  if (template === undefined) return revision;
+  return imagesOf(template).isSubsetOf(imagesOf(wanted)) ? previous : last;
+}
+
+function findLastRunBefore({ revisions = [] }: Service, revision: number): number | undefined {
   return revisions.findLast((each) => each.revision < revision && !each.hasNotRun)?.revision;
 }
 
@@ -33,12 +44,12 @@ export function findDatabaseRevision(
   service: Service,
   target: number,
 ): number | undefined {
-  const { spec, templates, revision, revisions = [] } = service;
+  const { spec, templates, revision } = service;
   const wanted = templates.get(target);
   if (wanted === undefined || isJobMode(spec.mode) || !isDatabase(spec.template)) return undefined;
   if (sameValue(wanted, spec.template)) return undefined;
-  const before = revisions.findLast((each) => each.revision < revision && !each.hasNotRun);
-  const last = before === undefined || mayHaveBegun(state, service) ? revision : before.revision;
+  const before = findLastRunBefore(service, revision);
+  const last = before === undefined || mayHaveBegun(state, service) ? revision : before;
   const template = templates.get(last);
   if (template === undefined) return revision;
   return imagesOf(template).isSubsetOf(imagesOf(wanted)) ? undefined : last;

@@ -9,10 +9,10 @@ import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
+import { templatesBefore } from "../fsm/apply-rollback.ts";
 import { clusterVersionOf, releasesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
-import { findPrevious, keepsNewData } from "./database-revision.ts";
 import { orderMigrations } from "./migration-order.ts";
 import {
   completeIfDone,
@@ -282,12 +282,12 @@ function listTakenOver({ after, namespace, command }: Change, release: Release) 
     const service = after.services.get(key);
     return service && (service.version === after.index || isAtRelease(service, member));
   });
+  const hasOldSide = release.members.some(isUpdate);
   const isUnderWay = members.some(
-    (member) => !member.isDone && (member.precedes || (isUpdate(member) && isRecent(member))),
+    (member) => !member.isDone && (member.precedes || (hasOldSide && isRecent(member))),
   );
   if (!isUnderWay || release.cause === "rollback") return [];
   // What a first deploy has completed is the only side that there is.
-  const hasOldSide = release.members.some(isUpdate);
   return members.filter((member) => !member.isDone || (hasOldSide && isRecent(member)));
 }
 
@@ -312,10 +312,9 @@ function buildMember(
   if (wasLeftOut && !isHalted(spec) && chooseCause(command) !== "rollback") return member;
   if (old?.revision === revision) return { ...member, previous: revision, isDone: true };
   const done = isWithheld(service) && ({ isDone: true } as const);
-  const isContinued =
-    takenOver !== undefined && takenOver.previous !== takenOver.revision && !keepsNewData(spec);
+  const isContinued = takenOver !== undefined && takenOver.previous !== takenOver.revision;
   const { previous, sinceMs } = isContinued
     ? takenOver
-    : { ...member, previous: findPrevious(service) };
+    : { ...member, previous: templatesBefore(service)[0]?.[0] };
   return { ...member, sinceMs, ...(previous && { previous }), ...done };
 }

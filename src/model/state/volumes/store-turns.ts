@@ -244,10 +244,13 @@ function hasFailedSameUpdate(
   const next = service.revisions?.find(({ revision }) => revision === nextRevision);
   const image = service.templates.get(nextRevision)?.image;
   const changesImage = image !== service.templates.get(task.revision)?.image;
+  // A peer that has gone back to the same image did not fail because of it.
+  const blamesImage = (revision: number) =>
+    peer.templates.get(revision)?.image === image &&
+    (revision === peer.revision || peer.spec.template.image !== image);
   return listFailedUpdates(facts, peer).some(
     ({ index, revision }) =>
-      index >= (next?.index ?? Infinity) ||
-      (changesImage && peer.templates.get(revision)?.image === image),
+      index >= (next?.index ?? Infinity) || (changesImage && blamesImage(revision)),
   );
 }
 
@@ -260,7 +263,11 @@ function listFailedUpdates(facts: MemberFacts, service: Service): readonly Revis
   const isUpdating = tasks.some(({ revision }) => revision !== service.revision);
   const updated = tasks.filter((task) => isCurrent(task) && task.revision === service.revision);
   const failsNow = isUpdating && updated.some((task) => isFailing(facts, task));
-  return revisions
-    .slice(Math.max(0, deployed))
-    .filter(({ hasFailed, revision }) => hasFailed || (failsNow && revision === service.revision));
+  const attempts = revisions.slice(Math.max(0, deployed));
+  return attempts.filter(({ hasFailed, revision }, position) => {
+    if (revision === service.revision) return hasFailed || failsNow;
+    // It has only gone back with its release, because another service failed.
+    const reversal = attempts.slice(position + 1).find(({ cause }) => cause === "failed");
+    return hasFailed && reversal?.failedService === undefined;
+  });
 }
