@@ -43,6 +43,10 @@ export const changes = {
     scenario.up();
     return true;
   },
+  rollback: (scenario) => {
+    const { context, releases } = scenario;
+    return scenario.rollBack(context.chance(0.3) ? context.pick(releases)?.number : undefined);
+  },
 } satisfies Record<string, Change>;
 
 export const faults = {

@@ -35,6 +35,10 @@ export class OutcomeChecker {
     const job = programs.running.values().find((run) => project.migrations.includes(run.service));
     if (job !== undefined) return `liveness: ${describeRun(job)} still runs`;
     const last = this.#deploys.at(-1);
+    if (last?.isRollback) {
+      const isBack = this.#isOn(last.side, this.#listExempt(undefined));
+      return isBack ? this.#findFalseException() : this.#describe("rollback", [last.side]);
+    }
     const hasSucceeded = this.#releases.at(-1)?.outcome === "succeeded";
     if (last !== undefined && (hasSucceeded || this.#mustSucceed(last))) {
       const exempt = this.#mustSucceed(last) ? new Set<string>() : this.#listExempt(last);
@@ -60,7 +64,7 @@ export class OutcomeChecker {
       const version = programs.runningOf(name)[0]?.version;
       if (version !== undefined) before.set(name, version);
       const isCurrent = this.#runs(name, deploys.at(-1)?.side.get(name));
-      if (exempt.has(name) && !isCurrent) unsettled.add(name);
+      if ((exempt.has(name) || this.#hasNeverWorked(name)) && !isCurrent) unsettled.add(name);
     }
     this.#before = before;
     this.#unsettled = unsettled;
@@ -110,7 +114,20 @@ export class OutcomeChecker {
 
   #isOn(side: Side, exempt: ReadonlySet<string>): boolean {
     const { servers } = this.#scenario.project;
-    return servers.every((name) => exempt.has(name) || this.#runs(name, side.get(name)));
+    return servers.every(
+      (name) =>
+        exempt.has(name) ||
+        this.#runs(name, side.get(name)) ||
+        (side.has(name) && this.#hasNeverWorked(name)),
+    );
+  }
+
+  /** A service that was added with a flaw has no other side. */
+  #hasNeverWorked(name: string): boolean {
+    const { deploys, project } = this.#scenario;
+    return deploys
+      .flatMap(({ specs }) => specs.filter((spec) => spec.name === name))
+      .every(({ template }) => project.flawOf(name, template) !== undefined);
   }
 
   /** Whether all replicas serve with one version. Without a version, none may run. */
@@ -119,7 +136,8 @@ export class OutcomeChecker {
     const runs = programs.runningOf(name);
     const replicas = version === undefined ? 0 : project.entries.get(name)?.replicas;
     return (
-      runs.length === replicas && runs.every((run) => run.version === version && programs.serves(run))
+      runs.length === replicas &&
+      runs.every((run) => run.version === version && programs.serves(run))
     );
   }
 

@@ -152,7 +152,9 @@ export class Project {
     const { repository, config, keys, replicas, failureAction } = entry;
     const service = { image: this.imageOf(repository), environment: { CONFIG: config }, ...keys };
     if (this.migrations.includes(name)) return service;
-    const update = { monitor: this.#monitor, failure_action: failureAction };
+    // A written `rollback` would also take a database back to its old image.
+    const action = failureAction === "rollback" ? undefined : failureAction;
+    const update = { monitor: this.#monitor, failure_action: action };
     return {
       ...service,
       healthcheck: entry.hasHealthCheck ? healthcheck : undefined,

@@ -1,7 +1,9 @@
 // The cluster, project and operator of one run of the release simulation.
 
-import type { ServiceKey } from "../../src/lib/index.ts";
+import { assert, type ServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import type { Command } from "../../src/model/state/index.ts";
+import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
 import { type Release, releasesOf } from "../../src/model/state/releases/release.ts";
 import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
@@ -17,6 +19,7 @@ export type Deploy = {
   readonly side: Side;
   /** The number of the namespace's last release, once it was accepted. */
   readonly release: number;
+  readonly isRollback?: true;
 };
 
 type Outage = { readonly host: StorageHost; readonly fromMs: number; readonly untilMs: number };
@@ -81,9 +84,24 @@ export class ReleaseScenario {
     const specs = project.compile();
     const side = new Map(specs.map(({ name, template }) => [name, versionOf(template)]));
     this.context.trace.line(() => `operator: UP ${describeSide(side)} ${restart.join(" ")}`);
-    const command = { kind: "put_services", specs, restart, nowMs: cluster.wallMs } as const;
-    if (!cluster.commit(command)) throw new Error("liveness: a deploy was refused");
-    this.deploys.push({ specs, side, release: this.releases.at(-1)?.number ?? 0 });
+    this.#submit({ kind: "put_services", specs, restart, nowMs: cluster.wallMs }, { specs, side });
+  }
+
+  #submit(command: Command, deploy: Omit<Deploy, "release">): void {
+    if (!this.cluster.commit(command)) throw new Error("liveness: a deploy was refused");
+    this.deploys.push({ ...deploy, release: this.releases.at(-1)?.number ?? 0 });
+  }
+
+  /** `skein rollback`. Returns false if there is nothing to roll back. */
+  rollBack(to: number | undefined): boolean {
+    const { cluster } = this;
+    const plan = planRollback(cluster.state, { namespace, to, nowMs: cluster.wallMs });
+    if (plan.kind !== "ready" || plan.command === undefined) return false;
+    const target = this.deploys.find(({ release }) => release === plan.target);
+    assert(target !== undefined, "the operator has made every release");
+    this.context.trace.line(() => `operator: ROLLBACK to release ${plan.target}`);
+    this.#submit(plan.command, { ...target, isRollback: true });
+    return true;
   }
 
   /** Runs `end` after a fault of `ms`. */

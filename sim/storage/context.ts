@@ -11,7 +11,10 @@ import { SimProcess } from "../gossip/process.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
 
-export type StorageRunOptions = { readonly seed: number; readonly print?: ((line: string) => void) | undefined };
+export type StorageRunOptions = {
+  readonly seed: number;
+  readonly print?: ((line: string) => void) | undefined;
+};
 
 /** The longest delay of a log entry, a report or a proposal between connected nodes. */
 export const maxDelayMs = 2_000;

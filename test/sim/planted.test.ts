@@ -6,6 +6,7 @@ import { plantedNotificationBugs } from "../../sim/cluster/planted-notification-
 import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { plantedOverloadBugs } from "../../sim/gossip/planted-overload-bugs.ts";
+import { plantedReleaseBugs } from "../../sim/releases/planted-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
 import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
@@ -26,6 +27,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedStaleDiskBugs,
     ...plantedStorageBugs,
     ...plantedReplicationBugs,
+    ...plantedReleaseBugs,
   ]) {
     const source = readFileSync(new URL(`../../src/${file}`, import.meta.url), "utf8");
     t.equal(source.split(find).length - 1, 1, `${file}: ${name}`);
