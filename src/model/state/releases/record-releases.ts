@@ -58,6 +58,8 @@ type Change = {
   readonly removed: readonly string[];
 };
 
+type OldSide = Pick<ReleaseMember, "previous" | "sinceMs">;
+
 export function recordReleases(
   before: ClusterState,
   command: Command,
@@ -224,14 +226,18 @@ function listMembers(
   const origin = command.kind === "put_services" ? command.release : undefined;
   const members = new Map<string, ReleaseMember>();
   for (const member of listStillFailed(change, submitted)) members.set(member.name, member);
-  const takenOver = new Map<string, ReleaseMember>();
+  const takenOver = new Map<string, OldSide>();
   // A rollback never goes back itself, and it leaves no service waiting for what it abandons.
   for (const release of origin?.source === undefined ? superseded : []) {
     for (const member of listTakenOver(change, release)) members.set(member.name, member);
     // A first deploy has no side to go back to, so a later change falls back to that deploy.
     if (!release.members.some(isUpdate)) continue;
     for (const member of release.members) {
-      if (!member.isDone || members.has(member.name)) takenOver.set(member.name, member);
+      const { name, isDone, previous, revision } = member;
+      if (previous === revision || (isDone && !members.has(name))) continue;
+      // What a rollback restores is the old side, even where it has not begun.
+      const isRestored = release.cause === "rollback";
+      takenOver.set(name, isRestored ? { previous: revision, sinceMs: command.nowMs } : member);
     }
   }
   for (const service of changed) {
@@ -294,7 +300,7 @@ function listTakenOver({ after, namespace, command }: Change, release: Release) 
 function buildMember(
   { before, command }: Change,
   service: Service,
-  takenOver: ReleaseMember | undefined,
+  takenOver: OldSide | undefined,
 ): ReleaseMember {
   const { spec, revision } = service;
   const key = serviceKey(spec.namespace, spec.name);
@@ -312,9 +318,9 @@ function buildMember(
   if (wasLeftOut && !isHalted(spec) && chooseCause(command) !== "rollback") return member;
   if (old?.revision === revision) return { ...member, previous: revision, isDone: true };
   const done = isWithheld(service) && ({ isDone: true } as const);
-  const isContinued = takenOver !== undefined && takenOver.previous !== takenOver.revision;
-  const { previous, sinceMs } = isContinued
-    ? takenOver
-    : { ...member, previous: templatesBefore(service)[0]?.[0] };
+  const { previous, sinceMs } = takenOver ?? {
+    ...member,
+    previous: templatesBefore(service)[0]?.[0],
+  };
   return { ...member, sinceMs, ...(previous && { previous }), ...done };
 }

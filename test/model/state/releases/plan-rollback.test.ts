@@ -170,6 +170,20 @@ t.test(
   },
 );
 
+t.test(
+  "a deploy that supersedes a rollback and fails goes back to what that restored",
+  async (t) => {
+    const file = (tag: string) => `web: {image: "web:${tag}"}`;
+    const shop = new Shop(file("1"), file("2"));
+    const { command } = shop.prepare();
+    assert(command !== undefined, "Nothing differs.");
+    shop.submit(command);
+    shop.deploy(file("bad"));
+    t.equal(shop.outcomes, "succeeded succeeded superseded rolled_back");
+    t.equal(shop.images, "web:1");
+  },
+);
+
 t.test("a rollback leaves a service that a user has stopped", async (t) => {
   const shop = new Shop(pair(1), pair(2));
   const service = serviceKey("shop", "worker");
