@@ -58,7 +58,11 @@ export class Project {
     const needed = hasDatabase ? ["db"] : this.storeMembers.slice(0, 1);
     const condition = { condition: "service_healthy", restart: context.chance(0.2) };
     this.#addApplication(Object.fromEntries(needed.map((name) => [name, condition])));
-    if (context.chance(0.7)) this.#add("worker", "app", {});
+    // Only their image orders this hook and the migrations of the web server.
+    const hasHook = context.chance(0.2);
+    if (hasHook) this.migrations.push("worker-pre-deploy");
+    if (hasHook || context.chance(0.6))
+      this.#add("worker", "app", hasHook ? { "x-pre_deploy": { command: ["migrate"] } } : {});
     if (context.chance(0.4))
       this.#add("front", "front", { depends_on: { web: { condition: "service_healthy" } } });
   }

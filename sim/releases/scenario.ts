@@ -62,7 +62,7 @@ export class ReleaseScenario {
           const host = this.cluster.hosts.find((each) => each.name === name);
           if (host !== undefined) programs.start(host, process);
         },
-        isHealthy: (request) => programs.isHealthy(request),
+        passesHealthCheck: (request) => programs.isHealthy(request),
       },
       directory,
     );

@@ -39,7 +39,7 @@ export type EngineObserver = {
   /** Called after the container's first write. It may end the container, and handle its signals. */
   onStarted?(host: string, process: MemoryProcess): void;
   /** The result of a health check. By default it passes. */
-  isHealthy?(request: ContainerRequest): boolean;
+  passesHealthCheck?(request: ContainerRequest): boolean;
 };
 
 type Options = {
@@ -75,7 +75,7 @@ export class StorageEngine {
           options.observer.onStarted?.(options.host, process);
         },
         exec: (request) => {
-          const isHealthy = options.observer.isHealthy?.(request) ?? true;
+          const isHealthy = options.observer.passesHealthCheck?.(request) ?? true;
           return { exitCode: isHealthy ? 0 : 1, output: "" };
         },
       });
