@@ -28,6 +28,8 @@ type Request = {
   readonly body: {
     readonly services: ServiceSpec[];
     readonly remove?: ServiceSpec[];
+    readonly restart?: ServiceSpec[];
+    readonly dryRun?: boolean;
     readonly action: string;
     readonly pull?: string;
   };
@@ -61,6 +63,8 @@ function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[]
     applyServices: (request) => {
       const removed = request.body.remove?.map(({ name }) => ` for ${name}`) ?? [];
       done.push(`apply ${names(request)}${removed.join("")}`);
+      if (!request.body.dryRun)
+        for (const { name } of request.body.restart ?? []) done.push(`restart ${name}`);
       const change = request.body.pull
         ? { action: "update", details: ["image"] }
         : { action: "none", details: [] };

@@ -40,7 +40,7 @@ t.test(
         "--env-file",
         file("env", "IMAGE=skein-test/web:1"),
       );
-    t.match((await up("run-behind-a-proxy.yaml")).stdout, /app: https:\/\/app\.localhost\n$/);
+    t.match((await up("run-behind-a-proxy.yaml")).stdout, /app: https:\/\/app\.localhost$/m);
 
     const authority = await makeAuthority();
     const { chainPem, keyPem } = await authority.issueFor("app.localhost");

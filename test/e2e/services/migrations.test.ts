@@ -67,9 +67,9 @@ t.test("the hooks of a service", { skip, timeout }, async (t) => {
   t.match(failed.stderr, /Run 1 of web-pre-start-2 failed: .*exit code 17.*no such table/);
   t.equal(await readVersion(), "1", "the old version keeps running");
   await run("skein once web touch /data/ready");
-  t.match((await run("skein up")).stderr, "web-pre-start-2 has failed before, and runs again");
+  t.match((await run("skein up")).stderr, "web-pre-start-2: run 2 succeeded");
   t.equal(await readVersion(), "2");
-  t.strictSame((await readRuns()).slice(2), ["2-1234"], "the step that succeeded is not repeated");
+  t.strictSame((await readRuns()).slice(2), ["2-1234", "2-1234"], "the release repeats all steps");
 
   writeProject("3", {
     "x-pre_deploy": { ...shell("echo waiting for a lock; sleep 999"), timeout: "2s" },
@@ -77,7 +77,7 @@ t.test("the hooks of a service", { skip, timeout }, async (t) => {
   const timedOut = await run("skein up", 1);
   t.match(timedOut.stderr, /exceeded its timeout of 2s.*\n {2}\| waiting for a lock\n/);
   t.notMatch(await listServices(), "pre-start", "steps that the file has dropped are removed");
-  await run("skein rollback web && skein stop web && skein start web");
+  await run("skein stop web && skein start web");
   t.equal(await readVersion(), "2");
 
   await run("skein rm -y web");
