@@ -6,6 +6,7 @@ import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { compareWithNomad, nomadUnavailable } from "./nomad/compare.ts";
 import { measureBadUpdate } from "./orchestrate-bad-update.ts";
+import { measureDeploy } from "./orchestrate-deploy.ts";
 import { EngineWatch } from "./orchestrate-engines.ts";
 import { measureLeaderLoss, measurePowerLoss } from "./orchestrate-faults.ts";
 import {
@@ -29,6 +30,7 @@ const parts: Readonly<Record<string, (testbed: OrchestrateTestbed) => Promise<re
   update: measureUpdate,
   "update-defaults": measureDefaultUpdate,
   "update-bad": measureBadUpdate,
+  deploy: measureDeploy,
   "power-loss": measurePowerLoss,
   "leader-loss": measureLeaderLoss,
 };
