@@ -11,11 +11,9 @@ import { checkWriters } from "./check-writers.ts";
 import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
-import { findProjectCommit } from "./project-commit.ts";
+import { CommitLookup } from "./project-commit.ts";
 
 const migrationBackoff = { initialMs: 250, maxMs: 3_000 };
-/** Git usually needs less, but may take seconds in a large checkout. */
-const commitWaitMs = 30;
 
 export type DeployOptions = PrepareOptions & {
   /** False: without a quorum the deploy fails instead of being queued. */
@@ -49,15 +47,7 @@ export async function deploy(
   const { client, signal, note } = context;
   const { namespace } = manifest;
   const { isDryRun, files, pull, removeOrphans, queue = true } = options;
-  using stack = new DisposableStack();
-  const lookup = stack.adopt(new AbortController(), (controller) => controller.abort());
-  const gitSignal = AbortSignal.any([signal, lookup.signal]);
-  const foundCommit = isDryRun
-    ? Promise.resolve(undefined)
-    : findProjectCommit({ ...context, signal: gitSignal }, files).catch((error: unknown) => {
-        if (!gitSignal.aborted) throw error;
-        return undefined;
-      });
+  using commitLookup = isDryRun ? undefined : new CommitLookup(context, files);
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
@@ -78,8 +68,7 @@ export async function deploy(
     });
   const retry = createMigrationRetry(context);
   const preview = () => retry(() => submit(true));
-  const commit = await awaitCommit(
-    foundCommit,
+  const commit = await commitLookup?.read(
     async () =>
       removed.length > 0 || (await preview()).changes.some(({ action }) => action !== "none"),
   );
@@ -90,18 +79,6 @@ export async function deploy(
   const verb = isDryRun ? "would remove" : "removed";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
   return { submitted: services, applied, removed, preparedAtMs };
-}
-
-/** Waits for a slow Git only if the deploy will make a release that records the commit. */
-async function awaitCommit(
-  found: Promise<string | undefined>,
-  hasChanges: () => Promise<boolean>,
-): Promise<string | undefined> {
-  const isFound = await Promise.race([
-    found.then(() => true),
-    sleep(commitWaitMs, false, { ref: false }),
-  ]);
-  return isFound || (await hasChanges()) ? await found : undefined;
 }
 
 /** Returns a function that repeats a request for as long as it would stop a running migration. */
