@@ -60,13 +60,25 @@ function findUnfinishedRelease({ view }: PlanDraft, service: Service): Release |
 function listRunsOfUndoneRelease({ view }: PlanDraft, { spec, revisions }: Service) {
   if (revisions?.at(-1)?.cause !== "failed") return [];
   const release = view.membership(serviceKeyOf(spec))?.release;
-  if (release?.outcome !== "rolled_back") return [];
+  return release?.outcome === "rolled_back" ? listRunsOfRelease(view, spec.namespace, release) : [];
+}
+
+function listRunsOfRelease(view: PlanDraft["view"], namespace: string, release: Release) {
   const runs = [...(release.awaits ?? [])];
   for (const { name: job, precedes } of release.members) {
-    const last = precedes && view.service(serviceKey(spec.namespace, job))?.runs?.at(-1);
+    const last = precedes && view.service(serviceKey(namespace, job))?.runs?.at(-1);
     if (last?.state === "active") runs.push({ job, run: last.number });
   }
   return runs;
+}
+
+/** Whether a service that its release has stopped must serve on, as a running migration may use it. */
+export function isStopDeferred(draft: PlanDraft, service: Service): boolean {
+  const { spec } = service;
+  const { release, member } = draft.view.membership(serviceKeyOf(spec)) ?? {};
+  if (release === undefined || !member?.isStopped) return false;
+  const runs = listRunsOfRelease(draft.view, spec.namespace, release);
+  return findEarlierMigration(draft, service, runs) !== undefined;
 }
 
 /** The unfinished migrations of a release that are for the service's image. */

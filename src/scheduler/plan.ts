@@ -17,6 +17,7 @@ import {
 import { isPrimaryLost } from "../model/state/replication/failover-rules.ts";
 import { groupsOf, groupsOfTask } from "../model/state/replication/groups.ts";
 import { findAwaitedMemberOfAny } from "../model/state/volumes/store-turns.ts";
+import { isStopDeferred } from "./dependencies.ts";
 import type { Explanations } from "./explain/pending.ts";
 import { stopFailedTasks } from "./failures.ts";
 import { planJob } from "./jobs/job.ts";
@@ -118,6 +119,7 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
   }
   stopRuns(draft, key);
   if (service.spec.isStopped === true) {
+    if (isStopDeferred(draft, service)) return;
     for (const task of draft.runningTasks(key)) draft.stop(task, { code: "service_stopped" });
     return;
   }

@@ -16,13 +16,13 @@ import { listProjectServices } from "../../model/state/releases/record-releases.
 import {
   findMembership,
   isAtRelease,
-  isLeftOut,
   isOpen,
   isUpdate,
   type Release,
   releasesOf,
   withHalt,
 } from "../../model/state/releases/release.ts";
+import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { ApiError } from "../contract/problem.ts";
 import { buildPromotedSpec } from "./promotion.ts";
 

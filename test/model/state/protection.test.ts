@@ -7,6 +7,7 @@ import {
   defaultReplication,
 } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { backupSecretsOn } from "../../../src/model/state/backups/volume-backups.ts";
+import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { type Command, findStoredValue } from "../../../src/model/state/index.ts";
 import { groupsOf } from "../../../src/model/state/replication/groups.ts";
 import { withUndeclaredProtection } from "../../../src/model/state/volumes/recorded-settings.ts";
@@ -104,6 +105,17 @@ t.test("a volume that never had data does not keep the secret", async (t) => {
 
 t.test("a rollback puts the settings back into the spec", async (t) => {
   const { state } = deployed().admin(put(spec(both, {}, "shop_new")), rollBack);
+  t.strictSame(state.services.get(db)?.spec, spec(both));
+});
+
+t.test("a project's rollback puts the settings back into the spec", async (t) => {
+  const switched = spec(both, {}, "shop_new");
+  const { state } = deployed(releasesMinVersion).admin(put(switched), {
+    kind: "put_services",
+    specs: [{ ...switched, template: spec().template }],
+    release: { source: 1, revisions: { db: 1 } },
+    nowMs: 2,
+  });
   t.strictSame(state.services.get(db)?.spec, spec(both));
 });
 

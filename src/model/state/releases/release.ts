@@ -9,8 +9,8 @@ import type {
 } from "../../reasons/release-codes.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { Actor } from "../audit-record.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findDeployedRevision, isWithheld } from "../migrations.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { findDeployedRevision } from "../migrations.ts";
 
 /** The services of a release that wait for one of its migrations without `depends_on`. */
 export type MigrationScope = {
@@ -112,13 +112,6 @@ export function isAtRelease(service: Service, { revision }: ReleaseMember): bool
 /** Whether a service is stopped, or its schedule suspended. */
 export function isHalted({ schedule, isStopped }: ServiceSpec): boolean {
   return (schedule ? schedule.isSuspended : isStopped) === true;
-}
-
-/** Whether a service exists only for a release that has gone back: it is stopped, or it does not run. */
-export function isLeftOut(state: State, service: Service): boolean {
-  const { spec, revisions } = service;
-  if (isWithheld(service)) return revisions?.at(-1)?.source === undefined;
-  return isHalted(spec) && findMembership(state, serviceKeyOf(spec))?.member.isStopped === true;
 }
 
 /** Stops or starts a service. For a scheduled job, that concerns its schedule. */

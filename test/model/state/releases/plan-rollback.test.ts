@@ -310,3 +310,28 @@ t.test("a new service that its release stopped takes part in the next deploy", a
   t.equal(shop.service("extra").spec.isStopped, true);
   t.equal(shop.images, "web:1");
 });
+
+for (const how of ["by itself", "by a rollback"]) {
+  t.test(
+    `a release that goes back ${how} keeps its running migration's new database`,
+    async (t) => {
+      const shop = new Shop(pair(1));
+      const job = `migrate: {image: "tool:1", depends_on: [db]}, ${database(16)}`;
+      const added = `${job}, web: {image: "web:2", ${awaitsJob}}`;
+      const worker = how === "by itself" ? `worker: {image: "worker:bad", depends_on: [db]}` : "";
+      shop.deploy(`${added}, ${worker}`, 5_000);
+      const command = how === "by a rollback" ? shop.prepare().command : undefined;
+      if (command !== undefined) shop.submit(command);
+      let wasAwaited = false;
+      let wasInterrupted = false;
+      shop.run(60_000, () => {
+        if (shop.runsOf("migrate") !== "active" || !shop.service("db").spec.isStopped) return;
+        wasAwaited = true;
+        wasInterrupted ||= shop.running(serviceKey("shop", "db")).length === 0;
+      });
+      t.ok(wasAwaited, "the release went back during the run");
+      t.notOk(wasInterrupted, "the database ran for as long as the migration");
+      t.equal(shop.images, "web:1 worker:1");
+    },
+  );
+}
