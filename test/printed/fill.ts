@@ -32,6 +32,7 @@ const holes: readonly Substitution[] = [
     "shop/web",
   ],
   [/^service$/, "shop/web", /deploy\/rollout\.ts/],
+  [/^migration$/, "shop/web", /fsm\/apply-services\.ts/],
   [/^(?:old|services|shown)\.join/, "shop/web shop/db", /discovery-notices\.ts|orphan-warning\.ts/],
   [/^(?:target|node)$/, "n3", /^skein volume copy /],
   [/(?:^|\.)node$/, "n2"],

@@ -98,8 +98,8 @@ function createMigrationRetry({ note, signal }: DeployContext) {
   };
 }
 
-function describeMigrationWait(job = "JOB"): string {
-  return `waiting for the migration ${job} to end, because this deploy would stop it. To cancel the migration: skein rm ${job}\n`;
+function describeMigrationWait(key = "SERVICE"): string {
+  return `waiting for the migration ${key} to end, because this deploy would stop it. To cancel the migration: skein rm ${key}\n`;
 }
 
 function orNothing<Item>(items: Item[]): Item[] | undefined {
