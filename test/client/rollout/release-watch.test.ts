@@ -12,7 +12,7 @@ const member = { name: "web", revision: 2, previous: 1, image: "web:2", isDone: 
 function record(outcome: Outcome, rest: Partial<ReleaseView> = {}): ReleaseView {
   const createdAt = new Date(0).toISOString();
   const identity = { number: 2, index: 9, createdAt, cause: "deploy" } as const;
-  return { ...identity, outcome, services: [member], removed: [], ...rest };
+  return { ...identity, outcome, services: [member], removed: [], isRestorable: false, ...rest };
 }
 
 function web(outcome: Outcome, rest: Partial<ServiceView> = {}): ServiceView {

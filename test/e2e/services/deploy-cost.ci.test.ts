@@ -107,7 +107,9 @@ t.test(
       [submit, zod],
       "the services are submitted before a schema is loaded",
     );
-    t.strictSame(requests, [
+    // The checks after the submission run at the same time.
+    const ordered = [...requests.slice(0, 3), ...requests.slice(3).sort()];
+    t.strictSame(ordered, [
       "GET /v1/status",
       "POST /v1/namespaces/shop/takeover/plan",
       "POST /v1/services",
