@@ -38,12 +38,13 @@ export async function prepareDeploy(
   options: PrepareOptions,
 ) {
   await checkTargetCluster(context, source.context);
-  const relative = await resolvePwdMounts(context, source, options);
+  const supported = await adaptToDaemon(context, source);
+  const relative = await resolvePwdMounts(context, supported, options);
   const { prepareTakeover, takeOver } = await import("./takeover/deploy-steps.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   const services = await uploadDependencies(context, manifest, options);
   return {
-    services: await adaptToDaemon(context, services),
+    services,
     adoptions: steps?.adoptions ?? [],
     takeover: options.isDryRun
       ? undefined
@@ -56,12 +57,13 @@ export async function prepareDeploy(
 /** The previous release rejects the field, and rolls a database back without it. */
 async function adaptToDaemon(
   { client, signal }: DeployContext,
-  services: ServiceSpec[],
-): Promise<ServiceSpec[]> {
-  if (!services.some(({ rollsBackDatabase }) => rollsBackDatabase)) return services;
+  manifest: Manifest,
+): Promise<Manifest> {
+  const { services } = manifest;
+  if (!services.some(({ rollsBackDatabase }) => rollsBackDatabase)) return manifest;
   const { version } = await client.call("status", { signal, skipValidation: true });
-  const isOlder = compareWithRelease(version, currentRelease) < 0;
-  return isOlder ? services.map(withoutDatabaseRollback) : services;
+  if (compareWithRelease(version, currentRelease) >= 0) return manifest;
+  return { ...manifest, services: services.map(withoutDatabaseRollback) };
 }
 
 /**
