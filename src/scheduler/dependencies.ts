@@ -225,6 +225,9 @@ function checkDependency(
     );
   }
   if (run?.state === "succeeded" || isWithheld(other)) return undefined;
+  // It stays on a version that has failed, so waiting for it would keep this service from going back.
+  const staysFailed = member?.exception !== undefined && release?.failedService === name;
+  if (isGoingBack(service) && (staysFailed || other.pauseCause === "failed")) return undefined;
   // It has served before, and the first connection wakes it.
   if (isScaledToZero(other)) return undefined;
   const tasks = draft
@@ -241,6 +244,10 @@ function waitsForFailedJob(draft: PlanDraft, job: Service): boolean {
     const other = draft.view.service(dependencyKey(job, each));
     return other !== undefined && newestRun(other)?.state === "failed";
   });
+}
+
+function isGoingBack({ revisions }: Service): boolean {
+  return revisions?.at(-1)?.source !== undefined;
 }
 
 /** Whether the current revision is a rollback or a restart. */

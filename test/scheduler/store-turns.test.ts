@@ -143,7 +143,9 @@ t.test("an update waits for a member that is being backed up", (t) => {
 
 for (const names of [three, ["db1", "db2"], databases]) {
   for (const behaviour of ["fails", "crashes", "dies"] as const) {
-    for (const failureAction of ["rollback", "pause"] as const) {
+    for (const failureAction of ["rollback", "pause", "continue"] as const) {
+      // Separate databases do not wait for one that is down.
+      if (names === databases && failureAction === "continue") continue;
       const name = `an image that ${behaviour} reaches one of ${names.join(", ")} (${failureAction})`;
       t.test(name, (t) => {
         const store = new Store(names, {

@@ -16,11 +16,13 @@ import {
   type ReleaseMember,
 } from "../../model/state/releases/release.ts";
 import type { ReleaseFailure } from "../../model/state/releases/release-commands.ts";
+import { findAwaitedMember } from "../../model/state/volumes/store-turns.ts";
 import { findUnmetDependency } from "../dependencies.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
 import { isFailing, isSkippedByRollout } from "../failures.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
+import { memberFactsOf } from "../store-turns.ts";
 import { findRollbackObstacle } from "./rollback-obstacle.ts";
 
 /** A new service often exits until the others that started with it are ready. */
@@ -120,11 +122,35 @@ function hasFailed(draft: PlanDraft, service: Service, membership: Membership): 
   if (service.rollout === "paused") return service.pauseCause === "failed";
   const { failureAction, maxFailureRatio } = activeRolloutSpec(service);
   const tasks = draft.tasksOf(serviceKeyOf(spec));
-  if (failureAction === "continue") {
-    if (!areOthersDone(draft, service, membership)) return false;
-  } else if (tasks.some((task) => !isUpToDate(service, task.revision))) return false;
+  const continues = failureAction === "continue";
+  if (!continues && tasks.some((task) => !isUpToDate(service, task.revision))) return false;
   const failing = countFailingSlots(draft, service, firstStartGraceMs);
-  return failing / Math.max(1, desiredTaskCount(draft.view, service)) > maxFailureRatio;
+  if (failing / Math.max(1, desiredTaskCount(draft.view, service)) <= maxFailureRatio) return false;
+  return (
+    !continues ||
+    areOthersDone(draft, service, membership) ||
+    holdsBackOthers(draft, service, membership.release)
+  );
+}
+
+/** Whether a member cannot begin without this one, as its dependent or in the same store. */
+function holdsBackOthers(draft: PlanDraft, { spec }: Service, { members }: Release): boolean {
+  return members.some((member) => {
+    const key = serviceKey(spec.namespace, member.name);
+    const other = draft.view.service(key);
+    if (other === undefined || member.isDone || hasBegun(draft, key, member)) return false;
+    if (findUnmetDependency(draft, key, other)?.details["dependency"] === spec.name) return true;
+    return draft.runningTasks(key).some((task) => {
+      const wait = findAwaitedMember(memberFactsOf(draft), task, { nextRevision: other.revision });
+      return wait?.member.spec === spec && wait.reason !== "awaiting_member";
+    });
+  });
+}
+
+/** An old task that is stopped for its successor is a beginning too, but has changed no data. */
+function hasBegun({ view }: PlanDraft, key: ServiceKey, member: ReleaseMember): boolean {
+  const { isDone = false, previous = 0 } = member;
+  return isDone || view.committedTasks(key).some(({ revision }) => revision > previous);
 }
 
 /** Whether only members with `failure_action: continue` are unfinished. */
@@ -173,7 +199,8 @@ function planFailure(draft: PlanDraft, failed: Service, { release }: Membership)
     else revert.push(name);
     hasOldSide ||= !reason && isUpdate(member) && !runsOncePerRevision(service.spec);
   }
-  const goesBack = hasOldSide && activeRolloutSpec(failed).failureAction !== "continue";
+  const continues = activeRolloutSpec(failed).failureAction === "continue";
+  const goesBack = hasOldSide && (!continues || holdsBackOthers(draft, failed, release));
   const service = serviceKeyOf(failed.spec);
   const own = exceptions.filter(({ name }) => name === failed.spec.name);
   return {
@@ -193,10 +220,6 @@ function findException(
 ): ReleaseException | undefined {
   if (!isAtRelease(service, member)) return "changed";
   if (isJobMode(service.spec.mode)) return undefined;
-  const { previous = 0 } = member;
-  const tasks = draft.view.committedTasks(serviceKeyOf(service.spec));
-  // An old task that is stopped for its successor is a beginning too, but has changed no data.
-  const hasBegun = member.isDone || tasks.some(({ revision }) => revision > previous);
-  if (mayNotHaveBegun && !hasBegun) return undefined;
+  if (mayNotHaveBegun && !hasBegun(draft, serviceKeyOf(service.spec), member)) return undefined;
   return findRollbackObstacle(draft, service, member);
 }

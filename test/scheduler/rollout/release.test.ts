@@ -233,6 +233,16 @@ t.test("`failure_action` keeps its meaning", async (t) => {
     t.equal(shop.images("worker"), "app:2");
     t.equal(shop.outcomes, "succeeded failed");
   });
+
+  t.test("`continue` takes the others back if one of them cannot begin without it", async (t) => {
+    const front = (version: number) =>
+      `  front: {image: "front:${version}", depends_on: {web: {condition: service_healthy}}}`;
+    const shop = new Shop(app(1) + front(1));
+    shop.deploy(app(2, { web: does("fails") + action("continue") }) + front(2));
+    t.equal(shop.outcomes, "succeeded rolled_back");
+    t.equal(shop.images("front", "worker"), "front:1 app:1");
+    t.equal(shop.exceptions, "web: failure_action");
+  });
 });
 
 t.test("a database", async (t) => {
@@ -273,6 +283,17 @@ t.test("a database", async (t) => {
     shop.deploy(app(1) + db(18, does("is refused")));
     t.equal(shop.state.services.get(keyOf("db"))?.spec.template.image, "postgres:17");
     t.equal(shop.exceptions, "db: database");
+  });
+
+  t.test("that has failed does not keep its dependents from going back", async (t) => {
+    const web = "depends_on: {db: {condition: service_healthy}},";
+    const shop = new Shop(app(1, { web }) + db(16));
+    const worker = "deploy: {update_config: {monitor: 30s}},";
+    shop.begin(app(2, { web, worker }) + db(16));
+    shop.run(15_000);
+    shop.deploy(app(2, { web, worker }) + db(17, does("fails")));
+    t.equal(shop.exceptions, "db: database");
+    t.equal(shop.images("web", "worker"), "app:1 app:1");
   });
 
   t.test("goes back past the settings of a superseded release, but not its image", async (t) => {

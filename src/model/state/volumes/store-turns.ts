@@ -261,8 +261,11 @@ function listFailedUpdates(facts: MemberFacts, service: Service): readonly Revis
   const tasks = facts.tasksOf(serviceKeyOf(spec));
   // The scheduler may record the failure only later in this pass, and never with `continue`.
   const isUpdating = tasks.some(({ revision }) => revision !== service.revision);
-  const updated = tasks.filter((task) => isCurrent(task) && task.revision === service.revision);
-  const failsNow = isUpdating && updated.some((task) => isFailing(facts, task));
+  const updated = tasks.filter(({ revision }) => revision === service.revision);
+  const current = updated.filter(isCurrent);
+  const isRetrying =
+    updated.some(wasStoppedAsFailed) && !current.some((task) => mayServe(facts, task));
+  const failsNow = isUpdating && (isRetrying || current.some((task) => isFailing(facts, task)));
   const attempts = revisions.slice(Math.max(0, deployed));
   return attempts.filter(({ hasFailed, revision }, position) => {
     if (revision === service.revision) return hasFailed || failsNow;
