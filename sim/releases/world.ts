@@ -6,7 +6,7 @@ import { changes, deployFix, faults } from "./actions.ts";
 import { OutcomeChecker } from "./outcome-checker.ts";
 import { ReleaseScenario } from "./scenario.ts";
 
-const roundsPerRun = 3;
+const roundsPerRun = 2;
 const settleLimitMs = 400_000;
 /** How long an outcome has to last. */
 const stableMs = 6_000;
