@@ -9,6 +9,7 @@ import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-too
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
 import { findMissingKubePackages, installCondaPackages } from "./kubernetes/tools.ts";
+import { findMissingMongodbPackages, mongodbPrefix } from "./mongodb.ts";
 import { findMissingReleasePackages, releaseToolsPrefix } from "./release/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
@@ -72,7 +73,8 @@ try {
   const delivery = isFull ? findMissingDeliveryPackages() : [];
   const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
   const release = isFull ? findMissingReleasePackages() : [];
-  const conda = [...kubernetes, ...backups, ...compose, ...delivery, ...authenticator, ...release];
+  const mongodb = tier === "long" ? findMissingMongodbPackages() : [];
+  const conda = [kubernetes, backups, compose, delivery, authenticator, release, mongodb].flat();
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   const ends = isFull ? versionEnds.filter((end) => !hasVersionedTools(end)) : [];
@@ -88,6 +90,7 @@ try {
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
     if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
     if (release.length > 0) await installCondaPackages(release, releaseToolsPrefix);
+    for (const name of mongodb) await installCondaPackages([name], mongodbPrefix(name));
     for (const end of ends) await installVersionedTools(end);
     if (lacksVmImage) await buildVmImage();
   } else if (lacksVmImage || missing.length + engines.length + conda.length + ends.length > 0) {

@@ -7,15 +7,18 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { onHostNetwork } from "../../../scripts/engines/engines.ts";
+import { mongodbPrefix } from "../../../scripts/mongodb.ts";
 
 /**
  * Builds `skein-test/FOLDER:1` from each folder here, as a substitute for that program's published
  * image. Its Dockerfile lists Debian packages in a label and finds them unpacked in `packages/`.
  * They are not installed, so none of their scripts runs and this host gets no service.
+ * The label `mongod` names a conda-forge package instead, whose server is then in `mongodb/`.
  */
 
 /** Dependencies that are needed only for installation, or for features that no stack uses. */
@@ -29,6 +32,7 @@ type Recipe = {
   readonly parent: string | undefined;
   /** Includes the packages of its parents. */
   readonly packages: readonly string[];
+  readonly mongod: string | undefined;
   readonly digest: string;
 };
 
@@ -39,7 +43,7 @@ export function imagesIn(text: string): readonly string[] {
 
 /** Builds an image in the test's engine. It is cached until its folder changes. */
 export function buildImage(image: string, scratch: string): void {
-  const { parent, packages, digest } = readRecipe(image);
+  const { parent, packages, mongod, digest } = readRecipe(image);
   const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
   if (String(label.stdout).trim() === digest) return;
   const archive = join(archives, `${digest}.tar`);
@@ -55,21 +59,15 @@ export function buildImage(image: string, scratch: string): void {
     mkdirSync(downloads);
     cpSync(folderOf(image), context, { recursive: true });
     const own = withDependencies(packages, scratch).difference(inherited);
-    run(
-      downloads,
-      "env",
-      ...onHostNetwork(),
-      "apt-get",
-      ...aptOptions(scratch),
-      "download",
-      ...own,
-    );
+    const download = [...onHostNetwork(), "apt-get", ...aptOptions(scratch), "download"];
+    if (own.size > 0) run(downloads, "env", ...download, ...own);
     for (const file of globSync(join(downloads, "*.deb"))) {
       run(context, "dpkg-deb", "--extract", file, "packages");
     }
     for (const folder of globSync(join(context, "packages/usr/share/{doc,info,locale,man}"))) {
       rmSync(folder, { recursive: true });
     }
+    if (mongod !== undefined) copyMongod(mongodbPrefix(mongod), join(context, "mongodb"));
     const options = ["--force-rm", "--network=none", `--label=recipe=${digest}`, `--tag=${image}`];
     run(context, "docker", "build", ...options, ".");
     mkdirSync(archives, { recursive: true });
@@ -77,6 +75,16 @@ export function buildImage(image: string, scratch: string): void {
     run(context, "docker", "save", `--output=${archive}`, image);
   } finally {
     for (const folder of [downloads, context]) rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Copies the server and the libraries that it loads from its prefix, which is much larger. */
+function copyMongod(prefix: string, target: string): void {
+  const program = join(prefix, "bin/mongod");
+  cpSync(program, join(target, "bin/mongod"));
+  const libraries = run(prefix, "ldd", program).split(/\s+/);
+  for (const library of libraries.filter((path) => path.startsWith(prefix))) {
+    cpSync(realpathSync(library), join(target, "lib", basename(library)));
   }
 }
 
@@ -92,7 +100,9 @@ function readRecipe(image: string): Recipe {
   const own = /^LABEL packages="(.+)"$/m.exec(dockerfile)?.[1]?.split(" ") ?? [];
   const hash = createHash("sha256").update(base?.digest ?? excluded.source);
   for (const name of readdirSync(folder).sort()) hash.update(readFileSync(join(folder, name)));
-  return { parent, packages: [...(base?.packages ?? []), ...own], digest: hash.digest("hex") };
+  const packages = [...(base?.packages ?? []), ...own];
+  const mongod = /^LABEL mongod="(.+)"$/m.exec(dockerfile)?.[1];
+  return { parent, packages, mongod, digest: hash.digest("hex") };
 }
 
 function withDependencies(packages: readonly string[], scratch: string): ReadonlySet<string> {

@@ -71,6 +71,12 @@ export class Stack {
     return await this.cluster.run(1, "env", `--chdir=${this.#project}`, program, ...args);
   }
 
+  /** Like `skein`, for a command that may fail. */
+  async trySkein(...args: readonly string[]): Promise<CommandResult> {
+    const { hosts } = this.cluster;
+    return await hosts.execAsync(1, ["env", `--chdir=${this.#project}`, hosts.program, ...args]);
+  }
+
   async up(): Promise<void> {
     this.#t.comment(await this.skein("up"));
     this.#t.notMatch(await this.skein("up"), /^[-+~] /m, "a second up changes nothing");

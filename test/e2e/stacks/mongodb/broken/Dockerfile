@@ -1,0 +1,2 @@
+FROM skein-test/mongodb-8:1
+RUN rm /opt/mongodb/lib/libicuuc.*
