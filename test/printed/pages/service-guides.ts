@@ -6,6 +6,7 @@ const oneEngine = { engines: true, nodes: 1 } as const;
 
 export const pages: readonly PageSetup[] = [
   { page: "docs/how-to/update-a-service.md", ...oneEngine },
+  { page: "docs/how-to/update-a-service.md", sections: ["Promote from staging to production"] },
   { page: "docs/how-to/run-jobs.md", ...oneEngine },
   { page: "docs/how-to/secrets-and-files.md", ...oneEngine },
   { page: "docs/how-to/route-requests.md", ...oneEngine },
