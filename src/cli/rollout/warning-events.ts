@@ -17,6 +17,8 @@ const shownInError = [
   "Failed",
   "RunFailed",
   "RolledBack",
+  "ReleaseFailed",
+  "ReleaseRolledBack",
   "RolloutPaused",
   "RolloutStalled",
 ];

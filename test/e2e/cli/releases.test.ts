@@ -64,7 +64,7 @@ const cases: Readonly<Record<string, readonly Expectation[]>> = {
         cache is new, so it was stopped.…
         db stays on its new image…skein rollback …/db
         old was removed and does not come back.…`,
-      lacks: /update of worker/,
+      lacks: /update of worker|warning: release/,
     },
     { line: "skein rollout status web", status: 1, shows: "…\nRelease 2 was rolled back…\n…" },
   ],
