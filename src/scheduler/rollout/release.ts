@@ -20,6 +20,7 @@ import { findAwaitedMember } from "../../model/state/volumes/store-turns.ts";
 import { findUnmetDependency } from "../dependencies.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
 import { isFailing, isSkippedByRollout } from "../failures.ts";
+import { hasFailedPrefetch } from "../image-prefetch.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { memberFactsOf } from "../store-turns.ts";
@@ -124,7 +125,9 @@ function hasFailed(draft: PlanDraft, service: Service, membership: Membership): 
   const tasks = draft.tasksOf(serviceKeyOf(spec));
   const continues = failureAction === "continue";
   if (!continues && tasks.some((task) => !isUpToDate(service, task.revision))) return false;
-  const failing = countFailingSlots(draft, service, firstStartGraceMs);
+  // A task that keeps running until its node has the new image has no successor that could fail.
+  const unpulled = tasks.filter((task) => hasFailedPrefetch(draft.view, task)).length;
+  const failing = unpulled + countFailingSlots(draft, service, firstStartGraceMs);
   if (failing / Math.max(1, desiredTaskCount(draft.view, service)) <= maxFailureRatio) return false;
   return (
     !continues ||

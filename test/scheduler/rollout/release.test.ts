@@ -19,6 +19,10 @@ class Shop extends FakeCluster {
     const self: { shop?: Shop } = {};
     super(["n1", "n2", "n3"], {
       workMs,
+      imageOf: (image) =>
+        image.endsWith(":missing")
+          ? { isThere: false, failures: 3 }
+          : { isThere: true, failures: 0 },
       behaviourOf: (_image, task) => {
         const does = self.shop && templateOf(self.shop.state, task)?.environment["DOES"];
         return (does as "fails") || (task.run === undefined ? "serves" : "completes");
@@ -234,6 +238,15 @@ t.test("`failure_action` keeps its meaning", async (t) => {
     t.equal(shop.outcomes, "succeeded failed");
   });
 
+  t.test("`continue` fails its release if the image cannot be pulled", async (t) => {
+    const web = (tag: string) =>
+      `  web: {image: "web:${tag}", deploy: {update_config: {order: stop-first, failure_action: continue}}}`;
+    const shop = new Shop(web("1"));
+    shop.deploy(web("missing"));
+    t.equal(shop.outcomes, "succeeded failed");
+    t.equal(shop.images("web"), "web:1");
+  });
+
   t.test("`continue` takes the others back if one of them cannot begin without it", async (t) => {
     const front = (version: number) =>
       `  front: {image: "front:${version}", depends_on: {web: {condition: service_healthy}}}`;
@@ -312,6 +325,18 @@ t.test("a database", async (t) => {
     }
   });
 });
+
+t.test(
+  "a service that a superseded release added is stopped when its successor fails",
+  async (t) => {
+    const shop = new Shop(app(1));
+    shop.begin(`${app(1)}  queue: {${does("hangs")} image: "queue:1"}`);
+    shop.run(1_000);
+    shop.deploy(`${app(2, { web: does("fails") })}  queue: {image: "queue:2"}`);
+    t.equal(shop.outcomes, "succeeded superseded rolled_back");
+    t.equal(shop.images("web", "queue"), "app:1");
+  },
+);
 
 t.test("a release whose only unfinished member is new goes back with its successor", async (t) => {
   const shop = new Shop(app(1));

@@ -231,7 +231,7 @@ function listMembers(
   for (const release of origin?.source === undefined ? superseded : []) {
     for (const member of listTakenOver(change, release)) members.set(member.name, member);
     // A first deploy has no side to go back to, so a later change falls back to that deploy.
-    if (!release.members.some(isUpdate)) continue;
+    if (isFirstDeploy(change, release)) continue;
     for (const member of release.members) {
       const { name, isDone, previous, revision } = member;
       if (previous === revision || (isDone && !members.has(name))) continue;
@@ -279,8 +279,15 @@ function listStillFailed(
   return found;
 }
 
+/** A release that only adds services to a working project has an old side: the one without them. */
+function isFirstDeploy({ before, namespace }: Change, { number, members }: Release): boolean {
+  const earlier = releasesOf(before, namespace).filter((each) => each.number < number);
+  return !members.some(isUpdate) && !earlier.some(({ outcome }) => outcome === "succeeded");
+}
+
 /** The members of a superseded release that succeed or go back with its successor. */
-function listTakenOver({ after, namespace, command }: Change, release: Release) {
+function listTakenOver(change: Change, release: Release) {
+  const { after, namespace, command } = change;
   const isRecent = ({ sinceMs }: ReleaseMember) => command.nowMs - sinceMs < maxTakeoverAgeMs;
   const members = release.members.filter((member) => {
     const key = serviceKey(namespace, member.name);
@@ -288,7 +295,7 @@ function listTakenOver({ after, namespace, command }: Change, release: Release) 
     const service = after.services.get(key);
     return service && (service.version === after.index || isAtRelease(service, member));
   });
-  const hasOldSide = release.members.some(isUpdate);
+  const hasOldSide = !isFirstDeploy(change, release);
   const isUnderWay = members.some(
     (member) => !member.isDone && (member.precedes || (hasOldSide && isRecent(member))),
   );
