@@ -51,6 +51,27 @@ export class OutcomeChecker {
       : this.#describe("one side", sides);
   }
 
+  /** Whether a release waits, while a service that it may need is broken and no part of it. */
+  awaitsRepair(): boolean {
+    const { releases, project, deploys } = this.#scenario;
+    const active = releases.find(({ outcome }) => outcome === "active");
+    if (active === undefined) return false;
+    const specs = deploys.at(-1)?.specs ?? [];
+    const waiting = specs.filter(({ name }) =>
+      active.members.some((member) => member.name === name && !member.isDone),
+    );
+    const needed = waiting.flatMap(({ name, dependsOn = [] }) => [
+      ...dependsOn.map(({ service }) => service),
+      ...(project.storeMembers.includes(name) ? project.storeMembers : []),
+    ]);
+    return needed.some(
+      (name) =>
+        this.#unsettled.has(name) &&
+        !active.members.some((member) => member.name === name) &&
+        specs.some((spec) => spec.name === name && project.flawOf(name, spec.template)),
+    );
+  }
+
   beginRound(): void {
     const { project, programs, deploys, releases, context } = this.#scenario;
     for (const { outcome, members } of this.#releases) {

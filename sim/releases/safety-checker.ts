@@ -1,7 +1,11 @@
 // Checks each start and stop of a container. It reads nothing from the cluster's state.
 
+import { maxDelayMs } from "../storage/context.ts";
 import { describeRun, type Run, type RunObserver } from "./programs.ts";
 import type { ReleaseScenario } from "./scenario.ts";
+
+/** One interval of the health check, and the delays of its report and of the leader's entry. */
+const healthDelayMs = 2_000 + 3 * maxDelayMs;
 
 export class SafetyChecker implements RunObserver {
   readonly #scenario: ReleaseScenario;
@@ -86,6 +90,9 @@ export class SafetyChecker implements RunObserver {
     // Without a majority the store is down anyway, and its repair must not wait.
     const [other] = stopped;
     if (other === undefined || peers.every(isMissing)) return;
+    // After a power loss, the leader hears of a member's health only some seconds after its start.
+    const isBooting = this.#scenario.context.now - run.readyAtMs < healthDelayMs;
+    if (isBooting && this.#scenario.wasDisturbed(run.service)) return;
     this.#fail("turns", `${describeRun(run)} was stopped before ${other.service} served again`);
   }
 

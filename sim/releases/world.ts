@@ -59,9 +59,14 @@ async function act(scenario: ReleaseScenario): Promise<void> {
 async function settle(scenario: ReleaseScenario, checker: OutcomeChecker): Promise<void> {
   const { context } = scenario;
   await context.advance(Math.max(0, scenario.faultsEndAtMs - context.now));
+  const repairAtMs = context.now + 60_000;
   let problem: string | undefined;
   let problemAtMs = context.now;
   const hasSettled = () => {
+    if (context.now > repairAtMs && checker.awaitsRepair()) {
+      context.count("repair of a needed service");
+      deployFix(scenario);
+    }
     const found = checker.findProblem();
     if (found !== undefined) [problem, problemAtMs] = [found, context.now];
     return context.now - problemAtMs >= stableMs;
