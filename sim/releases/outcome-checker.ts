@@ -1,9 +1,10 @@
 // Checks how a round of deploys ends, by comparing the running containers with the deployed files.
 // From the record of a release it takes only what users are told: its outcome and its exceptions.
 
-import type { Release } from "../../src/model/state/releases/release.ts";
+import type { Release } from "../../src/model/state/releases/release-record.ts";
+import type { Deploy, Side } from "./deploy.ts";
 import { describeRun } from "./programs.ts";
-import { type Deploy, describeSide, type ReleaseScenario, type Side } from "./scenario.ts";
+import { describeSide, type ReleaseScenario } from "./scenario.ts";
 
 export class OutcomeChecker {
   readonly #scenario: ReleaseScenario;

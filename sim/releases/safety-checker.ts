@@ -1,18 +1,28 @@
 // Checks each start and stop of a container. It reads nothing from the cluster's state.
 
-import { maxDelayMs } from "../storage/context.ts";
-import { describeRun, type Run, type RunObserver } from "./programs.ts";
-import type { ReleaseScenario } from "./scenario.ts";
+import { maxDelayMs, type StorageContext } from "../storage/context.ts";
+import type { Deploy } from "./deploy.ts";
+import { describeRun, type Programs, type Run, type RunObserver } from "./programs.ts";
+import type { Project } from "./project.ts";
+
+type Scenario = {
+  readonly context: StorageContext;
+  readonly project: Project;
+  readonly programs: Programs;
+  readonly deploys: readonly Deploy[];
+  mayBeLost(run: Run): boolean;
+  wasDisturbed(service: string): boolean;
+};
 
 /** One interval of the health check, and the delays of its report and of the leader's entry. */
 const healthDelayMs = 2_000 + 3 * maxDelayMs;
 
 export class SafetyChecker implements RunObserver {
-  readonly #scenario: ReleaseScenario;
+  readonly #scenario: Scenario;
   /** The last run of each store member that Skein stopped while it served. */
   readonly #stoppedMembers = new Map<string, Run>();
 
-  constructor(scenario: ReleaseScenario) {
+  constructor(scenario: Scenario) {
     this.#scenario = scenario;
   }
 

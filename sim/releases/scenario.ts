@@ -1,26 +1,16 @@
 // The cluster, project and operator of one run of the release simulation.
 
 import { assert, type ServiceKey } from "../../src/lib/index.ts";
-import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
-import { type Release, releasesOf } from "../../src/model/state/releases/release.ts";
+import { releasesOf } from "../../src/model/state/releases/release.ts";
+import type { Release } from "../../src/model/state/releases/release-record.ts";
 import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
+import type { Deploy, Side } from "./deploy.ts";
 import { Programs, type Run } from "./programs.ts";
 import { namespace, Project, versionOf } from "./project.ts";
 import { SafetyChecker } from "./safety-checker.ts";
-
-/** The version of each service. */
-export type Side = ReadonlyMap<string, string>;
-
-export type Deploy = {
-  readonly specs: readonly ServiceSpec[];
-  readonly side: Side;
-  /** The number of the namespace's last release, once it was accepted. */
-  readonly release: number;
-  readonly isRollback?: true;
-};
 
 type Outage = { readonly host: StorageHost; readonly fromMs: number; readonly untilMs: number };
 

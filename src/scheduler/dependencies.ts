@@ -15,7 +15,8 @@ import {
   isWithheld,
 } from "../model/state/migrations.ts";
 import { isInScope } from "../model/state/releases/migration-order.ts";
-import { isAtRelease, isHalted, isOpen, type Release } from "../model/state/releases/release.ts";
+import { isAtRelease, isHalted, isOpen } from "../model/state/releases/release.ts";
+import type { Release } from "../model/state/releases/release-record.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
 import { isUnderWay } from "./jobs/running-migration.ts";
 import type { PlanDraft } from "./plan-draft.ts";

@@ -18,10 +18,10 @@ import {
   isAtRelease,
   isOpen,
   isUpdate,
-  type Release,
   releasesOf,
   withHalt,
 } from "../../model/state/releases/release.ts";
+import type { Release } from "../../model/state/releases/release-record.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { ApiError } from "../contract/problem.ts";
 import { buildPromotedSpec } from "./promotion.ts";

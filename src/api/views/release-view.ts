@@ -2,7 +2,8 @@ import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKey } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { listRestorable } from "../../model/state/releases/plan-rollback.ts";
-import { type Release, releasesOf } from "../../model/state/releases/release.ts";
+import { releasesOf } from "../../model/state/releases/release.ts";
+import type { Release } from "../../model/state/releases/release-record.ts";
 import type { ReleaseView } from "../contract/workloads/releases.ts";
 import { toActorView } from "./actor-view.ts";
 

@@ -13,12 +13,8 @@ import {
   serviceKeyOf,
   tasksOf,
 } from "../../model/state/index.ts";
-import {
-  findMembership,
-  isOpen,
-  type Release,
-  releasesOf,
-} from "../../model/state/releases/release.ts";
+import { findMembership, isOpen, releasesOf } from "../../model/state/releases/release.ts";
+import type { Release } from "../../model/state/releases/release-record.ts";
 import type { SourceView } from "../contract/workloads/sources.ts";
 import { type ClusterFacts, serviceView } from "./service-views.ts";
 

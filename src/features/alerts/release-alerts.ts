@@ -4,11 +4,8 @@ import { shortCommit } from "../../lib/git-names.ts";
 import { elapsedMs, type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { isJobMode } from "../../model/spec/index.ts";
 import type { ClusterState, Service } from "../../model/state/index.ts";
-import {
-  findMembership,
-  type Release,
-  type ReleaseMember,
-} from "../../model/state/releases/release.ts";
+import { findMembership } from "../../model/state/releases/release.ts";
+import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
 import {
   findUndoneRelease,
   isRolledBackAlone,

@@ -2,7 +2,7 @@
 
 import { shortCommit } from "../../lib/git-names.ts";
 import { diffMaps } from "../../lib/persistent-map.ts";
-import type { Release, ReleaseMember } from "../../model/state/releases/release.ts";
+import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
 import type { EventDraft } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
 

@@ -19,7 +19,7 @@ import type { Limits } from "./limits/limits.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
-import type { Releases } from "./releases/release.ts";
+import type { Releases } from "./releases/release-record.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";

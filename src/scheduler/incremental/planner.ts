@@ -15,7 +15,7 @@ import {
   tasksOnNode,
 } from "../../model/state/index.ts";
 import { statusesById } from "../../model/state/observations.ts";
-import type { Release } from "../../model/state/releases/release.ts";
+import type { Release } from "../../model/state/releases/release-record.ts";
 import type { PendingReplica } from "../explain/pending.ts";
 import { measureUsage, type NodeUsage } from "../placement/node-usage.ts";
 import { type Plan, planningOrder, planService, stopTasksWithLockedVolumes } from "../plan.ts";

@@ -12,10 +12,9 @@ import {
   isOpen,
   isUpdate,
   type Membership,
-  type Release,
-  type ReleaseMember,
 } from "../../model/state/releases/release.ts";
 import type { ReleaseFailure } from "../../model/state/releases/release-commands.ts";
+import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
 import { findAwaitedMember } from "../../model/state/volumes/store-turns.ts";
 import { findUnmetDependency } from "../dependencies.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";

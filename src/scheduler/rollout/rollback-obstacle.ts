@@ -10,7 +10,7 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 import { findRevertTarget, keepsNewData } from "../../model/state/releases/database-revision.ts";
-import type { ReleaseMember } from "../../model/state/releases/release.ts";
+import type { ReleaseMember } from "../../model/state/releases/release-record.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { wasNotStarted } from "../stop-reasons.ts";
 

@@ -272,7 +272,7 @@ export async function remove(
   // The cluster removes a hook together with its service.
   const services = found.filter((job) => !found.some(({ spec }) => isHookOf(job.spec, spec)));
   const waits: (() => Promise<unknown>)[] = [];
-  await forEachAllowingQueued(groupInStopOrder(services).flat(), async ({ namespace, name }) => {
+  const remove = async ({ namespace, name }: ServiceView) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
       query: toQueueQuery(flags),
@@ -282,10 +282,13 @@ export async function remove(
       await waitUntilGone(session, { namespace, service: name });
       await showRemoved(session, [done]);
     });
-  }).finally(async () => {
+  };
+  try {
+    await forEachAllowingQueued(groupInStopOrder(services).flat(), remove);
+  } finally {
     // Those that were removed are reported even if a later one is refused.
     for (const wait of waits) await wait();
-  });
+  }
   await warnOfUnreachableNodes(session, found);
 }
 

@@ -24,7 +24,10 @@ export async function rollBack(
   { to, dryRun, detach, ...flags }: Options,
 ): Promise<void> {
   if (dryRun)
-    throw new CliError("usage", "--dry-run is only for a project. Leave out the flag or the service.");
+    throw new CliError(
+      "usage",
+      "--dry-run is only for a project. Leave out the flag or the service.",
+    );
   const service = await resolveService(session, text);
   const { namespace, name, rollout } = service;
   const key = `${namespace}/${name}`;

@@ -10,7 +10,7 @@ import type { Limits } from "../limits/limits.ts";
 import type { AddressTable } from "../network/address-table.ts";
 import type { PodEdits } from "../objects/pod-edits.ts";
 import { objectKey, type StoredObject } from "../objects/stored-object.ts";
-import type { Releases } from "../releases/release.ts";
+import type { Releases } from "../releases/release-record.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";

@@ -11,12 +11,11 @@ import {
   findMembership,
   isAtRelease,
   isOpen,
-  type Release,
-  type ReleaseMember,
   releasesOf,
   withHalt,
 } from "./release.ts";
 import type { ReleaseFailure, ReleaseProgress } from "./release-commands.ts";
+import type { Release, ReleaseMember } from "./release-record.ts";
 
 /** Returns undefined if a release has been superseded since the scheduler saw it fail. */
 export function applyReleaseProgress(

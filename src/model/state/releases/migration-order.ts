@@ -11,7 +11,7 @@ import type { ServiceSpec } from "../../spec/service-spec.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { isMigration, listWaitingServices } from "../migrations.ts";
 import { tasksOf } from "../task-indexes.ts";
-import type { MigrationScope, ReleaseMember } from "./release.ts";
+import type { MigrationScope, ReleaseMember } from "./release-record.ts";
 
 const identitiesBySpec = new WeakMap<ServiceSpec, readonly string[]>();
 

@@ -11,7 +11,8 @@ import { withTargetsOf } from "../network/port-targets.ts";
 import { sameValue } from "../same-value.ts";
 import { findDatabaseRevision } from "./database-revision.ts";
 import { listProjectServices } from "./record-releases.ts";
-import { isHalted, type Release, type ReleaseMember, releasesOf, withHalt } from "./release.ts";
+import { isHalted, releasesOf, withHalt } from "./release.ts";
+import type { Release, ReleaseMember } from "./release-record.ts";
 
 export type RollbackRequest = {
   readonly namespace: string;

@@ -21,11 +21,9 @@ import {
   isHalted,
   isOpen,
   isUpdate,
-  type Release,
-  type ReleaseMember,
-  type Releases,
   releasesOf,
 } from "./release.ts";
+import type { Release, ReleaseMember, Releases } from "./release-record.ts";
 
 const maxReleases = 20;
 const maxRemovedNames = 20;

@@ -5,7 +5,8 @@ import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { isWithheld } from "../migrations.ts";
 import { listOwedRuns } from "./redeploys.ts";
-import { findMembership, isHalted, type Membership, type Release, releasesOf } from "./release.ts";
+import { findMembership, isHalted, type Membership, releasesOf } from "./release.ts";
+import type { Release } from "./release-record.ts";
 
 type State = Pick<ClusterState, "services" | "releases">;
 
