@@ -1,6 +1,6 @@
 // What `skein up` reports after it has submitted a Compose file or Kubernetes manifests.
 
-import type { ServiceView } from "../../api/contract/index.ts";
+import type { Change, ServiceView } from "../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { describeAddresses, formatPortWarnings } from "../output/format-addresses.ts";
 import type { Session } from "../session/session.ts";
@@ -14,6 +14,7 @@ type Submitted = {
   readonly namespaces: readonly string[];
   /** The services that are deployed. Undefined means all of the namespaces. */
   readonly services?: ReadonlySet<string>;
+  readonly changes?: readonly Change[];
   /** Its Ingresses and HTTPRoutes, as `Ingress shop/web`. */
   readonly routeObjects?: readonly string[];
   /** The warnings that were printed already. */
@@ -99,11 +100,12 @@ async function collectWarnings(
 }
 
 function listEventChecks(
-  { namespaces, services, sinceMs }: Submitted,
+  { namespaces, services, changes, sinceMs }: Submitted,
   hasFailed: boolean,
 ): readonly Check[] {
   return namespaces.map(
-    (namespace) => (session) => warnOfEvents(session, { namespace, services, sinceMs, hasFailed }),
+    (namespace) => (session) =>
+      warnOfEvents(session, { namespace, services, changes, sinceMs, hasFailed }),
   );
 }
 

@@ -31,6 +31,7 @@ export async function followDeploy(session: Session, deploy: Deploy): Promise<vo
   await awaitAndReport(session, {
     namespaces: [namespace],
     services: names,
+    changes,
     warnings,
     sinceMs,
     waitTimeoutMs: deploy.waitTimeoutMs,

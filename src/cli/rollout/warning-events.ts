@@ -1,6 +1,6 @@
 // Prints the warning events of a rollout, which would otherwise be seen only in `skein events`.
 
-import type { EventView } from "../../api/contract/index.ts";
+import type { Change, EventView } from "../../api/contract/index.ts";
 import { formatCause } from "../../client/rollout/rollout-failures.ts";
 import { pluralize } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
@@ -32,6 +32,8 @@ export type EndedRollout = {
   readonly services?: ReadonlySet<string> | undefined;
   readonly sinceMs: number;
   readonly hasFailed: boolean;
+  /** The revisions that the change created. The failures of those that it replaced do not count. */
+  readonly changes?: readonly Change[] | undefined;
 };
 
 export async function warnOfEvents(session: Session, rollout: EndedRollout): Promise<void> {
@@ -41,7 +43,10 @@ export async function warnOfEvents(session: Session, rollout: EndedRollout): Pro
 
 async function listWarnings(session: Session, rollout: EndedRollout): Promise<readonly string[]> {
   const { client, signal } = session;
-  const { namespace, services, hasFailed } = rollout;
+  const { namespace, services, hasFailed, changes = [] } = rollout;
+  const revisions = new Map<string | null, number | undefined>(
+    changes.map(({ name, revision }) => [name, revision]),
+  );
   const since = new Date(rollout.sinceMs).toISOString();
   const filter = { type: "Warning", object: "", reason: "" } as const;
   const query = { namespace, ...filter, since, limit: maxEvents };
@@ -54,6 +59,8 @@ async function listWarnings(session: Session, rollout: EndedRollout): Promise<re
     const { reason, service, object, node } = event;
     const isOtherService = service !== null && services !== undefined && !services.has(service);
     if (event.namespace !== namespace || isOtherService || skipped.includes(reason)) continue;
+    const isOutdated = (event.revision ?? Infinity) < (revisions.get(service) ?? 0);
+    if (isOutdated && shownInError.includes(reason)) continue;
     latest.set(`${reason} ${service ?? object} ${node}`, event);
   }
   const shown = [...latest.values()].slice(0, maxWarnings);

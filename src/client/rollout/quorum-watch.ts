@@ -4,8 +4,8 @@ import { describeMissingLeader } from "../../api/client/format-quorum.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError } from "./errors.ts";
 
-/** With a majority of the voters alive, an election takes less than this. */
-const electionGraceMs = 4_000;
+/** The rollout continues after an election, and a deploy may load the hosts so that it takes long. */
+const electionGraceMs = 30_000;
 const pollMs = 1_000;
 
 /** Polls the cluster status at most once a second. */

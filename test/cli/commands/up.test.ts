@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { EventView, ServiceView, StatusView } from "../../../src/api/contract/index.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
+import { warnOfEvents } from "../../../src/cli/rollout/warning-events.ts";
 import { serviceSpec } from "../../builders.ts";
 import { web } from "../../compose/parse.ts";
 import { nothingToTakeOver, quietSession, serviceView } from "../views.ts";
@@ -118,6 +119,29 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
   t.strictSame(warnings, [
     `warning: n2 could not start web, which runs on other nodes: ${why}\nSee: skein events web\n`,
   ]);
+});
+
+t.test("a repair does not end with the failure of the revision that it replaced", async (t) => {
+  const events = [1, 2].map((revision) => ({
+    ...{ type: "Warning", reason: "Restarted", message: `Revision ${revision} exited.` },
+    ...{ object: "task/shop/web.1", namespace: "shop", service: "web", node: `n${revision}` },
+    revision,
+  }));
+  const notes: string[] = [];
+  const session = {
+    client: { call: async () => ({ events }) },
+    note: (text: string) => notes.push(text),
+  };
+  const changes = [
+    { namespace: "shop", name: "web", action: "update" as const, details: [], revision: 2 },
+  ];
+  await warnOfEvents(session as never, {
+    namespace: "shop",
+    sinceMs: 0,
+    hasFailed: false,
+    changes,
+  });
+  t.strictSame(notes, ["warning: web on n2: Revision 2 exited.\n"]);
 });
 
 t.test("up prints each warning event of its rollout once", async (t) => {

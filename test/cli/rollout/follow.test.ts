@@ -18,6 +18,7 @@ import {
 } from "../../../src/cli/commands/deploy/wait-until-gone.ts";
 import { followRollout } from "../../../src/cli/rollout/follow.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { QuorumWatch } from "../../../src/client/rollout/quorum-watch.ts";
 import { serviceSpec } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { nodeDetail, quietSession, serviceView, statusWith, taskView } from "../views.ts";
@@ -609,6 +610,18 @@ t.test("an election is not treated as a lost quorum", async (t) => {
   const [lost, found] = [false, true].map((hasQuorum) => statusWith({ hasQuorum, votersAlive: 2 }));
   const responses = { [views]: Array(6).fill([done]), "/v1/status": [lost, found] };
   matchWhole(t, await followRollout(sessionWith(responses), web, update), [{ running: 1 }]);
+});
+
+t.test("a slow election is awaited, but not for ever", async (t) => {
+  const lost = statusWith({ hasQuorum: false, votersAlive: 3 });
+  let nowMs = 0;
+  const session = sessionWith({ "/v1/status": [lost, lost, lost] });
+  const watch = new QuorumWatch({ ...session, now: () => nowMs });
+  t.notOk(await watch.check());
+  nowMs = 20_000;
+  t.notOk(await watch.check());
+  nowMs = 40_000;
+  await t.rejects(watch.check(), { code: "no_quorum" });
 });
 
 t.test("a late first view is not treated as a removal", async (t) => {
