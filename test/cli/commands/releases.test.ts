@@ -166,6 +166,14 @@ t.test("rollback previews and restores a project, and names what stays", async (
   await t.rejects(rollBack({ to: "9" }), { code: "not_found" });
 });
 
+t.test("going back further skips the release that a rollback abandoned", async (t) => {
+  const { deploy, rollBack } = await start(t);
+  for (const tag of [1, 2, 3]) deploy("shop", image("web", tag));
+  await rollBack();
+  deploy("shop", image("web", "bad"));
+  t.match(await rollBack(), /To go back further: skein rollback --to 1 /);
+});
+
 t.test("rollback changes nothing after an automatic one, and names the next steps", async (t) => {
   const { deploy, rollBack, audited } = await start(t);
   const pauses = "deploy: {update_config: {failure_action: pause}}";

@@ -363,6 +363,18 @@ t.test("a migration", async (t) => {
     }
   });
 
+  t.test("precedes a new worker that has a volume, or is in a variable", async (t) => {
+    for (const keys of [
+      { migrate: "" },
+      { web: `${hook()} environment: {URL: "http://worker"},` },
+    ]) {
+      const shop = new Shop();
+      shop.begin(`${app(1, { ...keys, worker: 'volumes: ["up:/up"],' })}volumes: {up: {}}`);
+      shop.run(workMs);
+      t.equal(shop.images("worker"), "");
+    }
+  });
+
   t.test("does not precede what it needs, and two never wait for each other", async (t) => {
     const shop = new Shop(`  a: {${hook()} image: "app:1", depends_on: [c]}
   b: {${hook()} image: "app:1", depends_on: [d]}

@@ -35,9 +35,13 @@ export async function rollBackProject(
 async function noteUndone(session: Session, namespace: string, number: number): Promise<void> {
   const { client, signal } = session;
   const releases = await client.call("listReleases", { params: { namespace }, signal });
-  const [current, further] = releases.filter(
-    (each) => each.number < number && each.outcome === "succeeded",
-  );
+  const findBefore = (limit: number) =>
+    releases.find((each) => each.number < limit && each.outcome === "succeeded");
+  const current = findBefore(number);
+  // A rollback stands for the release that it restored. Those in between were abandoned.
+  let origin = current;
+  while (origin?.source !== undefined) origin = findBefore(origin.source + 1);
+  const further = origin && findBefore(origin.number);
   const lines = [`release ${number} of ${namespace} was already rolled back. Nothing is changed.`];
   const members = releases.find((each) => each.number === number)?.services ?? [];
   for (const { name, exception, previous } of members) {

@@ -101,12 +101,11 @@ function mayBeNeeded(
   if (isDatabase(server.template)) return true;
   if (tasksOf(state, serviceKeyOf(server)).some(({ desired }) => desired === "running"))
     return false;
-  const shared = new Set(owners.flatMap(listVolumes));
-  return refersTo(job, server) || listVolumes(server).some((volume) => !shared.has(volume));
-}
-
-function listVolumes({ template }: ServiceSpec): readonly (string | undefined)[] {
-  return mountsOf(template)
-    .filter(({ kind }) => kind === "volume")
-    .map(({ source }) => source);
+  // A service with the application's image is a worker, even if it has a volume or is in a variable.
+  const isApplication = owners.some(
+    (each) => each !== job && hasImage(server, identifyImages(each)),
+  );
+  if (isApplication)
+    return refersTo({ ...job, template: { ...job.template, environment: {} } }, server);
+  return refersTo(job, server) || mountsOf(server.template).some(({ kind }) => kind === "volume");
 }

@@ -79,7 +79,10 @@ export function checkHasReleases(state: ClusterState): RollbackRefusal | undefin
 export function listRestorable(state: ClusterState, namespace: string): readonly number[] {
   return releasesOf(state, namespace)
     .filter(hasSucceeded)
-    .filter((release) => planReturn(state, { namespace, nowMs: 0 }, release).kind === "ready")
+    .filter(
+      (release) =>
+        planReturn(state, { namespace, to: release.number, nowMs: 0 }, release).kind === "ready",
+    )
     .map(({ number }) => number)
     .reverse();
 }
@@ -101,7 +104,7 @@ function describeUnusable({ namespace, to }: RollbackRequest, target: Release | 
 
 function planReturn(
   state: ClusterState,
-  { namespace, nowMs }: RollbackRequest,
+  { namespace, to, nowMs }: RollbackRequest,
   target: Release,
 ): ReadyRollback | RollbackRefusal {
   const history = releasesOf(state, namespace);
@@ -113,7 +116,11 @@ function planReturn(
   for (const service of listProjectServices(state, namespace)) {
     const { name } = service.spec;
     // A service that was created again has none of the revisions of its predecessor.
-    const side = removed.has(name) ? undefined : findSide(history, target, service);
+    const found = removed.has(name) ? undefined : findSide(history, target, service);
+    // By default a service gets what it ran last. A release that is named gets its own revisions.
+    const own = target.members.find((each) => each.name === name && !each.exception);
+    const isNamed = to !== undefined && own !== undefined && !own.isStopped && !removed.has(name);
+    const side = isNamed ? { isHalted: found?.isHalted, revision: own.revision } : found;
     if (side === undefined) continue;
     const wanted = side.revision === undefined ? undefined : findRetained(service, side.revision);
     if (side.revision !== undefined && wanted === undefined) {

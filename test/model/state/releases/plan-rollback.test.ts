@@ -335,3 +335,20 @@ for (const how of ["by itself", "by a rollback"]) {
     },
   );
 }
+
+t.test(
+  "a named release gets its own revision of a service that was rolled back alone",
+  async (t) => {
+    const shop = new Shop(pair(1), pair(2));
+    shop.submit({
+      kind: "roll_back_service",
+      service: serviceKey("shop", "worker"),
+      nowMs: shop.now,
+    });
+    shop.run(30_000);
+    shop.deploy(pair(3));
+    t.equal(shop.prepare().command?.specs.at(-1)?.template.image, "worker:1", "what ran last");
+    shop.rollBack(2);
+    t.equal(shop.images, "web:2 worker:2");
+  },
+);
