@@ -64,6 +64,11 @@ export function failRollout(draft: PlanDraft, key: ServiceKey, service: Service)
     const failure = planFailure(draft, service, membership);
     draft.failRelease(failure);
     if (failure.revert.includes(service.spec.name)) return;
+    // The earlier revisions of a new service belong to releases that did not succeed.
+    if (membership.member.previous === undefined) {
+      draft.setRollout(key, "paused");
+      return;
+    }
   }
   // Never roll back a rollback, which would loop.
   const canRollBack =

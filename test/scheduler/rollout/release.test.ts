@@ -338,6 +338,15 @@ t.test(
   },
 );
 
+t.test("a new service does not go back by itself to a revision that never worked", async (t) => {
+  const shop = new Shop(app(1));
+  shop.begin(`${app(1)}  queue: {${does("hangs")} image: "queue:1"}`);
+  shop.run(1_000);
+  shop.deploy(`${app(1)}  queue: {${does("fails")} image: "queue:2"}`);
+  t.equal(shop.outcomes, "succeeded superseded failed");
+  t.equal(shop.exceptions, "");
+});
+
 t.test("a release whose only unfinished member is new goes back with its successor", async (t) => {
   const shop = new Shop(app(1));
   const added = `  queue: {${does("fails")} image: "queue:1"}\n`;

@@ -44,7 +44,8 @@ function markDone(
   const services = new Map(keys.map((key) => [splitServiceKey(key).name, state.services.get(key)]));
   const members = release.members.map((member): ReleaseMember => {
     const service = services.get(member.name);
-    if (service === undefined) return member;
+    // A report that was meant for a superseded release must not clear an exception.
+    if (service === undefined || member.isDone) return member;
     const { exception: _recovered, precedes: _over, ...rest } = member;
     return {
       ...rest,

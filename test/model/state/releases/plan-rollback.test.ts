@@ -8,6 +8,7 @@ import {
   planRollback,
 } from "../../../../src/model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../../../src/model/state/releases/release.ts";
+import { updateTasks } from "../../../builders.ts";
 import { parseValid } from "../../../compose/parse.ts";
 import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
 
@@ -183,6 +184,17 @@ t.test(
     t.equal(shop.images, "web:1");
   },
 );
+
+t.test("a late report that a database is done leaves it an exception", async (t) => {
+  const file = (tag: number) => `web: {image: "web:${tag}"}, db: {image: "postgres:${tag}"}`;
+  const shop = new Shop(file(1), file(2));
+  const { command } = shop.prepare();
+  assert(command !== undefined, "Nothing differs.");
+  shop.submit(command);
+  const done = [serviceKey("shop", "db")];
+  shop.submit(updateTasks({ releases: { done, failures: [], atMs: shop.now } }));
+  t.equal(releasesOf(shop.state, "shop").at(-1)?.members[0]?.exception, "database");
+});
 
 t.test("a rollback leaves a service that a user has stopped", async (t) => {
   const shop = new Shop(pair(1), pair(2));
