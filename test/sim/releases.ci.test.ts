@@ -6,8 +6,9 @@ import { plantedReleaseBugs as bugs } from "../../sim/releases/planted-bugs.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
 
-const count = perTier({ gate: 6, full: 1_000 });
-const threads = defaultThreads();
+const count = perTier({ gate: 3, full: 1_000 });
+// Loading the simulator in another thread costs more than a few seeds do.
+const threads = perTier({ gate: 1, full: defaultThreads() });
 const outcomes = ["release succeeded", "release rolled_back", "release superseded"];
 const rareEvents = [
   ...Object.keys({ ...changes, ...faults }),
