@@ -109,8 +109,10 @@ t.test("a failed update of a sleeping service is rolled back", async (t) => {
   );
   const state = applyAll([broken, updateTasks({ create: [task({ revision: 2 })] })], scaledTo(0));
   const failed = observed({ phase: "failed" });
-  t.equal(planned(state, failed)?.rollouts[0]?.state, "rolled_back");
-  t.strictSame(planned(state, failed, 3_600_000)?.rollouts, [], "but not for a crash much later");
+  t.strictSame(planned(state, failed)?.releases?.failures[0]?.revert, ["web"]);
+  const { releases: _ended, ...later } = state;
+  t.equal(planned(later, failed)?.rollouts[0]?.state, "rolled_back", "also outside a release");
+  t.strictSame(planned(later, failed, 3_600_000)?.rollouts, [], "but not for a crash much later");
 });
 
 t.test("proxies meter and hold requests only for services that need it", async (t) => {

@@ -81,7 +81,14 @@ const demands: Record<string, readonly [boolean, (world: HookWorld) => unknown]>
   ],
   "a replica whose volume does not exist yet": [
     true,
-    (world) => world.deploy(4, { template: { ...large, mounts } }),
+    (world) => {
+      const own = mounts.map((mount) => ({ ...mount, source: "data-{{.Task.Slot}}" }));
+      world.deploy(4, { template: { ...large, mounts: own } });
+    },
+  ],
+  "a replica that shares its volume with those on a full node": [
+    false,
+    (world) => world.deploy(2, { template: { ...large, mounts } }),
   ],
   "a constraint that names a full node": [
     false,
