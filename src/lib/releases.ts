@@ -11,3 +11,8 @@ export function compareWithRelease(version: string, release: string): number {
   const majorAndMinor = version.split(".", 2).join(".");
   return majorAndMinor.localeCompare(release, "en", { numeric: true });
 }
+
+/** Whether a daemon that the CLI accepts still runs the previous release, as during an upgrade. */
+export function awaitsUpgrade(version: string): boolean {
+  return compareWithRelease(version, currentRelease) < 0;
+}

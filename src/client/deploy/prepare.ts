@@ -1,7 +1,7 @@
 // Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
-import { compareWithRelease, currentRelease } from "../../lib/releases.ts";
+import { awaitsUpgrade } from "../../lib/releases.ts";
 import { withoutDatabaseRollback } from "../../model/spec/database.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
 import { checkBackupSecrets } from "./check-backup-secrets.ts";
@@ -62,7 +62,7 @@ async function adaptToDaemon(
   const { services } = manifest;
   if (!services.some(({ rollsBackDatabase }) => rollsBackDatabase)) return manifest;
   const { version } = await client.call("status", { signal, skipValidation: true });
-  if (compareWithRelease(version, currentRelease) >= 0) return manifest;
+  if (!awaitsUpgrade(version)) return manifest;
   return { ...manifest, services: services.map(withoutDatabaseRollback) };
 }
 
