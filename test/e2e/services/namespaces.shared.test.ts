@@ -31,8 +31,8 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
   };
   const names = async () =>
     (await node.json<ServiceView[]>("ls")).map(({ namespace, name }) => `${namespace}/${name}`);
-  const up = async (path: string) => {
-    const result = await node.skein("up", "-f", path);
+  const up = async (path: string, ...flags: readonly string[]) => {
+    const result = await node.skein("up", "-f", path, ...flags);
     t.equal(result.status, 0, result.stderr);
   };
 
@@ -71,7 +71,9 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
         deploy: { replicas: 2 },
       };
       const migrate = { ...shell("echo done"), deploy: { mode: "replicated-job" } };
-      await up(file("whole", { web, migrate }, { name: "kinds3", volumes: { [volume]: {} } }));
+      const whole = file("whole", { web, migrate }, { name: "kinds3", volumes: { [volume]: {} } });
+      // The folder has data under another name.
+      await up(whole, "-n", "kinds3");
       const own = ["--filter", "name=^kinds3-"];
       const ids = (await docker("ps", "-aq", ...own)).split("\n");
       t.equal(ids.length, 3, "the job's container still exists");
