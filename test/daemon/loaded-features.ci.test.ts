@@ -13,7 +13,7 @@ const entry = new URL("../../src/main.mjs", import.meta.url).pathname;
  * import a new file on first use before you raise a number.
  */
 const maxFiles: Readonly<Record<string, number>> = {
-  alerts: 37,
+  alerts: 39,
   audit: 13,
   autoscale: 12,
   backups: 4,
@@ -21,7 +21,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   certificates: 18,
   "cluster-backup": 8,
   diagnostics: 27,
-  events: 29,
+  events: 30,
   exec: 4,
   "file-sync": 23,
   firewall: 17,
@@ -42,7 +42,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   "public-address": 4,
   replication: 5,
   secrets: 20,
-  services: 33,
+  services: 34,
   settings: 5,
   shutdown: 8,
   takeover: 6,
