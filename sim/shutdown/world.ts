@@ -27,7 +27,10 @@ export async function runShutdownWorld(
   scenario.isSeeded = true;
   for (let round = 0; round < roundsPerRun; round += 1) {
     await context.advance(3_000 + scenario.randomMs(5_000));
-    const [name, run] = context.pickOne(Object.entries(rounds));
+    // The first round follows from the seed, so that a few consecutive seeds cover all of them.
+    const all = Object.entries(rounds);
+    const first = round === 0 ? all[options.seed % all.length] : undefined;
+    const [name, run] = first ?? context.pickOne(all);
     context.trace.line(() => `ROUND ${name}`);
     context.count(name);
     await run(scenario);

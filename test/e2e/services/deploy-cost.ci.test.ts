@@ -1,6 +1,6 @@
 // Counts the work of one small deploy. Users wait for each step, so a new one needs a good reason.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, DemoNode } from "../../../scripts/demo/cluster.ts";
@@ -73,9 +73,13 @@ t.test(
       (await node.get<RouteResponse<"getNode">>("/v1/nodes/n1"))?.logIndex ?? 0;
 
     async function deploy(name: string) {
-      const file = join(directory, "compose.yaml");
+      // A new name in the same folder would be checked for data that it leaves behind.
+      mkdirSync(join(directory, name));
+      const file = join(directory, name, "compose.yaml");
       const loads = join(directory, `${name}.loads`);
-      const web = { image: testImage, stop_grace_period: "1s", ...shell("sleep 600") };
+      // The end of a release is one more entry, which must not fall into the next deploy.
+      const deploy = { update_config: { monitor: "1h" } };
+      const web = { image: testImage, stop_grace_period: "1s", deploy, ...shell("sleep 600") };
       writeFileSync(file, JSON.stringify({ name, services: { web } }));
       const indexBefore = await readLogIndex();
       api.exchanges.length = 0;
