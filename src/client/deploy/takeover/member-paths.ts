@@ -1,7 +1,7 @@
 // Finds the relative paths in which the members of a store keep their data.
 
 import { isLocalMount, type Manifest, mountsOf, withoutPin } from "../../../model/spec/index.ts";
-import { mayBeMember } from "../../../model/state/volumes/store-members.ts";
+import { mayBeMember } from "../../../model/state/volumes/store-candidate.ts";
 
 /**
  * The scheduler's rule needs the final mounts and images. Here the paths are still relative, and

@@ -10,7 +10,8 @@ import { type ClusterState, compareText, type Service, serviceKeyOf } from "../c
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findLocation } from "./storage.ts";
-import { type StorageMount, slotCount, storageWithoutClaims } from "./storage-mounts.ts";
+import { type StorageMount, storageWithoutClaims } from "./storage-mounts.ts";
+import { mayBeMember } from "./store-candidate.ts";
 
 /**
  * More services of one image are no store. Any service may turn out to have anonymous volumes, and
@@ -100,12 +101,6 @@ function listMemberStorage(spec: ServiceSpec): readonly StorageMount[] {
   });
   // Beside declared data, anonymous volumes are mostly caches, such as `node_modules`.
   return written.some(isDeclaredData) ? written.filter(({ kind }) => kind !== "image") : written;
-}
-
-/** Replicas spread by themselves, and pods have anti-affinity. `pack` asks for few nodes. */
-export function mayBeMember(spec: ServiceSpec): boolean {
-  const isSingle = spec.mode.kind === "replicated" && slotCount(spec) === 1;
-  return isSingle && spec.template.sandbox === undefined && spec.placement.strategy !== "pack";
 }
 
 /**
