@@ -150,7 +150,10 @@ t.test("a project is released as a whole", { skip, timeout }, async (t) => {
     stack.edit("app/web.py", "max(id)", "max(number)");
     const { status, output, versions } = await staging.runUnderRequests(t, "up", "--build");
     t.equal(status, 1);
-    t.match(output, /column "number" does not exist/);
+    t.match(output, /Health check failed.*returned error: 500/);
+    t.match(output, "skein logs orders/web --since 1h");
+    const logs = await stack.trySkein("logs", "orders/web", "--since", "1h");
+    t.match(logs.stdout + logs.stderr, /column "number" does not exist/);
     t.strictSame(versions, [2]);
     const started = "select distinct program from starts where version = 4 order by 1";
     t.strictSame(await staging.query(started), ["web", "worker"], "both had been updated");
