@@ -26,7 +26,7 @@ export class UserState {
   }
 
   write(key: string, name: string, text: string): void {
-    if (this.read(key, name) === text) return;
+    if ((this.read(key, name) ?? "") === text) return;
     this.#use((directory) => {
       createDirectorySync(directory);
       writeFileAtomicSync(join(directory, fileName(key, name)), text, { isShared: true });

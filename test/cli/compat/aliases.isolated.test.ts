@@ -162,7 +162,6 @@ t.test("an exact alias runs the same command as the native syntax", async (t) =>
     "plan s.yaml": "plan -f s.yaml",
     "rollback web 1": "rollback --to 1 web",
     "undo web": "rollback web",
-    "rollback web --unless-undone": "rollback web",
     "job validate s.yml": "config -q -f s.yml",
   };
   for (const [typed, native] of Object.entries(cases)) {

@@ -10,6 +10,7 @@ import { isRouteObject, orderRoutes } from "../../../features/kubernetes/client/
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { createSecretReader } from "../../deploy/secret-reader.ts";
+import type { DeployAttempt } from "../../project/refused-deploys.ts";
 import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -32,6 +33,7 @@ type Options = YesFlag & {
 type Input = {
   readonly files: Parameters<typeof readObjects>[0];
   readonly names: readonly string[];
+  readonly attempt?: DeployAttempt;
 };
 type Item = Located & ManifestObject;
 type LiveItem = Item & { readonly live: KubeObject };
@@ -64,7 +66,7 @@ export async function upKubernetes(
 ): Promise<void> {
   const items = await locateAll(session, options, input);
   const sinceMs = Date.now();
-  const { plan, warnings } = await applyAll(session, options, items);
+  const { plan, warnings } = await applyAll(session, options, items, input.attempt);
   if (!options.dryRun) await startStopped(session, items);
   if (options.exitCode && plan.some(({ action }) => action !== "none"))
     session.setExitCode(exitCode.changes);
@@ -90,7 +92,12 @@ export async function upKubernetes(
   });
 }
 
-async function applyAll(session: Session, options: Options, items: readonly Item[]) {
+async function applyAll(
+  session: Session,
+  options: Options,
+  items: readonly Item[],
+  attempt: DeployAttempt = {},
+) {
   await using reader = await createSecretReader(session, secretNamespacesOf(items));
   const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const missing = await findMissingNamespaces(api, items);
@@ -108,6 +115,7 @@ async function applyAll(session: Session, options: Options, items: readonly Item
     const action = isNew ? "create" : (checked?.action ?? "create");
     return { ...item, action, warnings: checked?.warnings ?? [] };
   });
+  attempt.isAccepted = true;
   const apply = stopAtRefusedRoute((item) => api.apply(item, { keepNewerValues }));
   const printed = await forEach(plan, async ({ action, ...item }) => {
     // The dry run did not see the objects before this one, so its warnings may no longer apply.

@@ -13,6 +13,7 @@ import {
   readManifest,
 } from "../../project/manifest-files.ts";
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
+import { type DeployAttempt, trackDeploy } from "../../project/refused-deploys.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
 import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
@@ -45,10 +46,19 @@ type UpOptions = ManifestFlags &
   };
 
 /** Reads and submits the manifest, prints the changes and waits for the rollout. */
-export async function up(
+export function up(
   session: Session,
   options: UpOptions,
   names: readonly string[] = [],
+): Promise<void> {
+  return trackDeploy(session, options, (attempt) => deployFiles(session, options, names, attempt));
+}
+
+async function deployFiles(
+  session: Session,
+  options: UpOptions,
+  names: readonly string[],
+  attempt: DeployAttempt,
 ): Promise<void> {
   const files = {
     ...(await loadManifestFiles(session, expandDirectories(session, options))),
@@ -58,9 +68,11 @@ export async function up(
     return await (await import("./kubernetes.ts")).upKubernetes(session, options, {
       ...files,
       names,
+      attempt,
     });
   const declared = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
   const { namespace } = declared;
+  attempt.namespace = namespace;
   const named = selectServices(declared, names);
   const skipsDependencies = options.deps === false && names.length > 0;
   const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
@@ -71,6 +83,7 @@ export async function up(
     files,
     manifest,
   );
+  attempt.clusterId = clusterId;
   await assertNotRenamed(session, options, { files, manifest, clusterId });
   if (needsConfirmation && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
@@ -102,6 +115,7 @@ export async function up(
   }).catch(async (error: unknown) => {
     throw await withRenameHint(session, error, { namespace, files });
   });
+  attempt.isAccepted = true;
   if (!options.dryRun) {
     await warnOfUnreachableNodes(session, removed);
     remember();

@@ -281,11 +281,7 @@ export const flagAliases: readonly FlagAliases[] = [
   },
   {
     commands: ["rollback"],
-    aliases: [
-      same("--unless-undone", ""),
-      same("--to-revision=0", ""),
-      same("--to-revision=N", "--to N"),
-    ],
+    aliases: [same("--to-revision=0", ""), same("--to-revision=N", "--to N")],
   },
   {
     commands: ["node drain"],
