@@ -12,6 +12,7 @@ import {
 } from "../lib/index.ts";
 import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { runsAtMostOnce } from "../model/state/migrations.ts";
+import { writesData } from "../model/state/volumes/storage-mounts.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerMonitor } from "./container-monitor.ts";
@@ -265,6 +266,7 @@ class RunningAgent implements Agent {
       healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
       onlyReportsHealth: ({ service }) =>
         state.get().services.get(service)?.spec.onlyReportsHealth === true,
+      writesData: (task) => writesData(state.get(), task),
       wasDependencyDown: ({ service }, sinceMs) => {
         if (observations === undefined) return false;
         const cluster = { state: state.get(), observations: observations.get(), self };

@@ -19,6 +19,7 @@ export type NodePlanInput = {
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
   /** Whether the task's service never restarts a container for its health check. */
   readonly onlyReportsHealth?: (task: Task) => boolean;
+  readonly writesData?: (task: Task) => boolean;
   /** Whether a dependency of the task's service is down, or came up after a wall-clock time. */
   readonly wasDependencyDown?: (task: Task, sinceMs: number) => boolean;
   /** Replaces `healthOf` for the containers in a sandbox. */

@@ -320,7 +320,10 @@ function checkPresentContainer(
   if (lacksNetwork) return describeMissingNetwork(container.name);
   const health = healthOf(id);
   if (health?.health !== "unhealthy" || hasStartGrace(record, health)) return undefined;
-  const isKept = !health.isPermanent && isKeptUnhealthy(input, task, container.template);
+  // A database may be replaying its log, and would have to begin again after every restart.
+  const mayBeRecovering = health.wasHealthyForMs === 0 && input.writesData?.(task) === true;
+  const isKept =
+    !health.isPermanent && (mayBeRecovering || isKeptUnhealthy(input, task, container.template));
   return isKept ? undefined : describeUnhealthyStop(container.name, health);
 }
 

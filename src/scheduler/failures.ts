@@ -16,6 +16,7 @@ import {
 } from "../model/state/index.ts";
 import { isInService } from "../model/state/scheduling/shutdown.ts";
 import { wasStoppedAsFailed } from "../model/state/stored-reasons.ts";
+import { writesData } from "../model/state/volumes/storage-mounts.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { isUpToDate, type SchedulerView } from "./scheduler-view.ts";
 import type { SlotState } from "./slots.ts";
@@ -156,8 +157,11 @@ export function isSkippedByRollout(view: SchedulerView, service: Service, task: 
   if (isTiedToNodes(service) && isNodeFault(view, service, task)) return true;
   const status = view.status(task);
   const { restart, healthCheck } = service.spec.template;
-  const staysUnhealthy = healthCheck?.keepUnhealthy === true || service.spec.onlyReportsHealth;
-  const staysDown = restart.condition === "none" || staysUnhealthy === true;
+  const staysUnhealthy =
+    healthCheck?.keepUnhealthy === true ||
+    service.spec.onlyReportsHealth === true ||
+    writesData(view.state, task);
+  const staysDown = restart.condition === "none" || staysUnhealthy;
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   return (
     staysDown && status !== undefined && isDown(service, status) && ownRestarts(status) < forgiven

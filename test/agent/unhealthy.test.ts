@@ -122,3 +122,37 @@ for (const [name, settings] of Object.entries(reasonsToKeep)) {
     t.equal(status().restarts, 1, "afterwards it is restarted");
   });
 }
+
+const dataMount = {
+  kind: "volume",
+  source: "shop_data",
+  target: "/data",
+  readOnly: false,
+} as const;
+
+async function neverPassFor10Minutes(harness: AgentHarness) {
+  harness.probeResult = { kind: "failed", message: "recovering" };
+  const agent = await harness.start();
+  await harness.clock.advance(600_000);
+  return () => only(agent.statuses.get());
+}
+
+t.test("a task with data is not restarted until it has been healthy", async (t) => {
+  await using harness = new AgentHarness({ template: { healthCheck, mounts: [dataMount] } });
+  const status = await neverPassFor10Minutes(harness);
+  t.match(status(), { phase: "running", health: "unhealthy", restarts: 0 });
+  t.notOk(status().isInStartGrace, "it counts as failing, and so raises an alert");
+  harness.probeResult = { kind: "passed" };
+  await harness.clock.advance(5_000);
+  t.match(status(), { health: "healthy", restarts: 0 });
+  harness.probeResult = { kind: "failed", message: "hung" };
+  await harness.clock.advance(10_000);
+  t.equal(status().restarts, 1, "one that hangs later is restarted");
+});
+
+t.test("a task that only reads its volume is restarted if it never becomes healthy", async (t) => {
+  const mounts = [{ ...dataMount, readOnly: true }];
+  await using harness = new AgentHarness({ template: { healthCheck, mounts } });
+  const status = await neverPassFor10Minutes(harness);
+  t.ok(status().restarts > 0);
+});

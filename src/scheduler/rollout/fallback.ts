@@ -7,11 +7,10 @@ import {
   imagesOf,
   type Service,
   sameValue,
-  storageOfTask,
-  type Task,
 } from "../../model/state/index.ts";
 import { findMissingInput } from "../../model/state/secrets/value-sets.ts";
 import { wasStoppedAsFailed } from "../../model/state/stored-reasons.ts";
+import { writesData } from "../../model/state/volumes/storage-mounts.ts";
 import { hasFailedToServe } from "../failures.ts";
 import { isReportedMissing } from "../image-prefetch.ts";
 import type { PlanDraft } from "../plan-draft.ts";
@@ -47,7 +46,7 @@ export function chooseFallback(
   if (previous && (isUpToDate(service, previous.revision) || wasStoppedAsFailed(previous)))
     return undefined;
   // Data that a later revision has written may be unreadable for the working one.
-  const revision = previous && writesData(draft, previous) ? previous.revision : working;
+  const revision = previous && writesData(draft.view.state, previous) ? previous.revision : working;
   const target = toStartableTarget(draft, service, revision);
   if (target === undefined) return undefined;
 
@@ -81,13 +80,6 @@ function allowsOldTasks(draft: PlanDraft, service: Service, slot: SlotState): bo
   return !draft
     .tasksOf(slot.service)
     .some((task) => isUpToDate(service, task.revision) || wasStoppedForNewest(service, task));
-}
-
-export function writesData({ view }: PlanDraft, task: Task): boolean {
-  return storageOfTask(view.state, task).some(
-    ({ kind, name, isWritten }) =>
-      isWritten && (kind !== "image" || view.state.storage?.has(name) === true),
-  );
 }
 
 /** Undefined if the update has also deleted the revision's inputs, or renumbered its pods. */

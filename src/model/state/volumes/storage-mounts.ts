@@ -229,3 +229,11 @@ export function slotsWithData(
   const own = used.filter(({ users }) => users.includes(serviceKeyOf(spec)));
   return [...new Set((own.length > 0 ? own : used).map(({ slot }) => slot))].sort((a, b) => a - b);
 }
+
+/** Whether the task can write to storage that outlives its containers. */
+export function writesData(state: ClusterState, task: Task): boolean {
+  return storageOfTask(state, task).some(
+    ({ kind, name, isWritten }) =>
+      isWritten && (kind !== "image" || state.storage?.has(name) === true),
+  );
+}
