@@ -148,7 +148,7 @@ export class StorageDaemon {
   }
 
   prepareStop(options: Abortable): Promise<void> {
-    return prepareDaemonStop(this.#sequenceDeps(), options);
+    return prepareDaemonStop(this.#sequenceDeps(), "absence", options);
   }
 
   #sequenceDeps() {

@@ -1,7 +1,6 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
 import { maxConcurrentStarts } from "../agent/action-runner.ts";
-import { extensionTimeoutMs } from "../features/shutdown/io/leave.ts";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
 import { execProgram } from "../features/upgrade/io/select-version.ts";
@@ -19,8 +18,6 @@ import { startDaemon } from "./start-daemon.ts";
 
 /** The process exits after this time, so that it never blocks a host's shutdown. */
 const stopTimeoutMs = 4_500;
-/** The limit for a daemon that first extends the leases of its volumes. */
-const extendedStopTimeoutMs = stopTimeoutMs + extensionTimeoutMs;
 /** Before its host goes down, the daemon also waits for the requests in its proxy. */
 const hostShutdownTimeoutMs = 15_000;
 /** Outlasts the gaps between the starts of a deploy. An idle daemon keeps no shell. */
@@ -46,14 +43,16 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   const stopping = new AbortController();
   let signalled: NodeJS.Signals | undefined;
   let isHostShuttingDown = () => false;
-  let extendsLeases = () => false;
+  let volumesLimitMs = () => 0;
+  const stopOptions = () => ({ keepProxy: signalled !== "SIGINT" });
   const stop = (signal: NodeJS.Signals) => {
     // A second signal forces an immediate exit.
     if (signalled !== undefined) process.exit(1);
     signalled = signal;
     stopping.abort(new Error(`stopped by ${signal}`));
-    const daemonTimeoutMs = extendsLeases() ? extendedStopTimeoutMs : stopTimeoutMs;
-    const timeoutMs = isHostShuttingDown() ? hostShutdownTimeoutMs : daemonTimeoutMs;
+    const timeoutMs = isHostShuttingDown()
+      ? hostShutdownTimeoutMs
+      : stopTimeoutMs + volumesLimitMs();
     setTimeout(() => process.exit(0), timeoutMs).unref();
   };
   // A stop signal takes precedence over the relaunch.
@@ -66,7 +65,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   };
   const relaunch = () => {
     stopping.abort(new Error("stopped for an upgrade"));
-    setTimeout(launchUnlessSignalled, extendsLeases() ? extendedStopTimeoutMs : stopTimeoutMs);
+    setTimeout(launchUnlessSignalled, stopTimeoutMs + volumesLimitMs());
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
@@ -97,14 +96,14 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     });
     hasStarted = true;
     isHostShuttingDown = daemon.isHostShuttingDown;
-    extendsLeases = daemon.extendsLeases;
+    volumesLimitMs = () => daemon.volumesLimitMs(stopOptions());
     releaseStartupMemory();
     using running = new DisposableStack();
     const { signal } = running.adopt(new AbortController(), (each) => each.abort());
     void returnFreedMemory(systemClock, signal);
     await Promise.race([waitForAbort(stopping.signal), fatal.promise]);
     logger.info({ signal: signalled }, "stopping");
-    await daemon.stop({ keepProxy: signalled !== "SIGINT" });
+    await daemon.stop(stopOptions());
     return 0;
   } catch (thrown) {
     if (stopping.signal.aborted) return 0;

@@ -2,11 +2,7 @@
 
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
-import {
-  extendLeasesForStop,
-  leaveGossip,
-  waitForProxyExit,
-} from "../features/shutdown/io/leave.ts";
+import { leaveGossip, planDaemonStop, waitForProxyExit } from "../features/shutdown/io/leave.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
 import { openRaftLog } from "../node/consensus/start-raft.ts";
 import type { DaemonOptions } from "../node/context.ts";
@@ -17,15 +13,17 @@ import { startApi } from "./start-api.ts";
 import { startFeatures } from "./start-features.ts";
 import { startNode } from "./start-node.ts";
 
+type StopOptions = { readonly keepProxy: boolean };
+
 export type Daemon = AsyncDisposable & {
   /**
    * Transfers leadership and stops. Containers keep running, and with `keepProxy` so does the
    * proxy, unless the host is shutting down.
    */
-  stop(options: { readonly keepProxy: boolean }): Promise<void>;
+  stop(options: StopOptions): Promise<void>;
   readonly isHostShuttingDown: () => boolean;
-  /** Whether a stop that keeps the proxy first extends the leases of this node's volumes. */
-  readonly extendsLeases: () => boolean;
+  /** How long `stop` may first take to extend the leases of volumes, or to hand them over. */
+  readonly volumesLimitMs: (options: StopOptions) => number;
 };
 
 /** If a component fails to start, those already started are stopped. */
@@ -46,13 +44,13 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
 
   context.hasStarted.set(true);
   onFailure.move();
-  const extendsLeases = () =>
-    !context.shutdown.isActive.get() && features.fence.canExtendGroupLeases();
+  const planStop = ({ keepProxy }: StopOptions) =>
+    planDaemonStop(context, features, keepProxy ? "restart" : "interrupt");
   return {
     isHostShuttingDown: () => context.shutdown.isActive.get(),
-    extendsLeases,
+    volumesLimitMs: (options) => planStop(options).limitMs,
     stop: async ({ keepProxy }) => {
-      if (keepProxy && extendsLeases()) await extendLeasesForStop(context, features.fence);
+      await planStop({ keepProxy }).run();
       await resignLeadership(context);
       await leaveGossip(context);
       const isHostShuttingDown = context.shutdown.isActive.get();

@@ -109,6 +109,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   });
   const publicAddress = startPublicAddress(context, secrets.automationCredentials);
   const podRefusals = new PodRefusals(context);
+  const shutdown = startShutdown(context, agent);
   const all = combineFeatures([
     capacity,
     firewall,
@@ -118,7 +119,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     metrics,
     upgrades,
     startKeyRotation(context),
-    startShutdown(context, agent),
+    shutdown,
     watchDataDirectory(context),
     podRefusals,
     context.resources.use(watchSkippedEntries(context)),
@@ -151,6 +152,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     pending,
     podRefusals,
     fence,
+    shutdownRunner: shutdown.runner,
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,

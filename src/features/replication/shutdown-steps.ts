@@ -9,6 +9,7 @@ import {
   tasksWithVolumes,
 } from "../../model/state/index.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { listStrandedGroups } from "../../model/state/replication/daemon-stop.ts";
 import { mountsWithoutTask } from "../../model/state/replication/evacuation.ts";
 import { updateGroup } from "../../model/state/replication/group-commands.ts";
 import { describeGroup, groupsOf } from "../../model/state/replication/groups.ts";
@@ -49,27 +50,26 @@ export function createShutdownSteps(
     },
     {
       stage: "release",
-      name: "move fenced volumes",
-      run: async (options) => {
-        const ids = [...groupsOf(context.state.get()).keys()];
-        await Promise.all(ids.map((id) => moveIfFenced(context, id, options)));
+      name: "move the volumes that cannot stay",
+      run: async ({ stop = "absence", signal }) => {
+        const groups = listStrandedGroups(context.state.get(), context.self, stop);
+        await Promise.all(groups.map(({ id }) => moveAway(context, id, { signal })));
       },
     },
   ];
 }
 
 /**
- * A stopped daemon renews no lease, so the tasks of its fenced volumes would be killed. Its proxy
- * keeps serving with the last routes, which must therefore lead to the moved tasks.
+ * Waits until the moved tasks serve. A proxy that stays behind keeps its last routes, which must
+ * lead to them.
  */
-async function moveIfFenced(context: Context, id: string, options: Abortable): Promise<void> {
+async function moveAway(context: Context, id: string, options: Abortable): Promise<void> {
   const { self, state, observations, submit, clock, logger } = context;
   const readCluster = () => ({ state: state.get(), observations: observations.get() });
   const waitFor = async (isDone: (group: VolumeGroup) => boolean) => {
     for (;;) {
       const group = groupsOf(state.get()).get(id);
-      if (group?.fence === undefined) return undefined;
-      if (isDone(group)) return group;
+      if (group === undefined || isDone(group)) return group;
       await clock.sleep(pollMs, options);
     }
   };
@@ -87,7 +87,7 @@ async function moveIfFenced(context: Context, id: string, options: Abortable): P
   if (after?.primary === self)
     return logger.warn(
       { group: describeGroup(after) },
-      "no standby took over; its tasks stop with their lease unless this daemon starts again",
+      "no standby took over; its tasks are down until this daemon starts again",
     );
   const deadlineMs = clock.monotonic() + readyWaitMs;
   await waitFor(

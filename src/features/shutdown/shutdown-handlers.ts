@@ -16,7 +16,7 @@ export const shutdownHandlers: Handlers<"shutdown", Deps> = {
           "Only a node's own host can announce its shutdown. Reboot or power off that host instead.",
         );
       if (body.action === "cancel") runner.cancel();
-      else if (body.action === "release") await runner.release({ signal });
+      else if (body.action === "release") await runner.release("absence", { signal });
       else await runner.prepare();
       return { isPrepared: isActive() };
     },

@@ -1,4 +1,5 @@
 import { type Abortable, messageOf } from "../../lib/index.ts";
+import type { DaemonStop } from "../../model/state/replication/daemon-stop.ts";
 import { prepareDaemonStop, runShutdownSequence, type SequenceDeps } from "./sequence.ts";
 
 /** A daemon that still runs this long after the sequence takes the shutdown to be cancelled. */
@@ -28,9 +29,9 @@ export class ShutdownRunner implements Disposable {
     await this.#current.done;
   }
 
-  /** Resolves when the daemon may stay stopped on a host that keeps running. */
-  release(options: Abortable): Promise<void> {
-    return prepareDaemonStop(this.#deps, options);
+  /** Resolves when the daemon may stop on a host that keeps running. */
+  release(stop: DaemonStop, options: Abortable): Promise<void> {
+    return prepareDaemonStop(this.#deps, stop, options);
   }
 
   cancel(): void {

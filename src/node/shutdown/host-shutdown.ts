@@ -2,6 +2,7 @@
 
 import type { TaskMode } from "../../agent/shutdown.ts";
 import { type Abortable, Cell } from "../../lib/index.ts";
+import type { DaemonStop } from "../../model/state/replication/daemon-stop.ts";
 
 /**
  * When a step runs. The steps of one stage run concurrently.
@@ -9,16 +10,18 @@ import { type Abortable, Cell } from "../../lib/index.ts";
  * - `handover`: once the cluster has recorded the shutdown, while tasks move. Skipped or aborted
  *   without a quorum.
  * - `flush`: after the remaining tasks have stopped, while peers can still be reached.
- * - `release`: instead of these, when only the daemon stops, and not for a restart.
+ * - `release`: instead of these, when only the daemon stops. Its options say how.
  */
 export type ShutdownStage = "withdraw" | "handover" | "flush" | "release";
+
+export type StepOptions = Abortable & { readonly stop?: DaemonStop };
 
 export type ShutdownStep = {
   readonly stage: ShutdownStage;
   /** For the log, such as "release the floating address". */
   readonly name: string;
   /** Aborted at its stage's time limit. A failure is logged, and the shutdown continues. */
-  readonly run: (options: Abortable) => Promise<void>;
+  readonly run: (options: StepOptions) => Promise<void>;
 };
 
 /** Kept only in memory: a daemon that starts, as after a boot, is not shutting down. */

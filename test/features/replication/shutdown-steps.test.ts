@@ -2,6 +2,7 @@ import t from "tap";
 import { createShutdownSteps } from "../../../src/features/replication/shutdown-steps.ts";
 import { assert, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { apply, type Command, type TaskStatus } from "../../../src/model/state/index.ts";
+import { listStrandedGroups } from "../../../src/model/state/replication/daemon-stop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { task, updateTasks } from "../../builders.ts";
 import { taskStatus } from "../../model/state/reports.ts";
@@ -66,3 +67,33 @@ t.test("it waits a minute for a database that never becomes ready", async (t) =>
   await clock.advance(4_000);
   t.ok(hasEnded());
 });
+
+const stops = ["restart", "absence", "interrupt"] as const;
+const cases = {
+  "a fenced volume stays only for a restart": {
+    spec: database({ count: 2, failover: "auto" }),
+    moves: ["absence", "interrupt"],
+  },
+  "a volume without a lease moves only when the proxy stops": {
+    spec: database({ count: 2, failover: "manual" }),
+    moves: ["interrupt"],
+  },
+  "a service with a lease of its own always moves": {
+    spec: {
+      ...database({ count: 2, failover: "auto" }),
+      failover: { isFenced: true as const, afterMs: 60_000 },
+    },
+    moves: stops,
+  },
+};
+
+for (const [name, { spec, moves }] of Object.entries(cases)) {
+  t.test(name, async (t) => {
+    const { state } = new OperatedCluster(spec).protect();
+    t.strictSame(
+      stops.filter((stop) => listStrandedGroups(state, n1, stop).length > 0),
+      moves,
+    );
+    t.strictSame(listStrandedGroups(state, n2, "interrupt"), [], "a standby hands nothing over");
+  });
+}

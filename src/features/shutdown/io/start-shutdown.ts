@@ -31,7 +31,7 @@ export function startShutdown(node: NodeContext, agent: Agent) {
     }),
   );
   const isActive = () => shutdown.isActive.get();
-  return { handlers: bindHandlers(shutdownHandlers, { runner, isActive }) };
+  return { handlers: bindHandlers(shutdownHandlers, { runner, isActive }), runner };
 }
 
 /** A cancelled shutdown has used up the unit, so it is then started again. */
