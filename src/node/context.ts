@@ -151,7 +151,7 @@ export type Trust = {
   readonly rootsRevision: ReadableCell<number>;
   /** The root that new secrets are sealed to. */
   readonly activeRoot: () => TrustRoot;
-  /** The private keys on this node's disk: none unless it is a voter, and several in a rotation. */
+  /** The private keys on this node's disk: none unless it is a custodian, and several in a rotation. */
   readonly clusterKeys: ReadableCell<readonly HeldKey[]>;
   /** Stores a key that this node has generated. It is durable on return. */
   readonly addKey: (key: HeldKey) => void;

@@ -22,6 +22,7 @@ const recoverTimeoutMs = 30_000;
 
 export type RecoveryOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly raft: Pick<RaftRunner, "status" | "position" | "positions" | "recover">;
+  readonly trust?: Pick<NodeContext["trust"], "clusterKeys">;
 };
 
 export class QuorumRecovery {
@@ -33,7 +34,7 @@ export class QuorumRecovery {
 
   /** Queries every node's log position, and previews a recovery on this node. */
   async view({ signal }: Abortable): Promise<RecoveryView> {
-    const { self, raft, state } = this.#options;
+    const { self, raft, state, trust } = this.#options;
     const { nodes, clusterId } = state.get();
     const others = [...nodes.keys()].filter((node) => node !== self);
     const timeout = timeoutSignal(positionTimeoutMs, signal);
@@ -54,6 +55,7 @@ export class QuorumRecovery {
       })),
       volumes: neededVolumesOn(state.get(), unreachable),
       storage: storageLeftOn(state.get(), unreachable),
+      ...(trust && { hasClusterKey: trust.clusterKeys.get().length > 0 }),
       refusal: this.#findBlocker(positions) ?? null,
     };
   }

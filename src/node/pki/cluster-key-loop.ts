@@ -1,4 +1,4 @@
-// Ensures that the cluster key is held by voters and learners, and by no other node.
+// Ensures that the cluster key is held by its custodians, and by no other node.
 
 import {
   type Abortable,
@@ -11,6 +11,7 @@ import {
 } from "../../lib/index.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
+import { listKeyCustodians } from "../../model/state/keys/key-custody.ts";
 import { isRetired, type TrustRoot, trustedRoots } from "../../model/state/keys/keyring.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { HeldKey } from "../../transport/io/pki/cluster-key.ts";
@@ -39,7 +40,7 @@ type ClusterKeyLoopOptions = Pick<NodeContext, "self" | "state" | "clock" | "log
 };
 
 /**
- * Fetches the keys of all trusted roots while this node is a learner or voter, and deletes retired
+ * Fetches the keys of all trusted roots while this node is a custodian, and deletes retired
  * ones. After a demotion, deletes all once a majority of the voters confirm that they hold them.
  */
 export class ClusterKeyLoop implements AsyncDisposable {
@@ -53,7 +54,7 @@ export class ClusterKeyLoop implements AsyncDisposable {
     this.#options = options;
     const { status, state, clock, logger } = options;
     this.#controller = startController({
-      watch: [status, selectChanges(state, ({ keyring }) => [keyring])],
+      watch: [status, selectChanges(state, ({ keyring, nodes }) => [keyring, nodes.size])],
       reconcile: (pass) => this.#reconcile(pass),
       resyncMs,
       retryMaxMs,
@@ -147,8 +148,8 @@ export class ClusterKeyLoop implements AsyncDisposable {
   }
 
   #shouldHold(): boolean {
-    const { self, status } = this.#options;
-    return status.get().voters.includes(self) || status.get().learners.includes(self);
+    const { self, state, status } = this.#options;
+    return listKeyCustodians(state.get(), status.get()).includes(self);
   }
 
   #store(changed: readonly HeldKey[]): void {

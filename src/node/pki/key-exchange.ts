@@ -1,4 +1,4 @@
-// The protocol by which voters and learners get the cluster's private keys from each other.
+// The protocol by which custodians get the cluster's private keys from each other.
 
 import { z } from "zod";
 import {
@@ -8,6 +8,7 @@ import {
   type NodeId,
   type ReadableCell,
 } from "../../lib/index.ts";
+import { listKeyCustodians } from "../../model/state/keys/key-custody.ts";
 import { isKeyHolder, type TrustRoot } from "../../model/state/keys/keyring.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import { fanOut, serveUnary, type UnaryClient, unaryProtocol } from "../../transport/index.ts";
@@ -95,7 +96,7 @@ export class KeyExchange {
     if (!this.#mayReceive(from, generation))
       throw new CodedError(
         "not_admitted",
-        "Only voters hold the cluster key. A node receives it when it becomes a voter.",
+        "Only voters, and the second of two nodes, hold the cluster key.",
       );
     if (key === undefined)
       throw new CodedError(
@@ -110,8 +111,8 @@ export class KeyExchange {
    * recipient then follows that record in the log, and the state machine knows what it exposes.
    */
   #mayReceive(node: NodeId, generation: number): boolean {
-    const { voters, learners } = this.#options.status.get();
-    if (!voters.includes(node) && !learners.includes(node)) return false;
-    return generation === 0 || isKeyHolder(this.#options.state.get(), node, generation);
+    const { state, status } = this.#options;
+    if (!listKeyCustodians(state.get(), status.get()).includes(node)) return false;
+    return generation === 0 || isKeyHolder(state.get(), node, generation);
   }
 }

@@ -78,6 +78,33 @@ t.test("a follower gets no key, and a learner fetches and saves it", async (t) =
   t.strictSame(node.onDisk(), [0]);
 });
 
+t.test("the second of two nodes holds the key without a vote", async (t) => {
+  const { clock, state, addPeer, addNode, configure } = createCluster(t);
+  const [voter, node, third] = [await addPeer(first), await addNode(), await addPeer()];
+  const setNodes = (members: readonly Member[], eligibility = "active", maxVoters = 5) =>
+    state.set({
+      ...emptyClusterState,
+      maxVoters,
+      nodes: new Map(members.map(({ self }) => [self, { id: self, eligibility } as never])),
+    });
+  const isRefused = (why: string) =>
+    t.rejects(node.exchange.fetch(first, options), { message: /Only voters/ }, why);
+  configure([voter]);
+  setNodes([voter, node], "drain");
+  await isRefused("not if it is drained");
+  setNodes([voter, node], "active", 1);
+  await isRefused("not if only one node may vote");
+  setNodes([voter, node, third]);
+  await isRefused("not as one of three");
+  setNodes([voter, node]);
+  await t.rejects(third.exchange.fetch(first, options), { message: /Only voters/ });
+  await clock.advance(120_000);
+  t.strictSame(node.onDisk(), [0], "it fetches the key, and keeps it");
+  setNodes([voter, node], "drain");
+  await clock.advance(60_000);
+  t.strictSame(node.onDisk(), []);
+});
+
 t.test("a key that does not fit the root is refused", async (t) => {
   const { addPeer, configure } = createCluster(t);
   for (const part of ["clusterKeyPem", "caKeyPem"] as const) {

@@ -23,6 +23,8 @@ export const recoveryViewSchema = z.object({
   /** Volumes that would be lost with the unreachable nodes, as far as this node knows. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
   storage: abandonedStorageSchema,
+  /** Whether the responding node has the cluster key. */
+  hasClusterKey: z.boolean().optional(),
   /** Why the responding node cannot recover the cluster. Null if it can. */
   refusal: z.string().nullable(),
 });

@@ -4,6 +4,7 @@ import type { NodeId } from "../../../lib/index.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { LogStatus } from "../fsm/log-interfaces.ts";
 import { isDownStatus, memberStatus, type Observations } from "../observations.ts";
+import { listKeyCustodians } from "./key-custody.ts";
 import { activeGeneration, type Keyring, pinsOldRoot } from "./keyring.ts";
 import { parseSealedKey } from "./sealed-key.ts";
 import { listSealedKeys, type SealedEntry } from "./sealed-state.ts";
@@ -16,7 +17,7 @@ export type RotationFacts = {
 };
 
 type RotationProgress = {
-  /** Running nodes that lack the latest roots or, as voters and learners, the newest key. */
+  /** Running nodes that lack the latest roots or, as custodians, the newest key. */
   readonly pendingNodes: readonly ClusterNode[];
   /** The same for nodes that are down, unless an admin has agreed to go on without them. */
   readonly absentNodes: readonly ClusterNode[];
@@ -30,9 +31,10 @@ export function findRotationProgress(facts: RotationFacts, keyring: Keyring): Ro
   const { state, observations, log, nowMs } = facts;
   const { generation } = keyring.next ?? keyring.active;
   const consent = new Set(keyring.rotation?.consent);
+  const custodians = listKeyCustodians(state, log);
   const isUpToDate = (node: NodeId) => {
     const { version = 0, held = [] } = observations.reports.get(node)?.keys ?? {};
-    const needsKey = log.voters.includes(node) || log.learners.includes(node);
+    const needsKey = custodians.includes(node);
     return version >= keyring.version && (!needsKey || held.includes(generation));
   };
   const behind = [...state.nodes.values()].filter(({ id }) => !isUpToDate(id));
