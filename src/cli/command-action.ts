@@ -5,7 +5,11 @@ import { escapeControls } from "../lib/escape-controls.ts";
 import { codeOf } from "../lib/index.ts";
 import { fitTables, type GlobalOptions, makeSession } from "./project/process-session.ts";
 import { CliError } from "./session/cli-error.ts";
-import { toProjectArguments } from "./session/qualify-commands.ts";
+import {
+  qualifyCommands,
+  type TargetFlags,
+  toProjectArguments,
+} from "./session/qualify-commands.ts";
 import { isReadOnlyCommand } from "./session/read-only-commands.ts";
 import type { Session } from "./session/session.ts";
 
@@ -77,7 +81,7 @@ export function withSession(
     try {
       const { selectContext, connect } = await import("./session/connection.ts");
       const context = hasContext ? selectContext(options, process.env) : undefined;
-      const warn = createTokenWarner();
+      const warn = createTokenWarner(options);
       const createSessionWith = (given: GlobalOptions) =>
         makeSession(
           { ...given, staysInProject: !isReadOnlyCommand(command) && !given.allNamespaces },
@@ -119,10 +123,11 @@ export function withSession(
 }
 
 /** Every response repeats the warning, and a command prints it once. */
-function createTokenWarner(): (text: string) => void {
+function createTokenWarner(flags: TargetFlags): (text: string) => void {
   let hasWarned = false;
   return (text) => {
-    if (!hasWarned) process.stderr.write(`warning: ${escapeControls(text)}\n`);
+    if (!hasWarned)
+      process.stderr.write(`warning: ${escapeControls(qualifyCommands(text, flags))}\n`);
     hasWarned = true;
   };
 }

@@ -156,7 +156,8 @@ export async function runProgram(
   } catch (error) {
     if (isBrokenPipe(error)) return exitCode.brokenPipe;
     if (error instanceof CommanderError) {
-      if (!isHelpOrVersionExit(error)) process.stderr.write(escapeControls(`${error.message}\n`));
+      const message = qualifyCommands(error.message, targetFlags);
+      if (!isHelpOrVersionExit(error)) process.stderr.write(escapeControls(`${message}\n`));
       return error.exitCode === 0 ? exitCode.done : exitCode.usage;
     }
     process.stderr.write(

@@ -594,7 +594,7 @@ const files: readonly {
       '{TAG:?say which}"\n    user: |\n      a $$ b $1\n      c $' +
       "{1}\n",
     expected: [
-      "c.yaml:3:15: the variable `TAG` must have a value: say which; set it in the environment or in `.env`",
+      'c.yaml:3:15: the variable `TAG` must have a value: "say which"; set it in the environment or in `.env`',
       "c.yaml:6:9: `${` is not followed by the name of a variable; write `$$` for a literal dollar sign",
     ],
   },

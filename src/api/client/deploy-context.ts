@@ -13,8 +13,8 @@ export type DeployContext = {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The caller's name for the cluster. `x-context` may match it if the cluster has no name. */
   readonly context?: string | undefined;
-  /** Receives progress, warnings and build output, with their line breaks. */
-  readonly note: (text: string) => void;
+  /** Receives progress, warnings and, as `verbatim`, build output, with their line breaks. */
+  readonly note: (text: string, options?: { readonly verbatim: boolean }) => void;
   readonly now: () => number;
   readonly signal: AbortSignal;
 };

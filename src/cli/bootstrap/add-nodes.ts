@@ -178,7 +178,7 @@ function waitUntilReady(
     if (hasQuorum && voters >= expected) return status;
     throw new CliError(
       "timed_out",
-      `The cluster has no quorum of ${pluralize(expected, "voter")} yet. Run \`skein doctor\` on a node.`,
+      `The cluster has no quorum of ${pluralize(expected, "voter")} yet. Run \`skein --context local doctor\` on a node.`,
     );
   });
 }

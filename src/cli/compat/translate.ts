@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import type { CompatAlias } from "../hints/alias.ts";
 import { commandPath, findOption, resolveCommand } from "../session/command-tree.ts";
-import { qualifyAliasNote } from "../session/qualify-commands.ts";
+import { addTargetArguments, asUserText } from "../session/qualify-commands.ts";
 import { type AliasMatch, createIdentityAlias, matchAlias } from "./match-alias.ts";
 import {
   expandForShell,
@@ -148,11 +148,14 @@ function translateMatch(
     kind === "near" && kept.some((each) => each.kind === "own" && each.name === words.join(" "));
   const start = [...wordsOf(before), ...path, ...wordsOf(kept.filter((flag) => !isRepeated(flag)))];
   const rest = alias.replacement.split(" ").slice(path.length);
-  const notes = [...(alias.kind === "near" ? [alias.note] : []), ...notesOf([...before, ...kept])];
+  const notes = [
+    ...(alias.kind === "near" ? [alias.note] : []),
+    ...notesOf([...before, ...kept]),
+  ].map((note) => qualifyNote(note, [...before, ...flags]));
   const argv = [...start, ...expandReplacement(rest, captured)];
   if (notes.length === 0) return { kind: "run", argv, workloadKind };
   const typed = (words: readonly string[]) => ["skein", ...words.map(shellQuoteIfNeeded)].join(" ");
-  const line = [typed(start), ...expandForShell(rest, captured)].join(" ");
+  const line = `${typed(start)} ${asUserText(expandForShell(rest, captured).join(" "))}`.trimEnd();
   const prefix = typed(wordsOf([...before, ...kept].filter(({ name }) => clusterFlags.test(name))));
   const namesNone = alias.replacement.includes("ARGS") || alias.pattern.includes("create");
   const dropped = namesNone ? [] : (captured["ARGS"] ?? []);
@@ -162,15 +165,14 @@ function translateMatch(
 
 /** Adds the user's cluster and project flags to the commands in a hint. */
 function withTargetFlags(translation: Translation, flags: readonly TranslatedFlag[]): Translation {
-  if (translation.kind !== "hint") return translation;
+  return translation.kind === "hint" ? hint([qualifyNote(translation.text, flags)]) : translation;
+}
+
+function qualifyNote(note: string, flags: readonly TranslatedFlag[]): string {
   const select = (names: RegExp) =>
     wordsOf(flags.filter(({ words }) => names.test(words[0] ?? "")));
-  return hint([
-    qualifyAliasNote(translation.text, select(clusterFlags), [
-      ...select(namespaceFlags),
-      ...select(fileFlags),
-    ]),
-  ]);
+  const project = [...select(namespaceFlags), ...select(fileFlags)];
+  return addTargetArguments(note, { cluster: select(clusterFlags), project });
 }
 
 export function formatSuggestion(notes: readonly string[], lines: readonly string[]): string {

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ExecEndFrame } from "../../api/contract/exec/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { escapeControls } from "../../lib/escape-controls.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
@@ -98,8 +97,11 @@ async function runAttached(
   { tty, interactive: stdin, rm }: LaunchOptions,
 ): Promise<ExecEndFrame> {
   const { client, signal, now } = session;
-  // A terminal in raw mode needs an explicit carriage return.
-  const note = (line: string) => process.stderr.write(escapeControls(line) + (tty ? "\r" : ""));
+  const note = (line: string) => {
+    session.note(line);
+    // A terminal in raw mode needs an explicit carriage return.
+    if (tty) process.stderr.write("\r");
+  };
   using transfers = watchTransfers({ client, signal, now, note }, oneOff);
   let hasStarted = false;
   let end: ExecEndFrame | undefined;

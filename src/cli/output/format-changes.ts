@@ -1,5 +1,6 @@
 import type { AppliedChanges } from "../../api/contract/index.ts";
 import { type ChangeLine, pairChangeLines } from "../../model/reasons/field-change.ts";
+import { asUserText } from "../session/qualify-commands.ts";
 import { shortImage } from "./table.ts";
 
 /** Formats the effect of a change, one line per service. */
@@ -12,7 +13,7 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
       details.length === 0
         ? ""
         : `  ${(action === "create" ? details.map(shortImage) : pairChangeLines(details, fields).map(formatChangeLine)).join(", ")}`;
-    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : detail}${back}\n`;
+    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : asUserText(detail)}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
 }

@@ -4,7 +4,7 @@ import { isatty } from "node:tty";
 import { escapeControls, escapeControlsExceptColours } from "../../lib/escape-controls.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { NamedContext } from "../session/contexts/select-context.ts";
-import { qualifyCommands, type TargetFlags } from "../session/qualify-commands.ts";
+import { addTargetFlags, qualifyCommands, type TargetFlags } from "../session/qualify-commands.ts";
 import type { Session } from "../session/session.ts";
 import { validateNamespace } from "../session/validate-namespace.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
@@ -35,7 +35,8 @@ export function makeSession(
   const defaultSource = process.env["SKEIN_NAMESPACE"] ? "SKEIN_NAMESPACE" : "context";
   const output = parseOutputFormat(options);
   const sanitize = (text: string) =>
-    escapeControls(output === "json" ? text : qualifyResult(text, options));
+    escapeControls(output === "json" ? text : qualifyCommands(text, clusterFlagsOf(options)));
+  const qualify = (text: string) => escapeControls(qualifyCommands(text, options));
   const passThrough = isatty(1) ? escapeControlsExceptColours : (text: string) => text;
   let client: Session["client"] | undefined;
   let project: Promise<string | undefined> | undefined;
@@ -67,8 +68,9 @@ export function makeSession(
     }),
     print: (text, { verbatim } = { verbatim: false }) =>
       process.stdout.write(verbatim ? passThrough(text) : sanitize(text)),
-    note: (text) => process.stderr.write(escapeControls(qualifyCommands(text, options))),
-    ask: isatty(0) && isatty(2) ? (prompt) => promptLine(prompt, signal) : undefined,
+    note: (text, { verbatim } = { verbatim: false }) =>
+      process.stderr.write(verbatim ? escapeControls(text) : qualify(text)),
+    ask: isatty(0) && isatty(2) ? (prompt) => promptLine(qualify(prompt), signal) : undefined,
     setExitCode: (code) => {
       process.exitCode = code;
     },
@@ -82,18 +84,20 @@ export function makeSession(
 export async function fitTables(options: GlobalOptions): Promise<void> {
   if (!isatty(1) || options.output === "wide") return;
   const { fitTablesTo } = await import("../output/table.ts");
-  await fitTablesTo(process.stdout, (text) => escapeControls(qualifyResult(text, options)));
+  await fitTablesTo(process.stdout, (text) =>
+    escapeControls(addTargetFlags(text, clusterFlagsOf(options))),
+  );
 }
 
-/** Adds only cluster flags to commands in results, which contain user text and other projects. */
-function qualifyResult(text: string, flags: TargetFlags): string {
-  return qualifyCommands(text, { ...flags, project: [] });
+/** Commands in results get no project flags, because they may be about other projects. */
+function clusterFlagsOf(flags: TargetFlags): TargetFlags {
+  return { ...flags, project: [] };
 }
 
 /** Returns an empty string at EOF. The terminal does the line editing, so Ctrl-C still signals. */
 async function promptLine(prompt: string, signal: AbortSignal): Promise<string> {
   const { createInterface } = await import("node:readline");
-  process.stderr.write(escapeControls(prompt));
+  process.stderr.write(prompt);
   using lines = createInterface({ input: process.stdin, terminal: false, signal });
   for await (const line of lines) return line;
   process.stderr.write("\n");

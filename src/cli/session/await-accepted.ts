@@ -15,7 +15,7 @@ export async function awaitAccepted<T>(signal: AbortSignal, wait: () => Promise<
     }
     if (codeOf(error) !== "unreachable") throw error;
     const rest =
-      "The change was accepted and continues. To follow it, run on another node: `skein ls`";
+      "The change was accepted and continues. To follow it, run on another node: `skein --context local ls`";
     throw new CliError("unreachable", `${messageOf(error)} ${rest}`, { cause: error });
   }
 }

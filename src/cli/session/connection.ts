@@ -129,7 +129,7 @@ function createTransportFactory(
   if (text === undefined || text === "") {
     throw new CliError(
       "usage",
-      `To connect to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) created on a cluster node with: \`skein token create --role admin\``,
+      `To connect to ${host}, set SKEIN_TOKEN to a token (or --token-file to a file that holds it) created on a cluster node with: \`skein --context local token create --role admin\``,
     );
   }
   const address = parseHostAddress(host);

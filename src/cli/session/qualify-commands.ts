@@ -1,5 +1,6 @@
-// Adds the user's `--host`, `--context` and `-f` flags to the `skein` commands in messages, so that
-// they can be pasted as printed.
+// Adds the user's `--host`, `--context` and `-f` flags to the commands in the CLI's output, so that
+// they can be pasted as printed. Messages name no cluster themselves, because the daemon composes
+// and stores many of them before it knows who will read them.
 
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
@@ -12,48 +13,65 @@ export type TargetFlags = {
   readonly project?: readonly string[];
 };
 
-/**
- * A command that a message suggests follows a colon, a comma or a bracket. A command to run on another
- * node is written between backticks instead, so that it gets no `--host`.
- */
-const suggestedCommand = /(?<=[:;,] |\()skein (?=[a-z])/g;
+/** The arguments that select the same cluster and the same project again. */
+type Target = { readonly cluster: readonly string[]; readonly project: readonly string[] };
 
-/**
- * Matches a command that reads a Compose file but names no file or namespace. After a file
- * position, only commands in backticks match; others are quoted from the file.
- */
-const manifestCommand =
-  /(?<=: |`)skein (?<!:\d+:\d+: .*: skein )(?=(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) ))/g;
+/** The commands that take `--host`. The others act on the host where they run. */
+const clusterCommands =
+  "audit|backup|build|ca|certificate|cluster-name|config|config-file|convert|cp|cron|debug|doctor|down|events|exec|export|firewall|history|image|inspect|job|kubeconfig|lint|logs|ls|node(?! rejoin)|notify|ns|once|owner|plan|policy|port-forward|prometheus|promote|ps|pull|queue|rebalance|recover|registry|restart|restore|rm|rollback|rollout|route|run|scale|secret|source|start|status|stop|token|top|ui|up|upgrade|voters|volume|whoami|why";
+const kubectlCommands =
+  "annotate|api-resources|apply|create|debug|delete|describe|edit|exec|get|label|logs|patch|port-forward|rollout|scale|set";
 
-/** Adds the flags to each suggested command in a message. */
-export function qualifyCommands(
+/** A program's name before one of its commands. One that names a cluster itself does not match. */
+const commandStart = new RegExp(
+  String.raw`(?<![\w./=-])(?:skein (?=(?:${clusterCommands})(?![\w-]))|kubectl (?=(?:${kubectlCommands})(?![\w-])))`,
+  "g",
+);
+
+/** A command that reads a Compose file, but names no file or namespace. */
+const needsProject = /^(?:up|once|build|convert)\b(?![^`\n]* (?:-[fn]|--env-file|--profile) )/;
+
+/** Messages put the output of a container or program in double quotes, without escaping it. */
+const quotation = /(?<![^\s([=:])"(?:[^"\\\n]|\\.|"\w[^"\n]*")*"(?!\w)/g;
+
+/** A noncharacter, which stands for the space after a program's name until the text is written. */
+const protectedSpace = "\ufdd0";
+
+/** Marks a value or another program's output within a message, so that it is printed unchanged. */
+export function asUserText(text: string): string {
+  return text.replace(commandStart, (start) => start.replace(" ", protectedSpace));
+}
+
+/** Returns the text to write: each command has the flags, and the user's text is as it was. */
+export function qualifyCommands(text: string, flags: TargetFlags): string {
+  return addTargetFlags(text, flags).replace(/(?<=skein|kubectl)\ufdd0/g, " ");
+}
+
+/** Like {@link qualifyCommands}, for a part of the output that is laid out before it is printed. */
+export function addTargetFlags(
   text: string,
   { host, context, tokenFile, project = [] }: TargetFlags,
 ): string {
-  if (host === undefined && context === undefined)
-    return withOptions(text, manifestCommand, project);
   const options = { "--host": host, "--context": context, "--token-file": tokenFile };
-  const words = Object.entries(options).flatMap(([option, value]) =>
-    value === undefined ? [] : [option, value],
-  );
-  return withOptions(
-    withOptions(text, manifestCommand, [...words, ...project]),
-    suggestedCommand,
-    words,
-  );
+  const cluster: string[] = [];
+  for (const [option, value] of Object.entries(options)) {
+    if (value !== undefined && (host ?? context) !== undefined) cluster.push(option, value);
+  }
+  return addTargetArguments(text, { cluster, project });
 }
 
-/** Does the same for the note of a compatibility alias, whose commands are in backticks. */
-export function qualifyAliasNote(
-  note: string,
-  cluster: readonly string[],
-  project: readonly string[],
-): string {
-  return withOptions(
-    withOptions(note, manifestCommand, [...cluster, ...project]),
-    /(?<=`)skein (?=[a-z])/g,
-    cluster,
-  );
+/** The arguments go right after the program's name, so they never reach a container's command. */
+export function addTargetArguments(text: string, { cluster, project }: Target): string {
+  if (cluster.length === 0 && project.length === 0) return text;
+  const marked = text.replace(quotation, asUserText);
+  return marked.replace(commandStart, (start, offset: number) => {
+    // Only the user's kubeconfig has kubectl's name for the cluster. With the placeholder, a pasted
+    // command fails instead of reaching the current context.
+    if (start === "kubectl ") return cluster.length === 0 ? start : "kubectl --context CONTEXT ";
+    const rest = marked.slice(offset + start.length);
+    const words = needsProject.test(rest) ? [...cluster, ...project] : cluster;
+    return `${["skein", ...words.map(shellQuoteIfNeeded)].join(" ")} `;
+  });
 }
 
 /** Returns the arguments that select the same files and namespace again. */
@@ -71,25 +89,4 @@ export function toProjectArguments(
     ...envFile.flatMap((each) => ["--env-file", each]),
     ...profile.flatMap((each) => ["--profile", each]),
   ];
-}
-
-function withOptions(text: string, commands: RegExp, words: readonly string[]): string {
-  if (words.length === 0) return text;
-  return text.replace(commands, (start, offset: number) =>
-    isQuoted(text, offset) || /^(?:daemon|ctx)\b/.test(text.slice(offset + start.length))
-      ? start
-      : `${start}${words.map(shellQuoteIfNeeded).join(" ")} `,
-  );
-}
-
-/** Whether the offset is in double quotes, which enclose user text or program output. */
-function isQuoted(text: string, offset: number): boolean {
-  const from = text.lastIndexOf("\n", offset) + 1;
-  const [line = ""] = text.slice(from).split("\n", 1);
-  return line
-    .matchAll(/"(?:[^"\\]|\\.)*"/g)
-    .some(
-      ({ 0: quotation, index }) =>
-        from + index < offset && offset < from + index + quotation.length,
-    );
 }

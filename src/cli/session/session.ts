@@ -34,8 +34,8 @@ export type Session = {
    * terminal also gets colours.
    */
   readonly print: (text: string, options?: { readonly verbatim: boolean }) => void;
-  /** Prints progress and warnings on stderr. */
-  readonly note: (text: string) => void;
+  /** Prints progress and warnings on stderr. `verbatim` marks the output of another program. */
+  readonly note: (text: string, options?: { readonly verbatim: boolean }) => void;
   /** Shows a prompt and reads a line. Undefined without a terminal. */
   readonly ask?: ((prompt: string) => Promise<string>) | undefined;
   /** Adds name suggestions to an error, for commands that print their own errors. */

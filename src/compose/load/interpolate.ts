@@ -178,7 +178,7 @@ class Interpolator {
     if (sign.endsWith("+")) return isSet ? operand : "";
     if (isSet) return value;
     if (sign.endsWith("?") && isUsed) {
-      const reason = operand === "" ? "" : `: ${operand}`;
+      const reason = operand === "" ? "" : `: "${operand}"`;
       throw new InterpolationError(
         dollar,
         `the variable \`${name}\` must have a value${reason}`,

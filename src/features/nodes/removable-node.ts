@@ -61,7 +61,7 @@ function checkQuorum(
 /** A daemon exits when it learns of its removal, so it could not send the response. */
 function checkNotSelf({ self }: ClusterFacts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
-  return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein node rm ${name}\``;
+  return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein --context local node rm ${name}\``;
 }
 
 /** A standby is replaced automatically. Any other copy may have data that exists nowhere else. */

@@ -161,7 +161,7 @@ export function checkTokenValidity(
 }
 
 const tokenRemedy =
-  "Set SKEIN_TOKEN to a token with the lowest ROLE that you need (viewer, deploy or admin), created on a member with: `skein token create --role ROLE`";
+  "Set SKEIN_TOKEN to a token with the lowest ROLE that you need (viewer, deploy or admin), created on a member with: `skein --context local token create --role ROLE`";
 
 /** Clients that do not use SKEIN_TOKEN show `details.summary` with a remedy of their own. */
 export function describeTokenRefusal({ summary, mayBeAdmin }: TokenRefusal) {

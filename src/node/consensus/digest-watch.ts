@@ -71,7 +71,7 @@ export function watchDigests({
           `The replicated state at index ${index} differs between ${nameOf(self)} and ${nameOf(node)}`,
           {
             remedy:
-              "Run `skein status` on other nodes to see which of the two has diverged, then remove that node and join it again.",
+              "Run `skein --context local status` on other nodes to see which of the two has diverged, then remove that node and join it again.",
           },
         ),
       ),

@@ -113,7 +113,7 @@ export class QuorumRecovery {
     const own = raft.position();
     const best = [...positions].reduce((a, b) => (isAhead(b[1], a[1]) ? b : a), [self, own]);
     if (!isAhead(best[1], own)) return undefined;
-    return `${name(best[0])} has a more recent Raft log than this node. Recover there, so that less is lost: \`skein recover\`, on ${name(best[0])}`;
+    return `${name(best[0])} has a more recent Raft log than this node. Recover there, so that less is lost: \`skein --context local recover\`, on ${name(best[0])}`;
   }
 }
 

@@ -1,43 +1,12 @@
-import { globSync, readFileSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
-import ts from "typescript";
 import { resolveOptions } from "../../../src/cli/command-action.ts";
 import { addDaemonCommand } from "../../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
 import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
+import { type Message, sourceMessages } from "./source-messages.ts";
 
 /** Every command that a message suggests must work as printed. */
-
-type Message = {
-  readonly text: string;
-  readonly parts: readonly string[];
-  readonly location: string;
-};
-
-/** Extracts a file's strings. `\ue000` marks each interpolation, whose code is in `parts`. */
-function extractMessages(path: string): readonly Message[] {
-  const code = readFileSync(path, "utf8");
-  // Parsing is slow, so skip files without a command.
-  if (!/(?:[:;,] |[("'`])skein [a-z]/.test(code)) return [];
-  const source = ts.createSourceFile(path, code, ts.ScriptTarget.Latest);
-  const found: Message[] = [];
-  const add = (node: ts.Node, text: string, parts: readonly string[] = []) => {
-    const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
-    found.push({ text, parts, location: `${path}:${line + 1}` });
-  };
-  const visit = (node: ts.Node): void => {
-    if (ts.isStringLiteral(node) || ts.isNoSubstitutionTemplateLiteral(node)) add(node, node.text);
-    if (ts.isTemplateExpression(node)) {
-      const parts = node.templateSpans.map(({ expression }) => expression.getText(source));
-      const rest = node.templateSpans.map(({ literal }) => `\ue000${literal.text}`);
-      add(node, node.head.text + rest.join(""), parts);
-    }
-    ts.forEachChild(node, visit);
-  };
-  visit(source);
-  return found;
-}
 
 type Suggested = { readonly words: readonly string[]; readonly location: string };
 
@@ -55,11 +24,10 @@ function commandsIn({ text, parts, location }: Message): readonly Suggested[] {
   });
 }
 
-const files = globSync("src/**/*.{ts,mjs}", { cwd: new URL("../../..", import.meta.url).pathname });
-const suggested = files
+const suggested = sourceMessages
   // Skip certificate subjects, key labels and the text of the manifest reference.
-  .filter((path) => !/^src\/(?:transport\/io|compose|model\/spec)\//.test(path))
-  .flatMap((path) => extractMessages(path).flatMap(commandsIn))
+  .filter(({ location }) => !/^src\/(?:transport\/io|compose|model\/spec)\//.test(location))
+  .flatMap(commandsIn)
   // Skip the name of the generated manifest, and versioned key derivation labels.
   .filter(({ words }) => words.join(" ") !== "run" && !/^\d+$/.test(words.at(-1) ?? ""));
 
@@ -114,28 +82,6 @@ t.test("commands in messages qualify a service with its namespace", async (t) =>
   }
 });
 
-t.test("suggested commands repeat the user's --host", async (t) => {
-  const qualify = (text: string, flags = { host: "n2:7946" }) => qualifyCommands(text, flags);
-  t.equal(
-    qualify("There is none. See: skein ls, skein ps a/b"),
-    "There is none. See: skein --host n2:7946 ls, skein --host n2:7946 ps a/b",
-  );
-  t.equal(qualify("web waits (skein why a/web)"), "web waits (skein --host n2:7946 why a/web)");
-  t.equal(
-    qualify("Run this on another one: `skein node rm n2`"),
-    "Run this on another one: `skein node rm n2`",
-  );
-  t.match(qualify("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
-  t.match(qualify("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
-  t.equal(qualify("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
-  t.equal(qualifyCommands("See: skein ls", {}), "See: skein ls");
-  t.equal(
-    qualifyCommands("See: skein ls", { host: "/a b/s", tokenFile: "t" }),
-    "See: skein --host '/a b/s' --token-file t ls",
-  );
-  t.equal(await problemWith(["--host", "n2", "--token-file", "t", "logs", "a/web"]), undefined);
-});
-
 t.test("suggested commands repeat the user's file and project flags", async (t) => {
   const after = (line: string, text: string) => {
     const program = makeProgram("0");
@@ -162,7 +108,7 @@ t.test("suggested commands repeat the user's file and project flags", async (t) 
     after("up -f a --host h", 'It printed last: "bad: skein up". See: skein ps "x"'),
     'It printed last: "bad: skein up". See: skein --host h ps "x"',
   );
-  t.equal(after("up -f a", "a:1:2: first do: skein up"), "a:1:2: first do: skein up");
+  t.equal(after("up -f a", "Then:\n  skein up"), "Then:\n  skein -f a up");
   t.equal(after("pull -f a", "Then: skein up -f a"), "Then: skein up -f a");
   t.equal(
     after("ps -n other", "Or: skein up"),

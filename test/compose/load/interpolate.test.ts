@@ -69,8 +69,8 @@ t.test("interpolate", async (t) => {
     ["${SET:-${OTHER}", "`${` is not closed with `}`", 0],
     ["${SET:-{}", "`${` is not closed with `}`", 0],
     ["${NONE:?}", "the variable `NONE` must have a value", 0],
-    ["${EMPTY:?why}", "the variable `EMPTY` must have a value: why", 0],
-    ["${NONE?${SET} why}", "the variable `NONE` must have a value: set why", 0],
+    ["${EMPTY:?why}", 'the variable `EMPTY` must have a value: "why"', 0],
+    ["${NONE?${SET} why}", 'the variable `NONE` must have a value: "set why"', 0],
   ];
   for (const [text, message, dollar] of failing) {
     t.test(`refuses ${text}`, async (t) => {

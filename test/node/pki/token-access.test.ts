@@ -169,7 +169,7 @@ t.test("the remedy for a refused token does not add --host to its command", asyn
   for (const bearer of [undefined, "a1.wrong", "a1.secret"]) {
     const refusal = access.checkToken(bearer);
     const shown = refusal && qualifyCommands(tokenError(refusal).message, { host: "n1" });
-    t.match(shown, /on a member with: `skein token create/);
+    t.match(shown, /on a member with: `skein --context local token create/);
   }
 });
 

@@ -28,7 +28,7 @@ t.test("a refusal explains what is wrong with the token", async (t) => {
     );
   t.equal(refusal("a1.secret"), undefined);
   t.match(refusal("a1.secret", 1_000), /has expired/);
-  t.match(refusal("n1.secret"), /is a join token.*skein token create --role ROLE/);
+  t.match(refusal("n1.secret"), /is a join token.*skein --context local token create --role ROLE/);
   t.match(refusal(undefined), /requires a token/);
   for (const guess of ["n1.guess", "n1", "n1.", "b2.secret", ""]) {
     t.match(refusal(guess), /not known/, `"${guess}" reveals nothing about a token`);

@@ -123,7 +123,7 @@ export function validateContextName(name: string): void {
 }
 
 function readClientToken({ environment }: Session, { tokenFile }: GlobalOptions): string {
-  const remedy = "created on a member with: `skein token create --role admin`";
+  const remedy = "created on a member with: `skein --context local token create --role admin`";
   const text = readToken(tokenFile, environment)?.trim();
   if (!text) {
     throw new CliError(

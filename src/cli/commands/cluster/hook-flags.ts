@@ -3,6 +3,7 @@
 import { shellQuoteIfNeeded } from "../../../lib/index.ts";
 import { type Hook, hookSchema } from "../../../model/state/automation/hook.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import type { Session } from "../../session/session.ts";
 import { readGivenFiles } from "../../session/text-file.ts";
 
@@ -39,5 +40,7 @@ export async function readHookToken(
 }
 
 export function formatHookTarget(hook: Hook): string {
-  return "url" in hook ? hook.url : hook.command.map((word) => shellQuoteIfNeeded(word)).join(" ");
+  return "url" in hook
+    ? hook.url
+    : asUserText(hook.command.map((word) => shellQuoteIfNeeded(word)).join(" "));
 }

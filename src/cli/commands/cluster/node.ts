@@ -11,6 +11,7 @@ import {
 import { type DetailRows, formatAge, formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { type Session, show } from "../../session/session.ts";
 import { fetchRecentEvents, formatRecentEvents } from "../observe/recent-events.ts";
 import { fetchProtectedVolumes } from "../storage/replication/find-protected.ts";
@@ -34,7 +35,7 @@ export async function inspectNode(session: Session, name: string): Promise<void>
 
 function formatNode(node: NodeDetail, nowMs: number): string {
   const { cpu, memory, disk, digest } = node;
-  const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${value}`);
+  const labels = Object.entries(node.labels).map(([name, value]) => `${name}=${asUserText(value)}`);
   const usedCpu = cpu.usedMillis === null ? "" : `${formatCpuUsage(cpu.usedMillis)} used, `;
   const usedMemory = memory.usedBytes === null ? "" : `${formatBytes(memory.usedBytes)} used, `;
   const rows: DetailRows = [

@@ -17,7 +17,7 @@ import {
 } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { requireKnownSettings } from "../../session/daemon-version.ts";
-import { qualifyCommands, toProjectArguments } from "../../session/qualify-commands.ts";
+import { addTargetFlags, toProjectArguments } from "../../session/qualify-commands.ts";
 import { type Session, warnWithoutQuorum } from "../../session/session.ts";
 
 type ConfigFlags = ManifestFlags & {
@@ -63,12 +63,12 @@ export async function lint(
     throw new CliError("usage", linted.problems.map(formatProblem).join("\n"));
   }
   const { warnings } = linted;
-  const project = toProjectArguments(undefined, flags);
+  const target = { ...flags, project: toProjectArguments(undefined, flags) };
   if (session.output === "json") session.print(`${JSON.stringify(warnings, undefined, 2)}\n`);
   else
     session.print(
       formatNotices(warnings)
-        .map((line) => `${qualifyCommands(line, { project })}\n`)
+        .map((line) => `${addTargetFlags(line, target)}\n`)
         .join(""),
     );
   if (flags.strict && warnings.some(({ isAdvisory }) => !isAdvisory)) session.setExitCode(1);

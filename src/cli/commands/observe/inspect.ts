@@ -12,6 +12,7 @@ import { type DetailRows, formatDetails, formatTable, shortImage } from "../../o
 import { fetchAwaitedTransfers, formatTaskStatus } from "../../output/task-table.ts";
 import { formatTransfer } from "../../output/transfer-watch.ts";
 import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { inspectNode } from "../cluster/node.ts";
 import { formatReplicaCount } from "./list.ts";
@@ -237,7 +238,7 @@ function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
 
 /** Omits the values of environment variables, which may be secret. */
 function formatValue(key: string, value: unknown): string {
-  if (typeof value !== "object") return String(value).replaceAll("$$", "$");
+  if (typeof value !== "object") return asUserText(String(value).replaceAll("$$", "$"));
   const parts = entriesOf(value).map(([name, part]) => {
     if (key === "environment") return name;
     const text =

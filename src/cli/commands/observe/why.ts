@@ -15,6 +15,7 @@ import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { resolveTaskSelector } from "../../session/find-task.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { resolveService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { formatEventLines, noteUnreachableNodes } from "./why-at.ts";
 
@@ -206,7 +207,7 @@ function formatOrigin({ by, commit }: RevisionView): string {
 
 /** The diff is available only while both this revision and the previous one are kept. */
 function formatChanges({ revision, changes }: RevisionView, all: readonly RevisionView[]): string {
-  if (changes.length > 0) return changes.join(", ");
+  if (changes.length > 0) return asUserText(changes.join(", "));
   const isKept = (number: number) =>
     all.some((each) => each.revision === number && each.status !== "forgotten");
   return revision === 1 || (isKept(revision) && isKept(revision - 1)) ? "-" : "no longer known";

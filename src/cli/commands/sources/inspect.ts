@@ -6,6 +6,7 @@ import { formatReleaseOutcome } from "../../../lib/release-outcome.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { type DetailRows, formatAge, formatDetails, formatTable } from "../../output/table.ts";
 import { exitCode } from "../../session/exit-code.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { type Session, show } from "../../session/session.ts";
 
 const maxStatusRows = 5;
@@ -127,13 +128,13 @@ function formatHistory({ history }: SourceView, nowMs: number): string {
     formatAge(each.at, nowMs),
     formatCommit(each),
     each.trigger,
-    each.changes.join(", "),
+    asUserText(each.changes.join(", ")),
   ]);
   return `\n${formatTable(["AGE", "COMMIT", "TRIGGER", "CHANGES"], rows)}`;
 }
 
 export function formatCommit(sync: SourceView["synced"]): string {
-  return sync ? `${shortCommit(sync.commit)} ${sync.subject}` : "none";
+  return sync ? `${shortCommit(sync.commit)} ${asUserText(sync.subject)}` : "none";
 }
 
 function toWords(code: string): string {
@@ -152,7 +153,7 @@ export async function diffSource(
   for (const warning of diff.warnings) session.note(`warning: ${warning}\n`);
   const lines = diff.changes.flatMap(({ action, resource, details }) => [
     `${action} ${resource}`,
-    ...details.map((line) => `  ${line}`),
+    ...details.map((line) => `  ${asUserText(line)}`),
   ]);
   show(
     session,

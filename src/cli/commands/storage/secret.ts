@@ -18,6 +18,7 @@ import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { confirmDropped, keyedFlag } from "../../session/confirm-dropped.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { qualifyResourceName, qualifyWriteTarget } from "../../session/qualify-names.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
@@ -175,7 +176,12 @@ export async function inspectStoredValue(
       ? [["content", `${formatBytes(shown.piece.size)}, ${shown.piece.digest}`]]
       : []),
     ...(shown?.isTemplate ? [["template", "golang"]] : []),
-    ["labels", formatList(Object.entries(view.labels).map((pair) => pair.join("=")))],
+    [
+      "labels",
+      formatList(
+        Object.entries(view.labels).map(([name, value]) => `${name}=${asUserText(value)}`),
+      ),
+    ],
     ["used by", formatUsers(view)],
     ["stays", view.goesWithUsers ? "while services use it" : "until it is removed"],
   ];

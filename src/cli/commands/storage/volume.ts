@@ -16,6 +16,7 @@ import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { asUserText } from "../../session/qualify-commands.ts";
 import { qualifyResourceName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
 import { isClusterVolume } from "../cluster/is-cluster-volume.ts";
@@ -263,7 +264,7 @@ function formatVolumeTable(views: readonly VolumeView[]): string {
 
 function formatVolume(view: VolumeView): string {
   const pairs = (word: string, texts: VolumeView["labels"]) =>
-    Object.entries(texts).map((pair) => [word, pair.join("=")]);
+    Object.entries(texts).map((pair) => [word, asUserText(pair.join("="))]);
   return formatTable(
     ["volume", view.name],
     [

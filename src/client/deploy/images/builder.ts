@@ -97,14 +97,14 @@ export class ImageBuilder {
     const report = (output: string) => {
       const plain = stripVTControlCharacters(output).replace(/\r+\n?/g, "\n");
       tail = (tail + plain).slice(-maxKeptOutput);
-      if (!isQuiet) context.note(plain);
+      if (!isQuiet) context.note(plain, { verbatim: true });
     };
     const target = platforms.length > 0 ? ` for ${platforms.join(" and ")}` : "";
     report(`${service}: building ${image}${target}\n`);
     const isSuccess = await runDocker(context, command, report);
     const built = isSuccess ? await findLocalVariants(context, image, platforms) : [];
     if (built.length > 0) return built;
-    if (isQuiet) context.note(tail);
+    if (isQuiet) context.note(tail, { verbatim: true });
     throw new DeployError(
       "failed",
       `The build of ${service} failed; see the output of \`docker\` above.${dockerErrorHint(tail)}${emulationHint(tail, platforms)}`,

@@ -19,7 +19,7 @@ const maxEvents = 2_000;
 
 export function eventRows(
   events: readonly EventView[],
-  { screenState, nowMs, width }: ScreenContext,
+  { screenState, nowMs, width, qualifyCommands }: ScreenContext,
 ): readonly Row[] {
   const tone = ({ type }: EventView) => (type === "Warning" ? "warning" : "plain");
   return table(events, {
@@ -29,7 +29,11 @@ export function eventRows(
       { heading: "TIME", cell: ({ time }) => [quiet(formatLocalTime(time, nowMs))] },
       { heading: "OBJECT", minWidth: 18, cell: ({ object }) => [span(objectName(object))] },
       { heading: "REASON", dropOrder: 1, cell: (event) => [span(event.reason, tone(event))] },
-      { heading: "MESSAGE", minWidth: 26, cell: (event) => [span(event.message, tone(event))] },
+      {
+        heading: "MESSAGE",
+        minWidth: 26,
+        cell: (event) => [span(qualifyCommands(event.message), tone(event))],
+      },
     ],
     rowOptions: (event) => ({ key: `event ${event.id}`, commands: () => eventCommands(event) }),
   });

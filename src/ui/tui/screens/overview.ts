@@ -24,7 +24,12 @@ export function overviewScreen(outer: ScreenContext): ScreenContent {
     const services = filterServices(mirror.services.all, metrics, context);
     const below =
       length === 0
-        ? [row(span(`${firstServiceHint.text} `), bold(firstServiceHint.command))]
+        ? [
+            row(
+              span(`${firstServiceHint.text} `),
+              bold(context.qualifyCommands(firstServiceHint.command)),
+            ),
+          ]
         : serviceRows(services, metrics, context);
     return {
       rows: [...above, ...(above.length > 0 ? [gap] : []), ...below],

@@ -6,7 +6,13 @@ import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 
 /** The screen of the changes that the serving node has queued until there is a quorum. */
-export function queueScreen({ mirror, screenState, width, nowMs }: ScreenContext): ScreenContent {
+export function queueScreen({
+  mirror,
+  screenState,
+  width,
+  nowMs,
+  qualifyCommands,
+}: ScreenContext): ScreenContent {
   if (mirror.queuedChanges.all.length === 0) return { rows: [row(quiet("No queued changes."))] };
   const rows = table(mirror.queuedChanges.all, {
     width,
@@ -23,7 +29,9 @@ export function queueScreen({ mirror, screenState, width, nowMs }: ScreenContext
       {
         heading: "STATE",
         minWidth: 24,
-        cell: ({ message, state }) => [span(message, state === "refused" ? "broken" : "plain")],
+        cell: ({ message, state }) => [
+          span(qualifyCommands(message), state === "refused" ? "broken" : "plain"),
+        ],
       },
     ],
     rowOptions: (queued) => ({

@@ -53,7 +53,13 @@ export function taskScreen(task: LiveTask, outer: ScreenContext): ScreenContent 
       ...propertyRows(
         [
           ["pod", task.pod ?? ""],
-          ["message", span(task.message, state.tone === "broken" ? "broken" : "plain")],
+          [
+            "message",
+            span(
+              context.qualifyCommands(task.message),
+              state.tone === "broken" ? "broken" : "plain",
+            ),
+          ],
           ["health", health === "none" ? "" : health],
           ["restarts", restarts === 0 ? "" : String(restarts)],
           ["exit code", exitCode === null ? "" : String(exitCode)],

@@ -66,7 +66,7 @@ export function taskRows(
 
 function taskColumns(
   metrics: MetricsIndex,
-  { mirror, nowMs, screenState }: ScreenContext,
+  { mirror, nowMs, screenState, qualifyCommands }: ScreenContext,
 ): readonly TextColumn<Entry>[] {
   const { kind } = screenState.route;
   const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, mirror);
@@ -82,11 +82,13 @@ function taskColumns(
   ];
   const why = (entry: Entry): Line => {
     if (isTask(entry))
-      return [span(entry.message, stateOf(entry).tone === "broken" ? "plain" : "quiet")];
+      return [
+        span(qualifyCommands(entry.message), stateOf(entry).tone === "broken" ? "plain" : "quiet"),
+      ];
     const alerts = mirror.alertsOf(`service/${entry.id}`);
     // The service screen already shows the alert above.
     const alert = alerts.find(({ reason }) => reason === "no_place") ?? alerts[0];
-    return alert === undefined || kind === "service" ? [] : [span(alert.cause)];
+    return alert === undefined || kind === "service" ? [] : [span(qualifyCommands(alert.cause))];
   };
   return [
     { heading: "  TASK", cell: name, truncate: truncateBeforeEnd },

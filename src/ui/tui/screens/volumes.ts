@@ -46,7 +46,10 @@ export function volumesScreen(
   );
   const count = { shown: shown.length, all: all.length };
   if (all.length === 0)
-    return { rows: polledRows(polled, width, () => [row(quiet(noVolumesHint))]), count };
+    return {
+      rows: polledRows(polled, width, () => [row(quiet(context.qualifyCommands(noVolumesHint)))]),
+      count,
+    };
   const rows = table(shown, {
     width,
     widths: screenState.widthsOf("volumes"),

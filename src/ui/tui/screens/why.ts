@@ -51,14 +51,17 @@ export function whyScreen(
     const pending = task === undefined ? view.pending : [];
     return [
       ...unreachableRows(view.unreachable, width),
-      ...section("Last update", view.rollout ? paragraph(span(view.rollout), width, 2) : []),
+      ...section(
+        "Last update",
+        view.rollout ? paragraph(span(context.qualifyCommands(view.rollout)), width, 2) : [],
+      ),
       ...scalingRows(view, width),
-      ...pendingRows(pending, width),
+      ...pendingRows(pending, context),
       ...tasks.slice(0, maxTasks).flatMap((each) => placedRows(each, context)),
       ...(tasks.length > maxTasks ? [gap, row(quiet(more))] : []),
       ...section(
         "One more task",
-        pending.some(({ nodes }) => nodes.length > 0) ? [] : nodeFitRows(view.nodes, width),
+        pending.some(({ nodes }) => nodes.length > 0) ? [] : nodeFitRows(view.nodes, context),
       ),
     ];
   });
@@ -73,7 +76,9 @@ function scalingRows({ scaling }: WhyView, width: number): readonly Row[] {
 }
 
 /** Groups the pending tasks by reason. */
-function pendingRows(pending: readonly PendingView[], width: number): readonly Row[] {
+function pendingRows(pending: readonly PendingView[], context: ScreenContext): readonly Row[] {
+  const { width, qualifyCommands } = context;
+  const sentence = (text: string) => paragraph(span(qualifyCommands(text)), width, 2);
   const groups = Map.groupBy(pending, ({ nodes, message }) =>
     nodes.length === 0 ? message : JSON.stringify(nodes),
   );
@@ -83,20 +88,23 @@ function pendingRows(pending: readonly PendingView[], width: number): readonly R
     const title =
       all.length === 1 ? `${name} is pending` : `${name} and ${all.length - 1} more are pending`;
     return section(title, [
-      ...(nodes.length === 0 ? paragraph(span(message), width, 2) : nodeFitRows(nodes, width)),
-      ...(wouldHelp === "" ? [] : paragraph(span(`Would be placed by: ${wouldHelp}.`), width, 2)),
+      ...(nodes.length === 0 ? sentence(message) : nodeFitRows(nodes, context)),
+      ...(wouldHelp === "" ? [] : sentence(`Would be placed by: ${wouldHelp}.`)),
     ]);
   });
 }
 
-function nodeFitRows(nodes: WhyView["nodes"], width: number): readonly Row[] {
+function nodeFitRows(
+  nodes: WhyView["nodes"],
+  { width, qualifyCommands }: ScreenContext,
+): readonly Row[] {
   const longest = Math.max(...nodes.map(({ node }) => node.length));
   return nodes.flatMap(({ node, fits, message }) => {
     const lead = [
       span(`  ${node.padEnd(longest)}  `),
       fits ? span("yes  ", "good") : span("no   ", "broken"),
     ];
-    return toRows(wrapHanging(lead, span(message), width));
+    return toRows(wrapHanging(lead, span(qualifyCommands(message)), width));
   });
 }
 
@@ -109,7 +117,7 @@ function placedRows(task: WhyView["tasks"][number], context: ScreenContext): rea
     row(markGlyph(state.mark), blank(1), bold(name), blank(2), phraseSpan(state), quiet(where)),
     ...propertyRows(
       [
-        ["message", task.message === task.stopReason ? "" : task.message],
+        ["message", task.message === task.stopReason ? "" : context.qualifyCommands(task.message)],
         ["started", task.reason],
         ["placed", task.placement],
         ["restarts", restarts === 0 ? "" : String(restarts)],
