@@ -82,6 +82,14 @@ async function testCompose(t: Test, cluster: StorageCluster) {
   await cluster.startDaemon(primary);
   await whenFailoverIsAutomatic(cluster, "shop");
   t.equal(await startedAt(), before);
+  await cluster.skein("exec shop/db -- busybox touch /data/last");
+  await cluster.hosts.signalDaemon(primary, "SIGINT");
+  const other = (primary % 3) + 1;
+  const { stdout } = await cluster.hosts.skein(other, "exec", "shop/db", "busybox", "ls", "/data");
+  t.equal(stdout, "kept\nlast\n", "Ctrl-C hands the volume over first");
+  t.equal(await cluster.sh(primary, "docker ps -q"), "");
+  await cluster.startDaemon(primary);
+  await whenFailoverIsAutomatic(cluster, "shop");
   const { stderr } = await cluster.trySkein("ns rm shop --yes");
   t.match(stderr, /kept the standby of shop_data/);
   t.notMatch(stderr, /is outdated/);
