@@ -1,10 +1,11 @@
 // Checks manifest keys against the key schema, and suggests corrections.
 
-import { didYouMean, editDistance } from "../../lib/did-you-mean.ts";
+import { didYouMean } from "../../lib/did-you-mean.ts";
 import type { KeySchema, SectionName, ValueType } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { excerpt, type MapEntry, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { findNearMiss } from "./near-miss.ts";
 
 /** Uses `Object.hasOwn`, because a file may contain a key such as `constructor`. */
 export function findKeySchema(section: SectionName, key: string): KeySchema | undefined {
@@ -55,10 +56,12 @@ export function checkKey(
       diagnostics.remark(position, `${name} has no effect`, hint ?? "you can remove it");
     }
   } else if (schema === undefined && key.startsWith("x-")) {
-    const suggestion = Object.keys(keyTable[section]).find((known) => isExtensionTypo(key, known));
-    if (suggestion !== undefined) {
-      const hint = `did you mean \`${suggestion}\`?`;
-      diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, hint);
+    const miss = findNearMiss(section, key);
+    if (miss?.isProtective) {
+      const hint = `${miss.hint.replace(/[^?]$/, "$&.")} If the key is your own, rename it`;
+      diagnostics.problem(position, `\`${prefix}${key}\` would protect nothing`, hint);
+    } else if (miss !== undefined) {
+      diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, miss.hint);
     } else if (!keepsExtensions(section)) {
       const message = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` omit it`;
       diagnostics.remark(position, message, "you can remove it");
@@ -82,10 +85,6 @@ export function isDefaultValue(value: Tree, defaults: readonly (string | boolean
   if (value.kind === "list") return value.items.length === 0;
   if (value.kind === "map") return value.entries.size === 0;
   return value.type === "null" || defaults.some((each) => String(each) === value.text);
-}
-
-function isExtensionTypo(key: string, known: string): boolean {
-  return known.startsWith("x-") && editDistance(key.slice(2).toLowerCase(), known.slice(2), 2) <= 2;
 }
 
 /** Suggests a correction for an invalid value, if one can be guessed. */

@@ -1,0 +1,47 @@
+// Recognizes an unknown `x-` key as a misspelt or misplaced key of Skein's. Any other belongs to
+// the user or to another tool.
+
+import { editDistance } from "../../lib/did-you-mean.ts";
+import type { SectionName } from "../schema/key-schema.ts";
+import { keyTable } from "../schema/key-table.ts";
+
+type NearMiss = {
+  readonly hint: string;
+  /** The meant key protects data or access, so the file must not be deployed without it. */
+  readonly isProtective: boolean;
+};
+
+const protectiveKeys: ReadonlySet<string> = new Set([
+  ...["x-copies", "x-snapshots", "x-backup", "x-export", "x-shared"],
+  ...["x-network", "x-failover", "x-machines", "x-context", "x-namespace"],
+]);
+
+/** The keys that mean nothing to other tools, as `x-backup` does, and where each belongs. */
+const placesByKey: ReadonlyMap<string, string> = new Map([
+  ["x-copies", "on the volume, under the top-level `volumes`"],
+  ["x-snapshots", "on the volume, under the top-level `volumes`"],
+  ["x-network", "in a service"],
+  ["x-failover", "in a service"],
+]);
+
+const maxEdits = 2;
+
+export function findNearMiss(section: SectionName, key: string): NearMiss | undefined {
+  // Users name their own anchors and notes at the top level, such as `x-network` or `x-contact`.
+  const isTop = section === "top";
+  const place = isTop ? undefined : placesByKey.get(key);
+  if (place !== undefined) return { hint: `it belongs ${place}`, isProtective: true };
+  for (const known of Object.keys(keyTable[section])) {
+    if (!known.startsWith("x-")) continue;
+    const edits = countEdits(key, known);
+    if (edits > maxEdits) continue;
+    const isProtective = protectiveKeys.has(known) && (!isTop || edits < maxEdits);
+    return { hint: `did you mean \`${known}\`?`, isProtective };
+  }
+  return undefined;
+}
+
+function countEdits(key: string, known: string): number {
+  const spellings = [known, known.replace(/ies$/, "y")];
+  return Math.min(...spellings.map((each) => editDistance(key.toLowerCase(), each, maxEdits)));
+}
