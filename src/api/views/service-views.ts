@@ -42,6 +42,7 @@ import { listPublishedPortsOf } from "../../model/state/network/published-ports.
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
 import { findMembership } from "../../model/state/releases/release.ts";
+import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import { isVacating } from "../../model/state/scheduling/shutdown.ts";
 import {
@@ -143,7 +144,12 @@ function releaseFields(state: ClusterState, key: ServiceKey): Pick<ServiceView, 
   if (membership === undefined) return {};
   const { number, outcome, failedService } = membership.release;
   const isDone = membership.member.isDone === true;
-  return { release: { number, outcome, isDone, ...(failedService && { failedService }) } };
+  const service = state.services.get(key);
+  const leftOut = service?.spec.isStopped &&
+    isLeftOut(state, service) && { isLeftOut: true as const };
+  return {
+    release: { number, outcome, isDone, ...(failedService && { failedService }), ...leftOut },
+  };
 }
 
 /**

@@ -41,6 +41,10 @@ export async function selectControllableServices(
       session.note(
         `notice: the schedule of ${key} is unchanged. To suspend it: skein cron suspend ${key}\n`,
       );
+    } else if (action !== "stop" && service.release?.isLeftOut) {
+      session.note(
+        `notice: ${key} stays stopped, because the project went back to a release without it. The next deploy starts it.\n`,
+      );
     } else if (action === "restart" && service.spec.isStopped) {
       session.note(`notice: ${key} stays stopped. To run it: skein start ${key}\n`);
     } else if (service.job === null) chosen.push(service);

@@ -14,6 +14,7 @@ import { rollBack as rollBackService } from "../../../src/cli/commands/deploy/ro
 import { rollBackProject } from "../../../src/cli/commands/deploy/rollback-project.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { listReleases } from "../../../src/cli/commands/observe/releases.ts";
+import { selectControllableServices } from "../../../src/cli/project/project-services.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { describeCommandForAudit } from "../../../src/features/audit/describe-command.ts";
 import { releaseHandlers } from "../../../src/features/services/release-handlers.ts";
@@ -317,4 +318,18 @@ t.test("after a deploy that was refused, a script's rollback undoes no earlier o
   t.equal(imagesIn("shop"), "web:1 worker:1", "--to goes ahead");
   const later = { ...here, now: () => cluster.now + 3_600_000 };
   await t.resolves(rollBack({}, later), "and so does a rollback an hour later");
+});
+
+t.test("starting a project leaves out the new service of a release that went back", async (t) => {
+  const { deploy, run } = await start(t);
+  deploy("shop", image("web", 1));
+  deploy("shop", pair("bad", 2));
+  const output = await run(
+    async (session) => {
+      const chosen = await selectControllableServices(session, "start", {});
+      session.print(chosen.map(({ name }) => name).join());
+    },
+    { workingDirectory: t.testdir() },
+  );
+  t.match(output, /worker stays stopped.*\nweb$/);
 });

@@ -90,6 +90,8 @@ export const serviceViewSchema = z.object({
       /** Whether this service has completed its part. */
       isDone: z.boolean(),
       failedService: z.string().optional(),
+      /** It is stopped because the project went back to a release without it. */
+      isLeftOut: z.literal(true).optional(),
     })
     .optional(),
   image: z.string(),
