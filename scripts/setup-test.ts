@@ -5,11 +5,11 @@ import { messageOf } from "../src/lib/index.ts";
 import { authenticatorPrefix, findMissingAuthenticatorPackages } from "./authenticator.ts";
 import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts";
 import { composePrefix, findMissingComposePackages } from "./compose-tool.ts";
+import { databasePrefix, findMissingDatabasePackages } from "./databases.ts";
 import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
 import { findMissingKubePackages, installCondaPackages } from "./kubernetes/tools.ts";
-import { findMissingMongodbPackages, mongodbPrefix } from "./mongodb.ts";
 import { findMissingReleasePackages, releaseToolsPrefix } from "./release/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
@@ -73,8 +73,8 @@ try {
   const delivery = isFull ? findMissingDeliveryPackages() : [];
   const authenticator = isFull ? findMissingAuthenticatorPackages() : [];
   const release = isFull ? findMissingReleasePackages() : [];
-  const mongodb = tier === "long" ? findMissingMongodbPackages() : [];
-  const conda = [kubernetes, backups, compose, delivery, authenticator, release, mongodb].flat();
+  const databases = tier === "long" ? findMissingDatabasePackages() : [];
+  const conda = [kubernetes, backups, compose, delivery, authenticator, release, databases].flat();
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   const ends = isFull ? versionEnds.filter((end) => !hasVersionedTools(end)) : [];
@@ -90,7 +90,7 @@ try {
     if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
     if (authenticator.length > 0) await installCondaPackages(authenticator, authenticatorPrefix);
     if (release.length > 0) await installCondaPackages(release, releaseToolsPrefix);
-    for (const name of mongodb) await installCondaPackages([name], mongodbPrefix(name));
+    for (const name of databases) await installCondaPackages([name], databasePrefix(name));
     for (const end of ends) await installVersionedTools(end);
     if (lacksVmImage) await buildVmImage();
   } else if (lacksVmImage || missing.length + engines.length + conda.length + ends.length > 0) {

@@ -11,14 +11,15 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, join } from "node:path";
+import { databasePrefix, databasePrograms } from "../../../scripts/databases.ts";
 import { onHostNetwork } from "../../../scripts/engines/engines.ts";
-import { mongodbPrefix } from "../../../scripts/mongodb.ts";
 
 /**
  * Builds `skein-test/FOLDER:1` from each folder here, as a substitute for that program's published
  * image. Its Dockerfile lists Debian packages in a label and finds them unpacked in `packages/`.
  * They are not installed, so none of their scripts runs and this host gets no service.
- * The label `mongod` names a conda-forge package instead, whose server is then in `mongodb/`.
+ * The label `conda` lists conda-forge packages, whose programs are then in `conda/PACKAGE/bin`.
+ * `skein-test/FOLDER-N:1` is built from `FOLDER`, with N in place of `VERSION` in that label.
  */
 
 /** Dependencies that are needed only for installation, or for features that no stack uses. */
@@ -32,7 +33,7 @@ type Recipe = {
   readonly parent: string | undefined;
   /** Includes the packages of its parents. */
   readonly packages: readonly string[];
-  readonly mongod: string | undefined;
+  readonly conda: readonly string[];
   readonly digest: string;
 };
 
@@ -43,7 +44,7 @@ export function imagesIn(text: string): readonly string[] {
 
 /** Builds an image in the test's engine. It is cached until its folder changes. */
 export function buildImage(image: string, scratch: string): void {
-  const { parent, packages, mongod, digest } = readRecipe(image);
+  const { parent, packages, conda, digest } = readRecipe(image);
   const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
   if (String(label.stdout).trim() === digest) return;
   const archive = join(archives, `${digest}.tar`);
@@ -67,7 +68,7 @@ export function buildImage(image: string, scratch: string): void {
     for (const folder of globSync(join(context, "packages/usr/share/{doc,info,locale,man}"))) {
       rmSync(folder, { recursive: true });
     }
-    if (mongod !== undefined) copyMongod(mongodbPrefix(mongod), join(context, "mongodb"));
+    for (const name of conda) copyPrograms(name, join(context, "conda", name.replace(/=.*/, "")));
     const options = ["--force-rm", "--network=none", `--label=recipe=${digest}`, `--tag=${image}`];
     run(context, "docker", "build", ...options, ".");
     mkdirSync(archives, { recursive: true });
@@ -78,18 +79,22 @@ export function buildImage(image: string, scratch: string): void {
   }
 }
 
-/** Copies the server and the libraries that it loads from its prefix, which is much larger. */
-function copyMongod(prefix: string, target: string): void {
-  const program = join(prefix, "bin/mongod");
-  cpSync(program, join(target, "bin/mongod"));
-  const libraries = run(prefix, "ldd", program).split(/\s+/);
-  for (const library of libraries.filter((path) => path.startsWith(prefix))) {
-    cpSync(realpathSync(library), join(target, "lib", basename(library)));
+/** Copies a package's programs and the libraries that they load from its prefix, which is much larger. */
+function copyPrograms(name: string, target: string): void {
+  const prefix = databasePrefix(name);
+  for (const program of databasePrograms[name] ?? []) {
+    const path = join(prefix, "bin", program);
+    cpSync(path, join(target, "bin", program));
+    // ldd fails for a static program.
+    const libraries = spawnSync("ldd", [path], { encoding: "utf8" }).stdout.split(/\s+/);
+    for (const library of libraries.filter((each) => each.startsWith(prefix))) {
+      cpSync(realpathSync(library), join(target, "lib", basename(library)));
+    }
   }
 }
 
 function folderOf(image: string): string {
-  return join(import.meta.dirname, image.replace(/^skein-test\/|:1$/g, ""));
+  return join(import.meta.dirname, image.replace(/^skein-test\/|(?:-\d+)?:1$/g, ""));
 }
 
 function readRecipe(image: string): Recipe {
@@ -101,8 +106,10 @@ function readRecipe(image: string): Recipe {
   const hash = createHash("sha256").update(base?.digest ?? excluded.source);
   for (const name of readdirSync(folder).sort()) hash.update(readFileSync(join(folder, name)));
   const packages = [...(base?.packages ?? []), ...own];
-  const mongod = /^LABEL mongod="(.+)"$/m.exec(dockerfile)?.[1];
-  return { parent, packages, mongod, digest: hash.digest("hex") };
+  const version = /-(\d+):1$/.exec(image)?.[1] ?? "";
+  const label = /^LABEL conda="(.+)"$/m.exec(dockerfile)?.[1];
+  const conda = label?.replace("VERSION", version).split(" ") ?? [];
+  return { parent, packages, conda, digest: hash.update(version).digest("hex") };
 }
 
 function withDependencies(packages: readonly string[], scratch: string): ReadonlySet<string> {

@@ -1,5 +1,5 @@
 import t, { type Test } from "tap";
-import { mongodbUnavailable } from "../../../scripts/mongodb.ts";
+import { databasesUnavailable } from "../../../scripts/databases.ts";
 import { notLong } from "../../tier.ts";
 import { untilValue } from "../../until.ts";
 import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
@@ -9,7 +9,7 @@ import { loadImages, m1, Stack } from "./stack.ts";
 
 /** A MongoDB replica set from a plain Compose file is updated while a client writes to it. */
 
-const skip = notLong ?? clusterUnavailable() ?? mongodbUnavailable() ?? false;
+const skip = notLong ?? clusterUnavailable() ?? databasesUnavailable() ?? false;
 const timeout = 1_800_000;
 
 const members = ["mongo1", "mongo2", "mongo3"];

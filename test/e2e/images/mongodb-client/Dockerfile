@@ -2,5 +2,5 @@ FROM skein-test/base:1
 LABEL packages="python3-pymongo"
 COPY packages /
 RUN python3 -c "import pymongo"
-COPY mongo-eval mongo-entrypoint /usr/local/bin/
+COPY mongo-eval /usr/local/bin/
 CMD ["python3"]

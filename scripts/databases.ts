@@ -1,0 +1,32 @@
+// The databases of the long tier's images that Debian does not have.
+
+import { existsSync } from "node:fs";
+
+/**
+ * The conda-forge packages, with the programs that the images take from them. A replica set can be
+ * updated from each MongoDB to the next.
+ */
+export const databasePrograms: Readonly<Record<string, readonly string[]>> = {
+  "mongodb=7.0": ["mongod"],
+  "mongodb=8.0": ["mongod"],
+  "mongo-tools=100.13": ["mongodump", "mongoexport", "mongorestore"],
+  "mysql-server=9.6": ["mysqld"],
+  "mysql-client=9.6": ["mysql", "mysqladmin", "mysqlcheck", "mysqldump"],
+};
+
+/** Each package has its own prefix, because their libraries conflict. */
+export function databasePrefix(name: string): string {
+  return `/var/cache/skein-test/${name.replace("=", "-")}`;
+}
+
+export function findMissingDatabasePackages(): string[] {
+  return Object.entries(databasePrograms)
+    .filter(([name, [program]]) => !existsSync(`${databasePrefix(name)}/bin/${program}`))
+    .map(([name]) => name);
+}
+
+/** Returns why the images of MongoDB and MySQL cannot be built here, or undefined if they can. */
+export function databasesUnavailable(): string | undefined {
+  if (findMissingDatabasePackages().length === 0) return undefined;
+  return "needs MongoDB and MySQL: npm run setup:test -- --long --yes";
+}

@@ -1,0 +1,3 @@
+FROM skein-test/base:1
+LABEL packages="sqlite3"
+COPY packages /
