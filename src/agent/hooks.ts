@@ -27,13 +27,13 @@ class HookExitError extends Error {
   }
 }
 
-/** Runs a hook to completion. Rejects if it fails or times out. */
+/** Runs a hook to completion, and returns the end of its output. Rejects if it fails or times out. */
 export async function runHook(
   { runtime, clock }: HookDependencies,
   containerId: string,
   { command, ...options }: HookSpec,
   limits: Limits,
-): Promise<void> {
+): Promise<string> {
   const run = async (signal: AbortSignal) => {
     const request = { ...options, argv: command, tty: false, stdin: false };
     await using session = await runtime.openExec(containerId, request, { signal });
@@ -43,11 +43,11 @@ export async function runHook(
       output = (output + decoder.decode(bytes, { stream: true })).slice(-maxKeptLength);
     }
     const outcome = await session.outcome();
-    if (outcome.kind !== "exited" || outcome.exitCode === 0) return;
+    if (outcome.kind !== "exited" || outcome.exitCode === 0) return output;
     throw new HookExitError(outcome.exitCode, quoteErrorLines(output.split("\n"), maxQuotedLength));
   };
   // Killing a cancelled hook takes time, and a stop must not wait for that.
-  await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
+  return await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
 }
 
 /** Identifies a hook without its arguments, which may contain a password. */

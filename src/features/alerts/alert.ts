@@ -48,7 +48,8 @@ export const alertReasons = {
   backup_missing: "The cluster's backup leaves out data that nobody has excluded.",
   backup_unsafe: "A running database is backed up without a dump, a snapshot or a stop.",
   dump_not_loaded: "A database was restored with a dump, which has yet to be loaded.",
-  backup_shrank: "A volume's backups lost more than half of their size in the last three days.",
+  backup_shrank:
+    "A volume's backups or dumps lost more than half of their size in the last three days.",
   backup_check_failed: "A volume's backup repository did not pass its last check.",
   backup_prune_failed: "A volume's expired backups could not be deleted.",
   cluster_backup_failed: "The backup of the cluster's state is overdue, incomplete or failing.",

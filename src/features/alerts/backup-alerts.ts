@@ -14,7 +14,7 @@ import {
   findUnsafeDatabase,
 } from "../../model/state/backups/live-database.ts";
 import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
-import { recentDrop } from "../../model/state/backups/size-drop.ts";
+import { recentDrop, sizeAfterDrop } from "../../model/state/backups/size-drop.ts";
 import {
   isDatedAhead,
   isOverdue,
@@ -136,11 +136,12 @@ function* findProblems(
     };
   }
   const drop = recentDrop(status, context.nowMs);
-  if (drop && status?.success) {
+  const bytes = drop && status?.success && sizeAfterDrop(drop, status.success);
+  if (drop && bytes !== undefined) {
     yield {
       reason: "backup_shrank",
-      cause: `The backups of ${volume} on ${node} have shrunk from ${formatBytes(drop.bytes)} to ${formatBytes(status.success.bytes)}.`,
-      remedy: `If files were lost, restore backup ${drop.id}; otherwise this alert ends after three days.`,
+      cause: `The ${drop.isDump ? "dumps" : "backups"} of ${volume} on ${node} have shrunk from ${formatBytes(drop.bytes)} to ${formatBytes(bytes)}.`,
+      remedy: `If ${drop.isDump ? "rows" : "files"} were lost, restore backup ${drop.id}; otherwise this alert ends after three days.`,
       actions: [listSnapshotsAction(volume)],
     };
   }

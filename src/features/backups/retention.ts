@@ -124,9 +124,11 @@ export function planExpiry(
     const own = backupsInSeries(byVolume.get(volume) ?? [], retention);
     // A restore prefers these, however long the backups of a sibling have failed.
     const complete = own.filter((backup) => hasSiblings(simultaneous(backup), backup));
+    const dumps = own.map((backup) => ({ backup, bytes: backup.command?.bytes }));
     const spared = [
       ...own.filter(({ isEmpty }) => !isEmpty).slice(-1),
       ...selectAroundDrops(own),
+      ...selectAroundDrops(dumps).map(({ backup }) => backup),
       ...selectThinned(own, thinning),
       ...complete.slice(-1),
       ...selectThinned(complete, thinning),

@@ -64,12 +64,21 @@ export function parseVolumeBackups(snapshots: readonly RepositorySnapshot[]): Ba
   });
 }
 
-function toCommandTags({ task, container, dump }: NonNullable<BackupView["command"]>) {
-  return { task, ...(container && { container }), ...(dump && { dump }) };
+type Command = NonNullable<BackupView["command"]>;
+
+function toCommandTags(command: Command) {
+  const { bytes } = command;
+  return { ...pickCommandTexts(command), ...(bytes !== undefined && { dumpBytes: String(bytes) }) };
 }
 
-function parseCommandTags({ task, container, dump }: RepositorySnapshot["tags"]) {
-  return task ? { command: toCommandTags({ task, container, dump }) } : {};
+function parseCommandTags({ task, container, dump, limit, dumpBytes }: RepositorySnapshot["tags"]) {
+  if (!task) return {};
+  const size = Number.isFinite(Number(dumpBytes)) && { bytes: Number(dumpBytes) };
+  return { command: { ...pickCommandTexts({ task, container, dump, limit }), ...size } };
+}
+
+function pickCommandTexts({ task, container, dump, limit }: Command) {
+  return { task, ...(container && { container }), ...(dump && { dump }), ...(limit && { limit }) };
 }
 
 function pickOwnerTags({

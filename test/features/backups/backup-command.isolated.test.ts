@@ -11,6 +11,7 @@ import { runBackupCommand } from "../../../src/features/backups/io/run-backup-co
 import { assert, Cell } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { limitPrefix } from "../../../src/model/state/backups/database-tools/shell.ts";
 import { hasUnloadedDump } from "../../../src/model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
@@ -81,12 +82,26 @@ t.test("a backup names its dump, and has the time at which the command began", a
   const { backups, restic, engine, time, statusOf } = await arrange(t, { before });
   const startMs = time.nowMs;
   await backups.backUp("data", options);
-  t.match(engine.commands.join("\n"), /^\/bin\/sh,-ec,.*pipefail.*; make-dump$/);
+  t.strictSame(engine.commands, [["/bin/sh", "-ec", "make-dump"]]);
   t.match(
     restic.callsOf("backup")[0],
     /database=postgres.*task=shop%2Fweb.*dump=%2Fdata%2Fdump.sql/,
   );
   t.equal(statusOf("data")?.success?.atMs, startMs);
+});
+
+t.test("a backup records the size and the limit of its dump, and a sharp drop", async (t) => {
+  const { backups, restic, engine, statusOf, row } = await arrange(t, { before });
+  for (const bytes of [50_000, 400]) {
+    engine.program = (command) => {
+      engine.dump = { kind: "file", bytes, modifiedAt: String(bytes) };
+      void command.print("stdout", `${limitPrefix}Partial.\n`).then(() => command.exit(0));
+    };
+    await backups.backUp("data", options);
+  }
+  t.match(restic.callsOf("backup")[0], /limit=Partial\..*dumpBytes=50000/);
+  t.has(statusOf("data")?.drop, { bytes: 50_000, isDump: true });
+  t.match(row()?.note, /has shrunk sharply/);
 });
 
 t.test("a command that does not deliver a new dump fails the backup", async (t) => {

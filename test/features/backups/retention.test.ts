@@ -93,6 +93,24 @@ t.test("a drop is recorded until the data is back, or for three days", async (t)
   t.equal(next(2 + dropAlertMs, 0)?.id, "small");
 });
 
+t.test("a dump that shrinks within data of the same size is a drop", async (t) => {
+  const full = { atMs: 0, id: "full", bytes: 1e9, dumpBytes: 5_000 };
+  const small = { ...full, atMs: 1, id: "small", dumpBytes: 700 };
+  const drop = nextDrop({ ...status, success: full }, small);
+  t.strictSame(drop, { atMs: 1, id: "full", bytes: 5_000, isDump: true });
+  const next = (dumpBytes?: number) =>
+    nextDrop({ ...status, success: small, drop }, { ...small, atMs: 2, dumpBytes });
+  t.equal(next(700), drop);
+  t.equal(next(5_000), undefined, "the rows are back");
+  t.equal(next(undefined), undefined, "the backups have no dump any more");
+
+  const all = [5_000, 5_000, 700, 700, 700, 700, 700, 700].map((bytes, hour) =>
+    at(hour, { bytes: 1e9, command: { task: "shop/db", bytes } }),
+  );
+  const { expired } = planExpiry(all, [{ ...series, sinceMs: Infinity }]);
+  t.strictSame(idsOf(expired), ["data@0", "data@3", "data@4"], "the last full dump stays");
+});
+
 t.test("`keep` is written as it is read", async (t) => {
   for (const text of ["3650d", "forever", "2d,hourly=72,daily=14,weekly=8,monthly=12"])
     t.equal(keepLiteral(parseKeep(text) ?? spec), text);

@@ -56,6 +56,10 @@ export const backupViewSchema = z.object({
       container: z.string().optional(),
       /** The file that it wrote, as a path in that container. */
       dump: z.string().optional(),
+      /** The size of that file. Absent in backups of version 0.5. */
+      bytes: z.number().optional(),
+      /** A sentence on what the dump does not guarantee. */
+      limit: z.string().optional(),
     })
     .optional(),
   /** `postgres`, `mysql`, `sqlite` or `mongodb`, if the files of one were read while in use. */

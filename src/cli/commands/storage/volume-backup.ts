@@ -1,6 +1,7 @@
 // Implements `skein volume backup`, and `skein volume restore` from a backup repository.
 
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import { escapeControls } from "../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -59,6 +60,9 @@ export async function backUpVolume(
       `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}${each.command?.dump ? `, with the dump ${each.command.dump}` : ""}\n`,
   );
   show(session, { backups }, () => lines.join(""));
+  for (const { volume, command } of backups) {
+    if (command?.limit) session.note(`The dump of ${volume}: ${escapeControls(command.limit)}\n`);
+  }
   const live = backups.filter(({ method, command }) => method === "live" && !command);
   const names = [...new Set(live.map(({ volume }) => volume))].join(", ");
   if (names !== "")

@@ -15,12 +15,11 @@ import {
   type MountingContainer,
 } from "../../../model/state/backups/backup-command.ts";
 import type { VolumeBackup } from "../../../model/state/backups/coverage.ts";
+import { findDumpLimit } from "../../../model/state/backups/database-tools/commands.ts";
 import { tasksWithVolumes, templateOf } from "../../../model/state/index.ts";
 import { slotCount } from "../../../model/state/volumes/storage-mounts.ts";
+import { isEmptyDump, toCheckedArgv } from "../pipefail.ts";
 import type { BackupDeps } from "./backup-deps.ts";
-
-/** Without `pipefail`, `pg_dump | gzip` would succeed when the dump fails. Not every shell has it. */
-const scriptPrelude = "if (set -o pipefail) 2>/dev/null; then set -o pipefail; fi; ";
 
 /** @throws Error unless the command has succeeded, and has written its dump anew. */
 export async function runBackupCommand(
@@ -37,7 +36,8 @@ export async function runBackupCommand(
   const { dump } = command;
   const { files } = deps.runtime;
   const earlier = dump ? await files?.stat(id, dump, options) : undefined;
-  await execute(deps, { id, task, command }, options);
+  const limit = findDumpLimit(await execute(deps, { id, task, command }, options));
+  let bytes: number | undefined;
   if (dump && files) {
     const written = await files.stat(id, dump, options);
     const isNew = written?.modifiedAt === undefined || written.modifiedAt !== earlier?.modifiedAt;
@@ -45,10 +45,11 @@ export async function runBackupCommand(
       throw new Error(
         `Its command in ${task} did not write the file ${dump}. Correct the command, or the path of its dump.`,
       );
-    if (written.bytes === 0)
+    bytes = written.bytes;
+    if (isEmptyDump(dump, bytes))
       throw new Error(`Its command in ${task} left the dump ${dump} empty. Correct the command.`);
   }
-  return { task, ...(!isMain && { container: name }), ...(dump && { dump }) };
+  return { task, ...(!isMain && { container: name }), ...(dump && { dump }), bytes, limit };
 }
 
 type Site = {
@@ -92,12 +93,12 @@ async function execute(
   deps: BackupDeps,
   { id, task, command }: { id: string; task: string; command: BackupCommand },
   { signal }: Abortable,
-): Promise<void> {
+): Promise<string> {
   const { command: given, timeoutMs = defaultCommandTimeoutMs } = command;
-  const argv = typeof given === "string" ? ["/bin/sh", "-ec", scriptPrelude + given] : given;
+  const argv = toCheckedArgv(given);
   try {
     const hook = { command: argv, environment: {} };
-    await runHook(deps, id, hook, { timeoutMs, signal });
+    return await runHook(deps, id, hook, { timeoutMs, signal });
   } catch (error) {
     signal.throwIfAborted();
     throw new Error(

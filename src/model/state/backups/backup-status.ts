@@ -36,14 +36,18 @@ export const backupStatusSchema = z.object({
       isLive: z.literal(true).optional(),
       /** The volume's command ran before it was read. */
       hasDump: z.literal(true).optional(),
+      /** The size of the dump that the command wrote. */
+      dumpBytes: z.number().optional(),
       /** A database that was read while it could write, without such a command. */
       liveDatabase: databaseSchema.optional(),
     })
     .optional(),
   /** When a restore brought back a dump that has to be loaded. The next backup clears it. */
   dumpRestoredAtMs: z.number().optional(),
-  /** When the data last shrank sharply, with the id and size of the backup before that. */
-  drop: z.object({ atMs: z.number(), id, bytes: z.number() }).optional(),
+  /** When the data, or only its dump, last shrank sharply, with the backup and the size before. */
+  drop: z
+    .object({ atMs: z.number(), id, bytes: z.number(), isDump: z.literal(true).optional() })
+    .optional(),
   /** The last attempt, if it failed. */
   failure: z.object({ atMs: z.number(), error }).optional(),
   prune: resultSchema.optional(),
