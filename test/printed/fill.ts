@@ -17,6 +17,7 @@ const holes: readonly Substitution[] = [
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
   [/^counts$/, "web=2", /^skein scale /],
+  [/^keepLiteral/, "90d"],
   [/^mtu$/, "1280"],
   [/^context$/, "prod", /^skein ctx use /],
   [/^verb$/, "stop|start|restart", /did-you-mean/],
@@ -81,6 +82,7 @@ const holes: readonly Substitution[] = [
 const blanks: readonly Substitution[] = [
   [/\bINTERFACE\b/, "eth0"],
   [/^(?:NAME|SERVICE|JOB)$/, "backup", jobCommands],
+  [/^PHRASE_FILE$/, "phrase.txt"],
   [/^NAME$/, "cluster-backup", /^skein backup /],
   [/^URL$/, "/run/stage/off-site", /^skein (?:backup|restore) /],
   [/^NAME$/, "shop", /-n NAME|^skein ns /],

@@ -69,10 +69,6 @@ const engineSituations: readonly Situation[] = (
       isFirst: true,
     },
     {
-      pattern: /^skein backup - .*\| gpg /,
-      before: ["gpg --batch --passphrase '' --quick-gen-key ops future-default"],
-    },
-    {
       pattern: /^ufw (?:route )?allow /,
       before: ["cp -a /etc/ufw /run/ufw && mount --bind /run/ufw /etc/ufw"],
       after: ["umount /etc/ufw && rm -r /run/ufw"],

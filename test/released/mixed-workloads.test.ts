@@ -44,7 +44,7 @@ async function testUpgrade(t: Test, { first, last }: Order): Promise<void> {
     const run = (words: string) => cluster.sh(last, `${skein} ${words}`);
     t.match(await run("status"), /3 of 3 running/);
     t.match(await run("node ls"), /m2\*? +ready/);
-    t.match(await run("backup backup.json"), /Saved 1 service.* Kubernetes objects/);
+    t.match(await run("backup backup.json --no-secrets"), /Saved 1 service.* Kubernetes objects/);
   });
 
   await t.test("upgrading the last node and deploying again replaces no container", async (t) => {

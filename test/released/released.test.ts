@@ -5,6 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { DemoNode, skein } from "../../scripts/demo/cluster.ts";
 import type { RevisionView, ServiceView, TaskView } from "../../src/api/contract/index.ts";
+import { openBackup } from "../../src/client/backup/encrypted-backup.ts";
 import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
 import { clusterDirectory, startCluster, untilReady } from "../e2e/process-cluster.ts";
 import { until } from "../until.ts";
@@ -95,9 +96,11 @@ t.test("the data of 0.1 loads completely", async (t) => {
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, "utf8"));
 
+const passphrase = "the passphrase of a test";
+
 function passphraseFlag(directory: string): string {
   const file = join(directory, "passphrase");
-  writeFileSync(file, "the passphrase of a test");
+  writeFileSync(file, passphrase);
   return `--passphrase-file=${file}`;
 }
 
@@ -109,7 +112,8 @@ async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): 
   const again = join(directory, "again.json");
   t.match(await node.skein("backup", again, passphraseFlag(directory)), { status: 0 });
   const { pieces } = readJson(join(directory, "backup.json"));
-  t.strictSame(readJson(again).pieces, pieces, "the blob store has the synced files");
+  const { content } = openBackup(readFileSync(again), again, [passphrase]);
+  t.strictSame(content.pieces, pieces, "the blob store has the synced files");
 }
 
 t.test("the data of 0.2 loads completely", async (t) => {

@@ -11,9 +11,9 @@ import {
   describeShorterKeep,
   type Keep,
   keepLiteral,
+  keepsForever,
   mergeKeeps,
 } from "../../model/spec/storage/backup-keep.ts";
-import { defaultBackup } from "../../model/spec/storage/protection-defaults.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
 import { findInvalidSettings } from "../../model/spec/storage/validate-protection.ts";
 import { resourceUses } from "../../model/state/admission/resource-uses.ts";
@@ -123,7 +123,7 @@ function notBackedUpError(cause: string, isUnchanged: boolean): ApiError {
 
 /**
  * Extends the retention for a repository that the cluster returns to, so that its backups do not
- * expire unasked. Without `--keep`, every CLI sends the current retention or else the default.
+ * expire unasked. The CLI shortens it with a second change, once the user has seen what expires.
  */
 async function carryOverKeep(
   { state, findEarlierKeep }: Deps,
@@ -134,9 +134,8 @@ async function carryOverKeep(
   if (change.kind !== "configure" || change.spec === undefined) return unchanged;
   const { spec } = change;
   const { spec: current, isPaused } = state.get().clusterBackup ?? {};
-  const isChosen = keepLiteral(spec) !== keepLiteral(current ?? defaultBackup);
   // A paused cluster has made no backups yet.
-  if (isChosen || isPaused || spec.repository === current?.repository) return unchanged;
+  if (keepsForever(spec) || isPaused || spec.repository === current?.repository) return unchanged;
   // The state machine refuses a missing secret.
   if (!findValueVersion(state.get(), { kind: "secret", name: spec.secret })) return unchanged;
   const { keep, error } = await findEarlierKeep(spec, options);
@@ -147,7 +146,7 @@ async function carryOverKeep(
   return {
     change: { ...change, spec: { ...settings, ...merged } },
     warnings: [
-      `the repository has earlier backups of this cluster, so the retention is ${keepLiteral(merged)} instead of ${keepLiteral(spec)}. To shorten it, which deletes backups, run the command again with --keep.`,
+      `the repository has earlier backups of this cluster, so the retention is ${keepLiteral(merged)} instead of ${keepLiteral(spec)}. To shorten it, which deletes backups, run: skein backup --keep ${keepLiteral(spec)}`,
     ],
   };
 }

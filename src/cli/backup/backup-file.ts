@@ -2,12 +2,8 @@
 
 import { lstatSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import {
-  type BackupContent,
-  maxFileBytes,
-  parseBackup,
-  restoreError,
-} from "../../client/backup/backup-format.ts";
+import { restoreError } from "../../client/backup/backup-format.ts";
+import { maxFileBytes } from "../../client/backup/encrypted-backup.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync, writeFileInPlaceSync } from "../../lib/io/atomic-file.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
@@ -43,11 +39,11 @@ function resolveSymlinks(path: string): string {
   return resolveSymlinks(resolve(realpathSync(dirname(path)), readlinkSync(path)));
 }
 
-/** Reads and verifies a backup from a file, a pipe or stdin (`-`). */
+/** Reads a backup from a file, a pipe or stdin (`-`). */
 export async function readBackup(
   { workingDirectory, signal }: Session,
   name: string,
-): Promise<BackupContent> {
+): Promise<Buffer> {
   const path = resolve(workingDirectory, name);
   let bytes: Buffer;
   try {
@@ -60,7 +56,7 @@ export async function readBackup(
     throw restoreError(name, messageOf(error), "");
   }
   if (bytes.length > maxFileBytes) throw tooLargeError(name);
-  return parseBackup(bytes, name);
+  return bytes;
 }
 
 function tooLargeError(name: string): Error {

@@ -15,7 +15,7 @@ const load = {
 
 const passphrase = [
   "--passphrase-file <FILE>",
-  "a file with the passphrase for secrets and logins; or set SKEIN_BACKUP_PASSPHRASE",
+  "a file with the passphrase that encrypts the backup; or set SKEIN_BACKUP_PASSPHRASE",
 ] as const;
 
 /** Declares `skein voters`, `backup`, `restore` and `recover`. */
@@ -46,14 +46,21 @@ function addBackup(program: Command): void {
       .description("save the cluster's state to a file, or its state and data off-site")
       .argument("[FILE]", "- for standard output")
       .option(...passphrase)
+      .option(
+        "--no-secrets",
+        "leave secrets and keys out of FILE; variables stay, and are readable without a passphrase",
+      )
       .option("--to <URL>", "back up on a schedule to this repository: s3:…, sftp:… or a directory")
       .option("--secret <NAME>", "the secret with the repository's password and credentials")
       .option("--cron <SCHEDULE>", "when to back up, besides after changes; @hourly at first")
       .option("--timezone <ZONE>", "the time zone of the schedule; UTC at first")
       .option("--keep <DURATION>", "as 90d, 2d,daily=14,monthly=12 or forever; 30d at first")
-      .option("--data", "also back up all volumes, claims and project folders, present and future")
+      .option(
+        "--data",
+        "back up all volumes, claims and project folders, present and future; on at first",
+      )
       .option("--no-data", "back up only the state, and volumes with a repository of their own")
-      .option("--exclude <NAME>", "leave this volume or folder out of --data; repeatable", collect)
+      .option("--exclude <NAME>", "leave this volume or folder out; repeatable", collect)
       .option(
         "--include <NAME>",
         "add this host path, shared or excluded volume; repeatable",
@@ -78,11 +85,11 @@ function addBackup(program: Command): void {
       const modes = [file, setting, now, status, resume, off];
       if (
         modes.filter((each) => each !== undefined).length !== 1 ||
-        (options.passphraseFile && !file)
+        ((options.passphraseFile || !options.secrets) && !file)
       )
         throw new CliError(
           "usage",
-          "backup needs exactly one of FILE, --to with its settings, --now, --status, --resume and --off. Only FILE takes a passphrase. See: skein backup --help",
+          "backup needs exactly one of FILE, --to with its settings, --now, --status, --resume and --off. Only FILE takes a passphrase or --no-secrets. See: skein backup --help",
         );
       // Only warn: an existing scheduled backup must not start failing because of this flag.
       if (options.namespace !== undefined)

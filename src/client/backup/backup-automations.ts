@@ -8,10 +8,10 @@ import type { AutomationContent } from "../../model/state/automation/automation.
 import { describeAutomation } from "../../model/state/automation/records.ts";
 import { automationKey } from "../../model/state/keys/sealed-name.ts";
 import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
-import type { BackupContext, RestoreContext } from "./context.ts";
+import { type BackupContext, type RestoreContext, warnOfOmission } from "./context.ts";
 
 export async function saveAutomations(context: BackupContext, lock: PassphraseLock | undefined) {
-  const { client, signal, note } = context;
+  const { client, signal } = context;
   try {
     const body = { publicKey: lock?.publicKey };
     const { records, omitted } = await client.call("backupAutomations", { body, signal });
@@ -19,8 +19,9 @@ export async function saveAutomations(context: BackupContext, lock: PassphraseLo
     return { automations: records, ...(lock && { lock }) };
   } catch (error) {
     if (lock || codeOf(error) !== "forbidden") throw error;
-    note(
-      `warning: the backup lacks all sources, policies, receivers and hooks. ${messageOf(error)}\n`,
+    warnOfOmission(
+      context,
+      `the backup lacks all sources, policies, receivers and hooks. ${messageOf(error)}`,
     );
     return {};
   }

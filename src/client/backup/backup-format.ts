@@ -23,11 +23,11 @@ import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 /**
  * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
  * protected volumes and automation records; 5 reserved and assigned ports, and restricted namespaces.
- * Formats 6 and 7 added the settings of releases 0.5 and 0.6. Every backup is written in the newest format.
+ * Formats 6 and 7 added the settings of releases 0.5 and 0.6, and 7 encrypted files. Every backup is written in the newest format.
  */
 export const newestFormat = 7;
 /** Far larger than the backup of any real cluster. */
-export const maxFileBytes = 256 * 1024 * 1024;
+export const maxBackupBytes = 256 * 1024 * 1024;
 
 const fileSchema = z.object({
   skeinBackup: z.int().positive(),
@@ -102,16 +102,20 @@ function selectContent(backup: CompleteBackup) {
   };
 }
 
-/** Serializes a backup and appends its checksum. */
+/** Serializes the fields between the format's number and their checksum. */
+export function serializeDocument(fields: object): string {
+  const content = { skeinBackup: newestFormat, ...fields };
+  return `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
+}
+
 export function serializeBackup(backup: CompleteBackup): string {
   const { clusterId, index, takenAt } = backup;
   const saved = selectContent(backup);
-  const content = { skeinBackup: newestFormat, clusterId, index, takenAt, ...saved };
-  const text = `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
-  if (Buffer.byteLength(text) <= maxFileBytes) return text;
+  const text = serializeDocument({ clusterId, index, takenAt, ...saved });
+  if (Buffer.byteLength(text) <= maxBackupBytes) return text;
   throw new CodedError(
     "failed",
-    `The backup would exceed ${formatBytes(maxFileBytes)}, and could not be restored. Delete unused ConfigMaps and Secrets.`,
+    `The backup would exceed ${formatBytes(maxBackupBytes)}, and could not be restored. Delete unused ConfigMaps and Secrets.`,
   );
 }
 
@@ -121,6 +125,11 @@ export function serializeBackup(backup: CompleteBackup): string {
  * @throws CodedError if it is corrupt or too new
  */
 export function parseBackup(bytes: Buffer, name: string): BackupContent {
+  return parseContent(parseDocument(bytes, name), name);
+}
+
+/** Verifies the checksum and the format's number. */
+export function parseDocument(bytes: Buffer, name: string): Record<string, unknown> {
   const value = parseJson(bytes, name);
   const file = fileSchema.safeParse(value);
   if (!file.success || typeof value !== "object")
@@ -134,6 +143,10 @@ export function parseBackup(bytes: Buffer, name: string): BackupContent {
     const reason = `it was written by a newer version of Skein (format ${skeinBackup}; this version reads up to ${newestFormat})`;
     throw restoreError(name, reason, "Use that version.");
   }
+  return content;
+}
+
+export function parseContent(content: Record<string, unknown>, name: string): BackupContent {
   const parsed = contentSchema.safeParse(content);
   const services = z.array(serviceSpecSchema).safeParse(content["services"]);
   const problem = (parsed.error ?? services.error)?.issues[0];

@@ -13,7 +13,7 @@ import { describeObject } from "../../model/state/objects/stored-object.ts";
 import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
 import { restoreBlobs } from "./backup-synced-files.ts";
 import { splitIntoBatches } from "./batches.ts";
-import type { BackupContext, RestoreContext } from "./context.ts";
+import { type BackupContext, type RestoreContext, warnOfOmission } from "./context.ts";
 import { withRaisedLimits } from "./restore-limits.ts";
 
 const batchLength = 100;
@@ -26,13 +26,11 @@ export const savedObjectsSchema = z.object({
 
 export type SavedObjects = z.infer<typeof savedObjectsSchema>;
 
-export async function saveObjects(
-  { client, signal, note }: BackupContext,
-  lock: PassphraseLock | undefined,
-) {
+export async function saveObjects(context: BackupContext, lock: PassphraseLock | undefined) {
+  const { client, signal } = context;
   const warnOn = (code: string, what: string) => (error: unknown) => {
     if (codeOf(error) !== code) throw error;
-    note(`warning: the backup lacks ${what}. ${messageOf(error)}\n`);
+    warnOfOmission(context, `the backup lacks ${what}. ${messageOf(error)}`);
   };
   const exported = await client
     .call("backupObjects", { body: { publicKey: lock?.publicKey }, signal })
@@ -43,7 +41,7 @@ export async function saveObjects(
     });
   if (exported === undefined) return {};
   const { omitted, storage, groups } = exported;
-  warnNotSaved({ client, signal, note }, omitted);
+  warnNotSaved(context, omitted);
   const objectBlobs: Record<string, string> = {};
   for (const saved of exported.objects) {
     for (const blob of blobsOf(saved)) {

@@ -37,10 +37,7 @@ export type SavedValues = z.infer<typeof savedValuesSchema>;
 export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRASE";
 
 export function warnNotSaved({ note }: BackupContext, names: readonly string[]): void {
-  if (names.length > 0)
-    note(
-      `warning: not backed up without a passphrase (${passphraseRemedy}): ${names.join(", ")}\nTo include them, back up again with one.\n`,
-    );
+  if (names.length > 0) note(`warning: --no-secrets leaves out: ${names.join(", ")}\n`);
 }
 
 export function warnNotRestored({ note }: BackupContext, names: readonly string[]): void {

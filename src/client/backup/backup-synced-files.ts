@@ -7,7 +7,7 @@ import { codeOf, messageOf } from "../../lib/index.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import { uploadMissingBlobs } from "../deploy/file-sync/upload.ts";
-import type { BackupContext, RestoreContext } from "./context.ts";
+import { type BackupContext, type RestoreContext, warnOfOmission } from "./context.ts";
 
 /** Keeps the base64-encoded blobs within the file size that `restore` accepts. */
 const maxBytes = 160 * 2 ** 20;
@@ -21,17 +21,19 @@ export type SavedBlobs = z.infer<typeof savedBlobsSchema>;
  * directory cannot displace the others.
  */
 export async function saveBlobs(
-  { client, signal, note }: BackupContext,
+  context: BackupContext,
   services: readonly ServiceSpec[],
 ): Promise<SavedBlobs> {
+  const { client, signal } = context;
   const saved: Record<string, string> = {};
   let remainingBytes = maxBytes;
   for (const spec of services.toSorted(
     (a, b) => totalSize(collectBlobs(a)) - totalSize(collectBlobs(b)),
   )) {
     const warnOmitted = (reason: string) =>
-      note(
-        `warning: the files of ${qualifiedName(spec)} are not in the backup, so keep its project folder. ${reason}\n`,
+      warnOfOmission(
+        context,
+        `the files of ${qualifiedName(spec)} are not in the backup, so keep its project folder. ${reason}`,
       );
     const unsaved = collectBlobs(spec).filter(({ digest }) => saved[digest] === undefined);
     if (totalSize(unsaved) > remainingBytes) {

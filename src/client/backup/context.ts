@@ -5,7 +5,14 @@ import type { DeployContext } from "../../api/client/deploy-context.ts";
 
 export type BackupContext = Pick<DeployContext, "note" | "signal"> & {
   readonly client: Pick<ApiClient, "call" | "download">;
+  /** Called for each part that a backup lacks although it was wanted. */
+  readonly onOmission?: () => void;
 };
+
+export function warnOfOmission({ note, onOmission }: BackupContext, text: string): void {
+  note(`warning: ${text}\n`);
+  onOmission?.();
+}
 
 export type RestoreContext = BackupContext &
   DeployContext & {

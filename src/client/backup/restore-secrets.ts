@@ -90,7 +90,7 @@ async function requireInCluster(
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)
     ? `Give its passphrase (${passphraseRemedy}), or create them`
-    : "It was taken without a passphrase, so create them";
+    : "It was taken without its secrets, so create them";
   throw new CodedError(
     "usage",
     `The services of the backup need: ${[...missing].join(", ")}. ${remedy} first (skein secret set NAME FILE). Nothing was changed.`,

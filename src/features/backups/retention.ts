@@ -107,9 +107,9 @@ export function limitDeletions<Backup extends Position>(
 }
 
 /**
- * Finds the backups that have `expired`, and those that are `spared` whatever their age. The latter
- * keep the backups of their siblings. A series that is thinned out also stays
- * restorable with `states`, the thinned backups of the cluster's state.
+ * Finds the backups that are `due` for deletion, those of them that one run deletes as `expired`,
+ * and those that are `spared` whatever their age. The latter keep the backups of their siblings. A
+ * series that is thinned out also stays restorable with `states`, the thinned backups of the cluster's state.
  */
 export function planExpiry(
   backups: readonly BackupView[],
@@ -144,11 +144,10 @@ export function planExpiry(
   const kept = new Set(
     [...spared, ...plans.flatMap(({ forState }) => forState)].flatMap(withSiblings),
   );
-  const expired = plans.flatMap(({ own, old }) =>
-    limitDeletions(
-      old.filter((backup) => !kept.has(backup)),
-      own.length,
-    ),
-  );
-  return { expired, spared };
+  const series = plans.map(({ own, old }) => ({
+    own,
+    due: old.filter((backup) => !kept.has(backup)),
+  }));
+  const expired = series.flatMap(({ own, due }) => limitDeletions(due, own.length));
+  return { due: series.flatMap(({ due }) => due), expired, spared };
 }

@@ -63,7 +63,7 @@ async function arrange(t: Test, keep: string, cluster?: string) {
   };
   await deps.submit(update({ kind: "cover", isOn: false }), options);
   await backup({ off: true });
-  return { restic, backup, notes, on: { to: restic.address, secret: "key" } };
+  return { restic, backup, notes, on: { to: restic.address, secret: "key", data: false } };
 }
 
 t.test("without --keep, the retention is at least that of the repository", async (t) => {
@@ -77,16 +77,18 @@ t.test("without --keep, the retention is at least that of the repository", async
       const { backup, notes, on } = await arrange(t, earlier);
       t.equal(await backup(on), expected);
       t.equal(notes.join().includes(`is ${expected} instead of 30d`), expected !== "30d");
-      t.equal(await backup({ keep: "30d" }), "30d", "it can then be shortened");
+      t.equal(await backup({ keep: "30d", yes: true }), "30d", "it can then be shortened");
     });
 });
 
-t.test("a chosen retention applies, but does not follow to another repository", async (t) => {
+t.test("a confirmed retention applies, but does not follow to another repository", async (t) => {
   const { backup, on } = await arrange(t, "forever");
-  t.equal(await backup({ ...on, to: "/other", keep: "7d" }), "7d");
+  t.equal(await backup({ ...on, to: `${on.to}/`, keep: "7d", yes: true }), "7d");
   t.equal(await backup(on), "forever");
   await backup({ off: true });
-  t.equal(await backup({ ...on, keep: "7d" }), "7d");
+  t.equal(await backup({ ...on, keep: "7d" }), "forever", "without --yes, nothing expires");
+  await backup({ off: true });
+  t.equal(await backup({ ...on, keep: "7d", yes: true }), "7d");
 });
 
 t.test("a new repository, or that of another cluster, gets the default", async (t) => {

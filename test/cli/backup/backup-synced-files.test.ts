@@ -78,7 +78,7 @@ await t.test(
       web,
     );
     const file = join(old.root, "all.json");
-    await backup(old.session, file);
+    await t.rejects(backup(old.session, file, { secrets: false }), /written, but is incomplete/);
     t.match(old.notes.join(""), /shop\/lost .* No reachable node.*\n.*shop\/huge .* 160 MiB/);
     await restore(fresh.session, file, { detach: true });
     t.same(fresh.services, [web]);

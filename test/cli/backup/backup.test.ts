@@ -19,7 +19,8 @@ import type { ApiTransport } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { newestFormat } from "../../../src/client/backup/backup-format.ts";
+import { newestFormat, serializeDocument } from "../../../src/client/backup/backup-format.ts";
+import { CodedError } from "../../../src/lib/index.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -91,7 +92,7 @@ async function takeBackup(
   file = "all.json",
 ): Promise<string> {
   const { session, printed } = clusterWith(directory, { "/v1/backup": { ...header, ...content } });
-  await backup(session, file);
+  await backup(session, file, { secrets: false });
   return printed.join("");
 }
 
@@ -338,9 +339,9 @@ t.test("backup to stdout prints nothing else there", async (t) => {
   for (const name of ["-", "/dev/stdout"]) {
     const responses = { "/v1/backup": { ...header, services } };
     const { session, printed, noted } = clusterWith(t.testdir(), responses);
-    await backup(session, name);
+    await backup(session, name, { secrets: false });
     matchWhole(t, JSON.parse(printed.join("")), { services: [{ name: "web" }, { name: "db" }] });
-    matchWhole(t, noted, [/^Saved 2 services as of log index 7 in this backup/]);
+    matchWhole(t, noted, [/^Saved 2 services as of log index 7 in this backup/, /not encrypted/]);
   }
 });
 
@@ -382,4 +383,64 @@ t.test("a restore brings back owners, except those that the cluster has recorded
   });
   await restore(session, "all.json", { detach: true });
   t.strictSame(changed().at(-1)?.body, { owners: [lost] });
+});
+
+const withPassword = serviceSpec({
+  name: "db",
+  template: template({ environment: { POSTGRES_PASSWORD: "hunter2", COLOUR: "green" } }),
+});
+
+t.test("backup without a passphrase or --no-secrets is refused, and writes nothing", async (t) => {
+  const directory = t.testdir();
+  const { session } = clusterWith(directory, { "/v1/backup": { ...header, services } });
+  await t.rejects(backup(session, "all.json"), { code: "usage", message: /needs a passphrase/ });
+  t.strictSame(readdirSync(directory), []);
+});
+
+t.test("backup says which passwords are readable, and that volumes are absent", async (t) => {
+  const storage = [{ name: "shop_data", kind: "volume", locations: [] }];
+  const responses = { "/v1/backup": { ...header, storage, services: [withPassword] } };
+  const { session, noted } = clusterWith(t.testdir(), responses);
+  await backup(session, "all.json", { secrets: false });
+  matchWhole(t, noted, [
+    /not encrypted.* such as POSTGRES_PASSWORD of shop\/db\. To/,
+    /does not hold the data of volumes/,
+  ]);
+});
+
+t.test("backup fails if the token may not read a part of the state", async (t) => {
+  const responses = { "/v1/backup": { ...header, services, hasObjects: true } };
+  const { session } = clusterWith(t.testdir(), responses);
+  const call = session.client.call.bind(session.client);
+  session.client.call = async (route, request) => {
+    if (route === "backupObjects") throw new CodedError("forbidden", "It needs an admin.");
+    return await call(route, request);
+  };
+  await t.rejects(backup(session, "all.json", { secrets: false }), {
+    code: "failed",
+    message: /incomplete/,
+  });
+});
+
+t.test("a passphrase encrypts the whole file, and only it opens the file", async (t) => {
+  const directory = t.testdir({ phrase: "open sesame", wrong: "open barley" });
+  const source = clusterWith(directory, { "/v1/backup": { ...header, services: [withPassword] } });
+  await backup(source.session, "all.json", { passphraseFile: "phrase" });
+  t.strictSame(source.noted, []);
+  const { checksum: _checksum, ...file } = JSON.parse(
+    readFileSync(join(directory, "all.json"), "utf8"),
+  );
+  t.strictSame(Object.keys(file), ["skeinBackup", "lock", "encrypted"]);
+  t.notOk(Buffer.from(file.encrypted.box, "base64").includes("hunter2"));
+
+  const altered = { ...file, encrypted: { ...file.encrypted, box: `AAAA${file.encrypted.box}` } };
+  writeFileSync(join(directory, "altered.json"), serializeDocument(altered));
+  const { session, changed } = clusterWith(directory, unchanged);
+  const open = (name: string, flags = {}) => restore(session, name, { detach: true, ...flags });
+  await t.rejects(open("all.json"), /it is encrypted. Give its passphrase/);
+  await t.rejects(open("all.json", { passphraseFile: "wrong" }), /Wrong passphrase/);
+  await t.rejects(open("altered.json", { passphraseFile: "phrase" }), /changed after it was/);
+  t.strictSame(changed(), []);
+  await open("all.json", { passphraseFile: "phrase" });
+  t.strictSame(changed()[0]?.body, { services: [withPassword], dryRun: false });
 });

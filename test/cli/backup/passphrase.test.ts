@@ -3,6 +3,7 @@ import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { readBackup } from "../../../src/cli/backup/backup-file.ts";
 import { createLock, readPassphrasesToOpen } from "../../../src/cli/backup/passphrase.ts";
+import { openBackup } from "../../../src/client/backup/encrypted-backup.ts";
 import { deriveSeed } from "../../../src/client/backup/restore-secrets.ts";
 import { openEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { assert } from "../../../src/lib/index.ts";
@@ -58,12 +59,12 @@ const legacyFiles = {
 for (const [name, phrase] of Object.entries(legacyFiles)) {
   t.test(`a backup of 0.5 opens with its passphrase file: ${name}`, async (t) => {
     const { session } = withPassphraseFile(t, phrase);
-    const backup = await readBackup(
-      session,
-      join(import.meta.dirname, `written-by-0.5/${name}.json`),
+    const { content, seed } = openBackup(
+      await readBackup(session, join(import.meta.dirname, `written-by-0.5/${name}.json`)),
+      name,
+      await readPassphrasesToOpen(session, flags),
     );
-    const seed = deriveSeed(backup, await readPassphrasesToOpen(session, flags));
-    const [secret] = backup.values ?? [];
+    const [secret] = content.values ?? [];
     assert(seed && typeof secret?.body === "object", "the backup has a sealed secret");
     t.equal(openEnvelope(secret, secret.body, seed).toString(), "hunter2");
   });

@@ -47,9 +47,9 @@ t.test("an error is blamed on the daemon's age only if that can be its cause", a
 
 t.test("backup and export refuse a daemon whose settings the CLI may not know", async (t) => {
   const message = /^n1 runs Skein 0\.99\.0, .* Upgrade the CLI\.$/;
-  await t.rejects(backup(sessionOf("0.99.0"), "-"), { message });
+  await t.rejects(backup(sessionOf("0.99.0"), "-", { secrets: false }), { message });
   await t.rejects(exportManifest(sessionOf("0.99.0"), "shop", {}), { message });
-  await t.rejects(backup(sessionOf("0.4.0"), "-"), { message: /too old/ });
+  await t.rejects(backup(sessionOf("0.4.0"), "-", { secrets: false }), { message: /too old/ });
   for (const version of ["0.5.0", `${currentRelease}.9`])
     await t.resolves(requireKnownSettings(sessionOf(version)), version);
 });

@@ -120,7 +120,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
       ],
       ...["plan", "scale web=1", "restart -d web", "job run report", "node label n2 disk=ssd"],
       ...["secret create key compose.yaml", "config-file create site compose.yaml", "doctor"],
-      ...["debug log-level info --for 1m", "debug bundle", "backup - >/dev/null"],
+      ...["debug log-level info --for 1m", "debug bundle", "backup - --no-secrets >/dev/null"],
     ];
     for (const line of lines) await run(`skein ${line}`);
     t.strictSame(

@@ -53,8 +53,12 @@ t.test("a backup restores sources, policies and receivers", { timeout: 280_000 }
   await run(old, "notify", "add", "ops", `--url-file=${path("url")}`);
   t.match(await run(old, "policy", "set", "base", "--require-limits=cpu"), /shop\/web/);
   const ageKey = await run(old, "source", "key");
-  const sealed = /passphrase(?=.*age key cluster)(?=.*receiver ops)(?=.*source shop)/;
-  t.match(await run(old, "backup", path("plain.json")), sealed, "names what it omits");
+  const sealed = /leaves out(?=.*age key cluster)(?=.*receiver ops)(?=.*source shop)/;
+  t.match(
+    await run(old, "backup", path("plain.json"), "--no-secrets"),
+    sealed,
+    "names what it omits",
+  );
   await run(old, "backup", path("full.json"), passphrase);
   await old.stop("SIGTERM");
   const saved = ["plain.json", "full.json"].map((name) => readFileSync(path(name), "utf8")).join();
@@ -64,7 +68,10 @@ t.test("a backup restores sources, policies and receivers", { timeout: 280_000 }
 
   const source = () => fresh.get<SourceView>("/v1/sources/shop");
   t.match(await run(fresh, "restore", path("plain.json")), /\+ policy base/);
-  t.match(await run(fresh, "restore", path("full.json")), sealed, "names what stays sealed");
+  t.match(await fresh.skein("restore", path("full.json")), {
+    status: 2,
+    stderr: "it is encrypted",
+  });
   t.strictSame(await fresh.json("source", "ls"), []);
 
   await run(fresh, "restore", path("full.json"), passphrase);

@@ -35,7 +35,7 @@ services:
     await watch.startCluster({ members: [2, 1, 3] });
     const up = await hosts.skein(1, "up", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
-    const backup = await hosts.skein(3, "backup", backupFile);
+    const backup = await hosts.skein(3, "backup", backupFile, "--no-secrets");
     t.equal(backup.status, 0, backup.stderr);
     t.match(backup.stdout, /1 services? as of log index \d+/);
     const refused = await hosts.skein(2, "recover", "--yes");

@@ -89,6 +89,9 @@ t.test(
     const { status, stdout, stderr } = await follower.skein(...turnOn);
     t.equal(status, 0);
     t.match(stdout + stderr, "the retention is forever instead of 30d");
-    t.match(await follower.skein(...turnOn, "--keep", "30d"), { status: 0, stdout: "30 days" });
+    t.match(await follower.skein(...turnOn, "--keep", "30d", "--yes"), {
+      status: 0,
+      stdout: "30 days",
+    });
   },
 );

@@ -116,7 +116,7 @@ t.test("settings that belong to the cluster", { timeout: 340_000 }, async (t) =>
 
   await t.test("a backup brings them into a new cluster, except for the proxy", async (t) => {
     const file = join(directory, "backup");
-    await must(n1, "backup", file);
+    await must(n1, "backup", file, "--no-secrets");
     const n3 = create(3);
     await startCluster([n3]);
     t.match(await must(n3, "restore", file), /outbound proxy \S+ is not restored/);

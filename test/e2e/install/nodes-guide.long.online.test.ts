@@ -40,7 +40,7 @@ SSH_PRIVATE_KEY="${privateKey}"`;
     skein up
     skein exec shop/db sh -c 'echo order >/data/row'
     skein secret set cluster-backup backup.env
-    skein backup --to sftp:ann@${workstation.address}:/home/ann/backups --secret cluster-backup --data`);
+    skein backup --to sftp:ann@${workstation.address}:/home/ann/backups --secret cluster-backup`);
 }
 
 t.test("the guide to nodes works as printed", options, async (t) => {

@@ -387,11 +387,8 @@ async function testRestore(t: Test, kube: KubeCluster, shared: string) {
   kube.targets = [host];
   await until(kube, "the new cluster responds", async () => (await watch.nodes(host)).length === 1);
   writeFileSync(kube.kubeconfig, await kube.skein("kubeconfig"));
-  t.match(
-    (await hosts.skein(host, "restore", file)).stderr,
-    /not restored without the passphrase.*Secret default\/db/,
-  );
-  t.notMatch(await kube.skein("restore", file, "--passphrase-file", phrase), "StatefulSet");
+  t.match((await hosts.skein(host, "restore", file)).stderr, /it is encrypted/);
+  t.match(await kube.skein("restore", file, "--passphrase-file", phrase), "StatefulSet");
   await rolledOut(kube, "sts/db");
   t.same([await listUids(), await kube.sh("db-0", "cat /data/file")], [uids, "rows"]);
   await helm("rollback", "db", "1");

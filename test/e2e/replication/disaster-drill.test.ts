@@ -110,7 +110,7 @@ t.test(
     skein exec shop/db sh -c 'echo tied >/wal/file'
     skein exec shop/lite sqlite3 /lite/db 'insert into commits (id) select value from generate_series(1, 300)'`,
     );
-    t.match(await attempt(1, fromGuide("--data")), { status: 0 });
+    t.match(await attempt(1, fromGuide("--secret cluster-backup")), { status: 0 });
     t.match(
       await attempt(
         3,

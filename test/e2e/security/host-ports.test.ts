@@ -108,7 +108,7 @@ t.test("a host's programs keep their ports", { skip, timeout: 400_000 }, async (
   await untilServed(9100);
 
   const backup = join(directory, "backup.json");
-  await cluster.skein("backup", backup);
+  await cluster.skein("backup", backup, "--no-secrets");
   await cluster.skein("ns", "rm", "git", "--yes");
   for (const port of ["22", "9300"]) await cluster.skein("owner", "release", "port", port);
   await cluster.skein("restore", "--detach", backup);

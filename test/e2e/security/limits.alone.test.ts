@@ -91,7 +91,7 @@ t.test("limits", { timeout: 500_000 }, async (t) => {
       });
       t.match(await deploy("api"), { stderr: /Namespace shop would hold/ });
       t.match(await asTenant("ns", "limits", "--namespace-size=1g"), { stderr: /admin/ });
-      t.has(await leader.skein("backup", backup), { status: 0 });
+      t.has(await leader.skein("backup", backup, "--no-secrets"), { status: 0 });
       t.has(await asTenant("down", "-y", "-n", "shop"), { status: 0 });
       t.match(await leader.skein("restore", backup), {
         status: 0,

@@ -121,7 +121,7 @@ t.test(
     });
 
     await t.test("the plaintext is not on disk, in traffic or in any output", async (t) => {
-      const backup = ["backup", "-", "--passphrase-file", at("phrase")];
+      const backup = ["backup", "-", "--no-secrets"];
       for (const args of [["events"], ["export"], ["inspect", "web", "--json"], backup]) {
         const { stdout } = await hosts.skein(1, ...args);
         t.ok(stdout.includes("shop_db") && !containsSecret(stdout, secret), args.join(" "));

@@ -52,10 +52,8 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   const names = await listData();
 
   await skein(`secret set backup ${directory}/secret`);
-  const first = await run(
-    `backup --to ${directory}/repository --secret backup --cron @yearly --data`,
-  );
-  outputOf(["backup --data"], first);
+  const first = await run(`backup --to ${directory}/repository --secret backup --cron @yearly`);
+  outputOf(["backup --to"], first);
   for (const name of names) t.match(first.stderr, new RegExp(`backed up ${name} .*while in use`));
 
   await inTask(2, forEachMount("echo mistake > $d/rows"));

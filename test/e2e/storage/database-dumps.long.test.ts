@@ -144,7 +144,7 @@ t.test("databases on plain volumes survive a rebuild", { skip, timeout }, async 
   await query(databases[1]?.client ?? "", createTable);
   await query(databases[2]?.client ?? "", `pragma journal_mode = wal; ${createTable}`);
 
-  t.match(await sh(fromGuide("--secret cluster-backup --data")), /uploading the image .* of \d/);
+  t.match(await sh(fromGuide("--secret cluster-backup")), /uploading the image .* of \d/);
   t.match(await sh("skein status || true"), /PostgreSQL while they were in use/);
   const unsafe = await listCoverage();
   for (const [i, { project }] of databases.entries()) {

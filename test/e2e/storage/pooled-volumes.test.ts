@@ -87,7 +87,7 @@ t.test("pooled volumes on one Docker node", { skip, timeout }, async (t) => {
   await step("a conversion keeps the data, and leaves the original", async (t) => {
     await deploy("shop", {});
     await inTask("shop", "echo plain > /data/rows");
-    await skein(`backup ${directory}/plain.json`);
+    await skein(`backup ${directory}/plain.json --no-secrets`);
     await deploy("shop", { "x-copies": 1 });
     await untilListed("shop_data.before-pool left plain");
     t.equal(await readRows(), "plain");
@@ -122,7 +122,7 @@ t.test("pooled volumes on one Docker node", { skip, timeout }, async (t) => {
   });
 
   await step("a restored cluster finds the pool, and never starts on the original", async (t) => {
-    await skein(`backup ${directory}/pooled.json`);
+    await skein(`backup ${directory}/pooled.json --no-secrets`);
     await restoreCluster("pooled.json");
     t.equal(await readRows(), "pooled");
     await t.rejects(restoreCluster("plain.json"), /is not confirmed in this cluster/);

@@ -130,7 +130,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
   await t.test("a backup brings each service back with the version that it had", async (t) => {
     t.match(
       (await node.skein("restore", backup[0])).stderr,
-      "secret kinds_db. Give its passphrase",
+      "it is encrypted. Give its passphrase",
     );
     const wrong = await node.skein("restore", ...backup.with(2, file));
     t.match(wrong.stderr, "Wrong passphrase");

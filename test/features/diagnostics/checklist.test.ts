@@ -45,7 +45,7 @@ t.test("a new cluster of one node lacks backups, a receiver and nodes", async (t
     ...readyCluster({}, [n1]),
     state: clusterOf(n1),
   });
-  t.match(backups, /^backups: .* skein backup --to URL --secret NAME --data$/);
+  t.match(backups, /^backups: .* skein backup --to URL --secret NAME$/);
   t.match(receiver, /^receiver: Alerts are sent to nobody\. .* skein notify add /);
   t.match(voters, /^voters: .*one node.* Add 2 nodes: skein node add /);
   t.strictSame(others, []);

@@ -405,7 +405,7 @@ t.test("a restored service waits for its data, and restore lists the remedies", 
   const [old, { world, session, notes }] = [setUp(t, ["a"]), setUp(t, ["b"])];
   const [file, db] = [join(session.workingDirectory, "backup.json"), serviceKey("shop", "db")];
   old.up({ db: using("data") });
-  await backup(old.session, file);
+  await backup(old.session, file, { secrets: false });
   await restore(session, file, { detach: true });
   matchWhole(t, notes, [/shop_data was on a.*adopt shop_data.*import shop_data.*reset shop_data/s]);
   t.strictSame(world.tasks(db), []);

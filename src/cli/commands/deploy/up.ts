@@ -87,6 +87,15 @@ async function deployFiles(
   await assertNotRenamed(session, options, { files, manifest, clusterId });
   if (needsConfirmation && !options.dryRun)
     await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
+  const hasBackups = chosen.some(({ volumes = {} }) =>
+    Object.values(volumes).some(({ backup }) => backup),
+  );
+  if (hasBackups && session.ask && !options.yes && !options.dryRun)
+    await (await import("../../deploy/confirm-shorter-keep.ts")).confirmShorterKeep(
+      session,
+      namespace,
+      chosen,
+    );
   const { submitted, applied, removed, preparedAtMs } = await deploy(session, manifest, {
     isDryRun: options.dryRun ?? false,
     onConflict: options.onConflict,

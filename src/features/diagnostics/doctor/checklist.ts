@@ -33,7 +33,7 @@ function checkBackups({ state, observations }: ChecklistFacts, nowMs: number): A
   const check = "backups";
   if (state.clusterBackup?.spec === undefined) {
     const message = "The cluster has no off-site backup, so it cannot be rebuilt on new hosts.";
-    const remedy = "Back up its state and data: skein backup --to URL --secret NAME --data";
+    const remedy = "Back up its state and data: skein backup --to URL --secret NAME";
     return [{ check, message, remedy }];
   }
   const uncovered = reportCoverage(state, observations, nowMs).filter(

@@ -9,6 +9,9 @@ import { seal, unseal } from "../../../transport/io/pki/seal.ts";
  * resealed for other readers. Public keys and seeds are raw Ed25519 keys, as `seal` expects.
  */
 
+/** A backup file is the one envelope outside of the replicated state. */
+type EnvelopeName = SealedName | { readonly kind: "backup"; readonly name: "file" };
+
 const cipherName = "aes-256-gcm";
 const tagBytes = 16;
 /** Each data key encrypts a single message, so a fixed nonce is safe. */
@@ -18,7 +21,11 @@ const blockBytes = 128;
 /** Separates the plaintext from its zero padding, as in ISO/IEC 7816-4. */
 const endMark = 0x80;
 
-export function sealEnvelope(name: SealedName, plain: Uint8Array, publicKey: Uint8Array): Envelope {
+export function sealEnvelope(
+  name: EnvelopeName,
+  plain: Uint8Array,
+  publicKey: Uint8Array,
+): Envelope {
   const padded = Buffer.alloc((Math.floor(plain.length / blockBytes) + 1) * blockBytes);
   padded.set(plain);
   padded[plain.length] = endMark;
@@ -29,7 +36,7 @@ export function sealEnvelope(name: SealedName, plain: Uint8Array, publicKey: Uin
 }
 
 /** @throws if the envelope was sealed for another key or under another name, or was altered. */
-export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uint8Array): Buffer {
+export function openEnvelope(name: EnvelopeName, { key, box }: Envelope, seed: Uint8Array): Buffer {
   const bytes = Buffer.from(box, "base64");
   const options = { authTagLength: tagBytes };
   const decipher = createDecipheriv(cipherName, unsealKey(name, key, seed), nonce, options);
@@ -40,21 +47,21 @@ export function openEnvelope(name: SealedName, { key, box }: Envelope, seed: Uin
 
 /** Unseals a data key with `seed` and seals it for the holder of `publicKey`. */
 export function resealKey(
-  name: SealedName,
+  name: EnvelopeName,
   key: string,
   { seed, publicKey }: { readonly seed: Uint8Array; readonly publicKey: Uint8Array },
 ): string {
   return sealKey(name, unsealKey(name, key, seed), publicKey);
 }
 
-function sealKey(name: SealedName, key: Uint8Array, publicKey: Uint8Array): string {
+function sealKey(name: EnvelopeName, key: Uint8Array, publicKey: Uint8Array): string {
   return Buffer.from(seal(publicKey, key, purposeOf(name))).toString("base64");
 }
 
-function unsealKey(name: SealedName, key: string, seed: Uint8Array): Uint8Array {
+function unsealKey(name: EnvelopeName, key: string, seed: Uint8Array): Uint8Array {
   return unseal(seed, Buffer.from(parseSealedKey(key).base64, "base64"), purposeOf(name));
 }
 
-function purposeOf({ kind, name }: SealedName): string {
+function purposeOf({ kind, name }: EnvelopeName): string {
   return `key of ${kind} ${name}`;
 }

@@ -81,7 +81,7 @@ export function namespaceOfData({ namespace, location }: DataCoverage): string |
 
 /** The next command towards a backup of uncovered data. */
 export function coverCommand({ clusterBackup }: ClusterState, name: string): string {
-  if (clusterBackup?.spec === undefined) return "skein backup --to URL --secret NAME --data";
+  if (clusterBackup?.spec === undefined) return "skein backup --to URL --secret NAME";
   if (!clusterBackup.data?.isOn) return "skein backup --data";
   return `skein backup --include ${shellQuoteIfNeeded(name)}`;
 }
