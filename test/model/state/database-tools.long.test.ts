@@ -17,8 +17,9 @@ import { buildImage } from "../../e2e/images/build.ts";
 import { notLong } from "../../tier.ts";
 import { until } from "../../until.ts";
 
-const options = { skip: notLong ?? databasesUnavailable() ?? false, timeout: 900_000 };
-t.setTimeout(4 * options.timeout);
+const skip = notLong ?? databasesUnavailable() ?? false;
+const timeout = 900_000;
+t.setTimeout(4 * timeout);
 
 const password = `it's "a" $ecret`;
 
@@ -61,6 +62,7 @@ async function start(t: Test, { target, image, variables = [], command = [], ini
   let probed = "";
   const isReady = () => {
     const { status, output } = exec(probeCommand(target));
+    if (output.includes("is not running")) throw new Error(output);
     probed = output;
     return status === 0;
   };
@@ -86,7 +88,7 @@ async function start(t: Test, { target, image, variables = [], command = [], ini
 
 const cutBefore = (content: Buffer, text: string) => content.subarray(0, content.lastIndexOf(text));
 
-t.test("PostgreSQL loads each format of its dumps, and no broken one", options, async (t) => {
+t.test("PostgreSQL loads each format of its dumps, and no broken one", { skip, timeout }, async (t) => {
   const setup: Setup = {
     target: { type: "postgres" },
     image: "postgres",
@@ -148,7 +150,7 @@ for (const [image, dumper] of [
   ["mariadb", "mariadb-dump"],
   ["mysql", "mysqldump"],
 ] as const) {
-  t.test(`${image} is dumped as root, or as a user who can read all`, options, async (t) => {
+  t.test(`${image} is dumped as root, or as a user who can read all`, { skip, timeout }, async (t) => {
     const setup: Setup = {
       target: { type: "mysql" },
       image,
@@ -200,7 +202,7 @@ for (const [image, dumper] of [
 
 for (const isMember of [false, true]) {
   const kind = isMember ? "a member of a replica set" : "a single server with a login";
-  t.test(`MongoDB is dumped and loaded as ${kind}`, options, async (t) => {
+  t.test(`MongoDB is dumped and loaded as ${kind}`, { skip, timeout }, async (t) => {
     const login = ["MONGO_INITDB_ROOT_USERNAME=admin", "MONGO_INITDB_ROOT_PASSWORD_FILE=/password"];
     const setup: Setup = {
       target: { type: "mongodb" },
@@ -240,7 +242,7 @@ for (const isMember of [false, true]) {
   });
 }
 
-t.test("SQLite loads a copy or SQL, and keeps its file if they are broken", options, async (t) => {
+t.test("SQLite loads a copy or SQL, and keeps its file if they are broken", { skip, timeout }, async (t) => {
   const target = { type: "sqlite", file: `/tmp/it's "a".db` } as const;
   const database = await start(t, { target, image: "sqlite", command: ["sleep", "infinity"] });
   const sql = (statements: string) => database.must(["sqlite3", target.file, statements]);
