@@ -31,6 +31,7 @@ import type { Placement } from "./placement/placement.ts";
 import { preempt } from "./placement/preemption.ts";
 import { exclusiveStorage } from "./placement/previous-writers.ts";
 import type { PlanDraft } from "./plan-draft.ts";
+import { findAwaitedRestorePoint } from "./rollout/await-restore-point.ts";
 import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
 import { chooseFallback } from "./rollout/fallback.ts";
 import { isFirstAttempt } from "./rollout/refused-pods.ts";
@@ -94,6 +95,7 @@ export function fillSlot(
   const target = withFallback(draft, service, slotState, all, preferred);
   if (target.revision === service.revision && waitsForDependency(draft, service, slotState))
     return false;
+  if (waitsForRestorePoint(draft, service, slotState, target)) return false;
   if (isBackingOff(draft, slotState, target)) return false;
   const placement = placeSlot(draft, service, slotState, all, target, []);
   if (placement.kind === "unplaceable") {
@@ -159,6 +161,7 @@ export function replaceSlotTask(
   if (placement.kind === "placed") {
     if (!mayOverlap(draft, service, first, target))
       return stopForMove(draft, atRevision(service, target.revision), slotState, all);
+    if (waitsForRestorePoint(draft, service, slotState, target)) return false;
     if (first.cause === "revision" && awaitsTurn(draft, slotState, target.revision)) return false;
     startSuccessor(draft, service, slotState, placement, target);
     return true;
@@ -425,6 +428,18 @@ function waitsForDependency(draft: PlanDraft, service: Service, slotState: SlotS
   const what = findUnmetDependency(draft, slotState.service, service);
   if (what !== undefined) draft.explain(explainDependency(slotState, what));
   return what !== undefined;
+}
+
+/** Whether the newest revision of a database has to wait until its data is saved. */
+function waitsForRestorePoint(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  { revision }: TargetRevision,
+): boolean {
+  const wait = revision === service.revision && findAwaitedRestorePoint(draft, service, slotState);
+  if (wait) draft.explain(wait);
+  return Boolean(wait);
 }
 
 /**

@@ -47,6 +47,7 @@ export {
   standbyProblem,
 } from "./placement/standby-feasibility.ts";
 export type { Plan, PlanInput } from "./plan.ts";
+export { mayHaveRun } from "./rollout/rollback-obstacle.ts";
 export {
   randomTaskId,
   type SchedulerLoop,

@@ -15,6 +15,8 @@ export type LocalImageInfo = {
   readonly layers: readonly string[];
   /** The `USER`, or empty. */
   readonly user?: string;
+  /** The variables that it sets. */
+  readonly environment?: Readonly<Record<string, string>>;
   readonly size: number;
   readonly createdAtMs: number;
   readonly tags: readonly string[];

@@ -1,5 +1,6 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKey } from "../../lib/index.ts";
+import { describeUndo } from "../../model/state/databases/format-restore.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { listRestorable } from "../../model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
@@ -17,7 +18,7 @@ export function releaseViews(state: ClusterState, namespace: string): ReleaseVie
     .reverse();
 }
 
-function releaseView({ services }: ClusterState, namespace: string, release: Release) {
+function releaseView(state: ClusterState, namespace: string, release: Release) {
   const { number, index, atMs, endedAtMs, cause, source, promotedFrom, by, commit } = release;
   const { outcome, failedService, members, removed = [] } = release;
   return {
@@ -33,9 +34,20 @@ function releaseView({ services }: ClusterState, namespace: string, release: Rel
     outcome,
     failedService,
     services: members.map(({ name, revision, previous, isDone, isStopped, exception }) => {
-      const template = services.get(serviceKey(namespace, name))?.templates.get(revision);
-      const image = template?.image ?? "";
-      return { name, revision, previous, image, isDone: isDone === true, isStopped, exception };
+      const service = state.services.get(serviceKey(namespace, name));
+      const image = service?.templates.get(revision)?.image ?? "";
+      const stays = exception === "database" && service?.revision === revision;
+      const remedy = stays ? describeUndo(state, service) : undefined;
+      return {
+        name,
+        revision,
+        previous,
+        image,
+        isDone: isDone === true,
+        isStopped,
+        exception,
+        remedy,
+      };
     }),
     removed: [...removed],
   };

@@ -49,12 +49,12 @@ export function listExceptions(namespace: string, { services }: ReleaseView): re
 
 function describeException(
   namespace: string,
-  { name, exception, isStopped }: ReleaseView["services"][number],
+  { name, exception, isStopped, remedy }: ReleaseView["services"][number],
 ): string | undefined {
   const key = `${namespace}/${name}`;
   switch (exception) {
     case "database":
-      return `${name} stays on its new image, which may have upgraded its data. If the old image can still read the data, or after you restore a backup: skein rollback ${key}`;
+      return `${name} stays on its new image, which may have upgraded its data. ${remedy ?? `To go back: skein rollback ${key}`}`;
     case "failure_action":
       return `${name} stays on the new version because its \`failure_action\` is not \`rollback\`. To go back: skein rollback ${key}`;
     case "changed":

@@ -1,6 +1,7 @@
 // Compiles one Compose service into a service spec.
 
 import type { ExpansionBudget } from "../../lib/expansion-budget.ts";
+import { forceImageLabel } from "../../model/spec/database.ts";
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
 import { neverPulls, refreshAfterMs } from "../../model/spec/images/pull-policy.ts";
@@ -121,7 +122,7 @@ export function compileService(
   const spec: ServiceSpec = {
     namespace: context.namespace,
     name,
-    labels: compileLabels(deploy, diagnostics),
+    labels: compileLabels(deploy, diagnostics, forceImageLabel),
     mode,
     ...compileAutoscale(section, { mode, template }),
     ...(schedule !== undefined && !isJobOff && { schedule }),

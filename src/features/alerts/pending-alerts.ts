@@ -237,6 +237,10 @@ function explainWait(
     const remedy = "create it, or correct the reference";
     return { cause: `the ${details.object}, which does not exist`, remedy };
   }
+  if (reason === "data_unsaved") {
+    const remedy = "fix the cause. To update without a copy, stop the database and start it again";
+    return { cause: `a backup or snapshot of ${details.volume}, which has failed`, remedy };
+  }
   if (reason === "revision_unready") {
     const remedy = "deploy a fix, roll back, or restart the service to try again";
     return { cause: "a fix, because none of its new tasks became ready", remedy };

@@ -1,6 +1,9 @@
 // Decides whether an alert should suggest a rollback, by simulating it.
 
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { findServer } from "../../model/state/databases/database-data.ts";
+import { describeUndo } from "../../model/state/databases/format-restore.ts";
+import { isRolledOut } from "../../model/state/databases/restore-points.ts";
 import { templatesBefore } from "../../model/state/fsm/apply-rollback.ts";
 import {
   apply,
@@ -12,12 +15,15 @@ import {
   findDatabaseRevision,
   keepsNewData,
 } from "../../model/state/releases/database-revision.ts";
-import { isSchedulable } from "../../scheduler/index.ts";
+import { isSchedulable, mayHaveRun } from "../../scheduler/index.ts";
 import { rollbackAction, type SuggestedAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./context.ts";
 
 /** How long a planner result is cached. A service or membership change also invalidates it. */
 const cacheTtlMs = 5_000;
+
+/** A database without a health check may fail only after its update has counted as a success. */
+const recentUpdateMs = 3_600_000;
 
 type CachedResult = {
   readonly cacheKey: readonly unknown[];
@@ -39,7 +45,8 @@ export class RollbackChecker {
     const after = apply(state, state.index + 1, command);
     const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
-    if (keepsNewImage(state, service, revision)) return undefined;
+    if (keepsNewImage(state, service, revision) || suggestRestore({ state, nowMs }, subject))
+      return undefined;
     const isRunning = taskObservations.some(
       ({ task, isReachable }) =>
         isReachable && shouldRun(task) && areRevisionsEquivalent(service, task.revision, revision),
@@ -66,6 +73,25 @@ export function keepsNewImage(
   const { spec } = service;
   if (revision === undefined || spec.owner !== undefined || !keepsNewData(spec)) return false;
   return findDatabaseRevision(state, service, revision) !== undefined;
+}
+
+/** Says how to undo the unfinished or recent update of a database whose new image may have run. */
+export function suggestRestore(
+  { state, nowMs }: Pick<AlertContext, "state" | "nowMs">,
+  { service, taskObservations }: EvaluatedService,
+): string | undefined {
+  const image = findServer(state, service.spec)?.image;
+  const previous = templatesBefore(service)[0]?.[1];
+  if (!image || !previous || findServer(state, service.spec, previous)?.image === image)
+    return undefined;
+  const { revision, revisions, completedRevision = revision } = service;
+  const first = Math.min(completedRevision + 1, revision);
+  const hasRun = taskObservations.some(
+    ({ task, status }) => task.revision >= first && mayHaveRun(task, status),
+  );
+  const isRecent = nowMs - (revisions?.at(-1)?.atMs ?? 0) < recentUpdateMs;
+  const isSuspect = hasRun && (isRecent || !isRolledOut(state, service));
+  return isSuspect ? describeUndo(state, service) : undefined;
 }
 
 export function suggestRollback(

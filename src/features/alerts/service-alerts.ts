@@ -3,6 +3,7 @@
 import { minStableMs, shouldRun, slotKeyOf } from "../../api/views/rollout/replica-failures.ts";
 import { pluralize } from "../../lib/index.ts";
 import type { AlertRecovery } from "../../model/state/alert-record.ts";
+import { describeUndo } from "../../model/state/databases/format-restore.ts";
 import {
   areRevisionsEquivalent,
   imagesToPrefetch,
@@ -37,6 +38,7 @@ import {
   isRestartRevision,
   keepsNewImage,
   restoredRevisionOf,
+  suggestRestore,
   suggestRollback,
 } from "./rollback.ts";
 
@@ -115,7 +117,7 @@ function detectFailingTasks(
       tasks: count,
       sinceMs: Math.min(...slots.map(({ sinceMs }) => sinceMs)),
       cause: toSentence(`${tasks} ${failure.predicate(count)}`),
-      remedy: failure.remedy,
+      remedy: withRestore(failure.remedy, suggestRestore(context, subject)),
       actions: [
         ...inspectionActions(subject, failure),
         ...(failure.reason === "task_failed" ? [restartAction(key)] : []),
@@ -168,15 +170,21 @@ type RolloutFailure = {
 type AlertText = Pick<AlertCandidate, "cause" | "remedy" | "actions">;
 
 function describePause(
-  { state }: AlertContext,
+  context: AlertContext,
   subject: EvaluatedService,
   failed: RolloutFailure,
 ): AlertText {
+  const { state } = context;
   const { service } = subject;
   if (restoredRevisionOf(service) !== undefined) return describeFailedRollback(subject, failed);
   if (service.spec.update.failureAction === "rollback" && keepsNewImage(state, service))
-    return describePausedDatabase(subject, failed);
-  return describeFailedUpdate(subject, failed);
+    return describePausedDatabase(subject, failed, describeUndo(state, service));
+  const text = describeFailedUpdate(subject, failed);
+  return { ...text, remedy: withRestore(text.remedy, suggestRestore(context, subject)) };
+}
+
+function withRestore(remedy: string, restore: string | undefined): string {
+  return restore === undefined ? remedy : `${remedy} ${restore}`;
 }
 
 function describeFailedUpdate(
@@ -206,10 +214,11 @@ function describeFailedUpdate(
 function describePausedDatabase(
   { key, service }: EvaluatedService,
   { what, isFailing }: RolloutFailure,
+  undo = "Return to the old image only with a backup from before the update.",
 ): AlertText {
   return {
     cause: `${formatRolloutName(service)} is paused: ${what}. It was not rolled back, because the new image may have converted the database's files.`,
-    remedy: `Read its logs, fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}. Return to the old image only if the files are unchanged, or with a backup from before the update.`,
+    remedy: `Read its logs, fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}. ${undo}`,
     actions: isFailing ? [] : [resumeRolloutAction(key)],
   };
 }
@@ -325,6 +334,7 @@ export function detectStalledUpdate(
   const { progress, revision, pausedAtRevision } = service;
   if (progress?.state !== "stalled" || progress.revision !== revision) return [];
   if (pausedAtRevision !== undefined) return [];
+  const undo = suggestRestore(context, subject);
   return [
     {
       ...serviceSubject(key, "update_stalled"),
@@ -333,7 +343,9 @@ export function detectStalledUpdate(
       sinceMs: progress.atMs,
       recovery: recoveryOfRevision(subject),
       cause: `${formatRolloutName(service)} has made no progress within its deadline.`,
-      remedy: "Fix what its new pods wait for, or roll back.",
+      remedy: undo
+        ? `Fix what its new pods wait for. ${undo}`
+        : "Fix what its new pods wait for, or roll back.",
       actions: [whyAction(key), ...suggestRollback(context, subject)],
     },
   ];

@@ -200,6 +200,7 @@ function describeClusterCommand(
     case "reset_storage":
     case "adopt_storage":
     case "record_backup":
+    case "record_restore_point":
     case "alias_storage":
     case "restore_storage":
     case "recover":

@@ -3,6 +3,7 @@
 import { isFarAhead } from "../../lib/index.ts";
 import type { BackupStatus } from "../../model/state/backups/backup-status.ts";
 import { volumeBackups } from "../../model/state/backups/volume-backups.ts";
+import { restorePointsOf } from "../../model/state/databases/database-record.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { SeriesRetention } from "./retention.ts";
 import { replicaOf } from "./volume-snapshot.ts";
@@ -35,6 +36,7 @@ export function retentionsOf(users: Users, nowMs: number): readonly SeriesRetent
       cluster: status.cluster,
       sinceMs: Math.min(success.atMs, nowMs) - spec.keepMs,
       thinning: spec.thinning,
+      restorePoints: restorePointsOf(location.database).map(({ id }) => id),
     }));
 }
 

@@ -25,7 +25,8 @@ export class PendingWatch {
   changes(pending: Iterable<PendingEventSource>): readonly EventDraft[] {
     const groups = new Map<string, PendingEventSource[]>();
     for (const replica of pending) {
-      if (replica.cause === "waiting_for_stop" || replica.reason === "awaiting_member") continue;
+      const isRoutine = replica.reason === "awaiting_member" || replica.reason === "saving_data";
+      if (replica.cause === "waiting_for_stop" || isRoutine) continue;
       const signature = signatureOf(replica);
       const group = groups.get(signature);
       if (group === undefined) groups.set(signature, [replica]);

@@ -113,8 +113,8 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
       const before = requireService(facts(), service);
-      const { revision } = body;
-      const chosen = revision === undefined ? {} : { revision };
+      const { revision, force } = body;
+      const chosen = { ...(revision !== undefined && { revision }), ...(force && { force }) };
       const common = {
         service,
         nowMs: clock.now(),

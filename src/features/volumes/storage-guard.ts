@@ -11,6 +11,7 @@ import type { Abortable, NodeId, ReadableCell } from "../../lib/index.ts";
 import { networkShareId, storageKind } from "../../model/spec/index.ts";
 import { originalSuffix } from "../../model/spec/storage/pool-names.ts";
 import { findRehearsalHold } from "../../model/state/backups/rehearsal.ts";
+import { recordDatabaseUse } from "../../model/state/databases/database-data.ts";
 import {
   allStorageMounts,
   applyClaim,
@@ -98,7 +99,7 @@ export class StorageGuard {
 
   /**
    * Commits the location of a task's new storage before the container can write to it. Storage
-   * that is recorded already needs no quorum. Returns the cause of a rejection.
+   * that is recorded already needs no quorum, unless a database's image changes. Returns the cause of a rejection.
    */
   async claim(task: Task, options: Abortable): Promise<string | undefined> {
     const { self, submit } = this.#options;
@@ -110,7 +111,8 @@ export class StorageGuard {
     const claims = all
       .filter(({ mount, claim }) => {
         const location = findLocation(state, mount, self);
-        return location === undefined || (claim.hasData && !location.hasData);
+        if (location === undefined || (claim.hasData && !location.hasData)) return true;
+        return recordDatabaseUse(state, task, mount.name, location.database) !== location.database;
       })
       .map(({ claim }) => claim);
     if (claims.length === 0) return undefined;

@@ -37,6 +37,8 @@ export const pendingCodes = {
   awaiting_claim: "A claim that it mounts is missing, unbound, being deleted or in exclusive use.",
   fetching_image: "The node is fetching the image before it stops the old task.",
   image_unavailable: "The node cannot fetch the image, so the old task keeps running.",
+  saving_data: "The node takes a snapshot or backup of a database before its image changes.",
+  data_unsaved: "That snapshot or backup has failed, so the old task keeps running.",
   config_unavailable:
     "A ConfigMap, Secret, key or ServiceAccount is missing, so the old task keeps running.",
   revision_unready: "No task of the new revision became ready, so the old task keeps running.",
@@ -146,6 +148,8 @@ export const pendingCauses = {
   locating_storage: "waiting_for_stop",
   fetching_image: "waiting_for_stop",
   image_unavailable: "waiting_for_dependency",
+  saving_data: "waiting_for_dependency",
+  data_unsaved: "waiting_for_dependency",
   awaiting_resume: "waiting_for_dependency",
   awaiting_claim: "waiting_for_dependency",
   config_unavailable: "waiting_for_dependency",

@@ -81,7 +81,10 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "member_down":
     case "member_update_failed":
     case "fetching_image":
+    case "saving_data":
       return message;
+    case "data_unsaved":
+      return `${task} is not updated: ${node} cannot save ${details.volume}: ${mask}`;
     case "revision_unready":
       return `${task} is not updated: no task of the new revision has become ready.`;
     case "image_unavailable":

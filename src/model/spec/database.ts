@@ -9,6 +9,9 @@ import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 type Container = ReturnType<typeof containersOf>[number]["template"];
 
+/** A service label. Its value is a database's image that may start on the data without any check. */
+export const forceImageLabel = "skein.force-image";
+
 const products =
   "postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
 const variants =
@@ -41,7 +44,12 @@ export function withoutDatabaseRollback(spec: ServiceSpec): ServiceSpec {
   return rollsBackDatabase ? rest : spec;
 }
 
-function keepsDatabase(container: Container): boolean {
+/** Whether databases usually have their files at this target. */
+export function isDataDirectory(target: string): boolean {
+  return target === "/data" || dataDirectory.test(target);
+}
+
+export function keepsDatabase(container: Container): boolean {
   const { image, exposedPorts, mounts } = container;
   const written = mounts.filter(mayHoldData);
   if (written.some(({ target }) => dataDirectory.test(target))) return true;
@@ -59,9 +67,7 @@ function keepsDatabase(container: Container): boolean {
 
 /** Its data directory is in memory, or it is a Redis that writes neither snapshots nor a log. */
 function hasDisabledPersistence({ mounts, command = [] }: Container): boolean {
-  const isInMemory = mounts.some(
-    ({ kind, target }) => kind === "tmpfs" && (target === "/data" || dataDirectory.test(target)),
-  );
+  const isInMemory = mounts.some(({ kind, target }) => kind === "tmpfs" && isDataDirectory(target));
   if (isInMemory) return !mounts.some(mayHoldData);
   const optionOf = (name: string) => command.find((_, at) => command[at - 1] === name);
   return optionOf("--save") === "" && optionOf("--appendonly") !== "yes";
@@ -81,6 +87,6 @@ function baseName(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
-function mayHoldData({ kind, readOnly, target }: MountSpec): boolean {
+export function mayHoldData({ kind, readOnly, target }: MountSpec): boolean {
   return kind !== "tmpfs" && !readOnly && !otherDirectory.test(target);
 }

@@ -4,6 +4,7 @@ import { type NodeId, type ServiceKey, shellQuoteIfNeeded } from "../../lib/inde
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
+import type { DueRestorePoint } from "../../model/state/databases/restore-points.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { ExhaustedBudget } from "../../model/state/scheduling/budgets.ts";
 import { drainBudgetWaitMinutes } from "../../model/state/scheduling/drain-pacing.ts";
@@ -186,6 +187,20 @@ export function explainMissingImage(
 ): PendingReplica {
   const predicate = `is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
   return buildPending(replica, "image_unavailable", predicate, { node: nodeName, image });
+}
+
+export function explainRestorePoint(
+  replica: Replica,
+  node: string,
+  { name: volume, kind, error }: DueRestorePoint,
+): PendingReplica {
+  if (error === undefined) {
+    const predicate = `is updated when ${node} has taken a ${kind} of ${volume}.`;
+    return buildPending(replica, "saving_data", predicate, { node, volume });
+  }
+  const remedy = "It is retried. To update without it, stop the database and start it again.";
+  const predicate = `is not updated without a ${kind} of ${volume}. ${error} ${remedy}`;
+  return buildPending(replica, "data_unsaved", predicate, { node, volume });
 }
 
 export function explainMissingInput(replica: Replica, object: string): PendingReplica {

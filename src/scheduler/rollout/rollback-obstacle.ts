@@ -8,6 +8,7 @@ import {
   type Service,
   serviceKeyOf,
   type Task,
+  type TaskStatus,
 } from "../../model/state/index.ts";
 import { findRevertTarget, keepsNewData } from "../../model/state/releases/database-revision.ts";
 import type { ReleaseMember } from "../../model/state/releases/release-record.ts";
@@ -32,14 +33,16 @@ export function findRollbackObstacle(
   if (!hasNewImage(service.revision)) return undefined;
   const tasks = draft.view.committedTasks(serviceKeyOf(service.spec));
   const hasRun = tasks.some(
-    (task) => task.revision > target && hasNewImage(task.revision) && mayHaveRun(draft, task),
+    (task) =>
+      task.revision > target &&
+      hasNewImage(task.revision) &&
+      mayHaveRun(task, draft.view.status(task)),
   );
   return hasRun || member?.isDone ? "database" : undefined;
 }
 
 /** A task that its node has not reported yet may be starting right now. */
-function mayHaveRun({ view }: PlanDraft, task: Task): boolean {
-  const status = view.status(task);
+export function mayHaveRun(task: Task, status: TaskStatus | undefined): boolean {
   if (status === undefined) return !wasNotStarted(task);
   // Each failed start counts as a restart.
   const { startFailures = 0, restarts } = status;

@@ -18,6 +18,7 @@ import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate, priorityOf } from "../scheduler-view.ts";
 import { buildRequest, newestRevision } from "../slot-request.ts";
 import type { SlotState } from "../slots.ts";
+import { findAwaitedRestorePoint } from "./await-restore-point.ts";
 import { findAbandonedAttempt } from "./scale-down.ts";
 import { findWorkingRevision, isInSlot } from "./working-revision.ts";
 
@@ -40,11 +41,13 @@ export function findStopBlocker(
   slot: SlotState,
   all: readonly SlotState[],
 ): PendingReplica | undefined {
-  if (slot.leaving.every(({ task }) => isExpendable(draft, service, task))) return undefined;
+  const unsaved = findAwaitedRestorePoint(draft, service, slot);
+  if (slot.leaving.every(({ task }) => isExpendable(draft, service, task))) return unsaved;
   return (
     findUnfinishedMove(draft, service, slot) ??
     findStartBlocker(draft, service, slot, all) ??
-    findAwaitedImage(draft.view, slot)
+    findAwaitedImage(draft.view, slot) ??
+    unsaved
   );
 }
 

@@ -66,7 +66,7 @@ t.test("a paused database says why it stays, and no alert offers its rollback", 
     cause,
     /not rolled back, because the new image may have converted .* Release 2 went back/,
   );
-  t.match(remedy, /only if the files are unchanged, or with a backup/);
+  t.match(remedy, /old image only with a backup from before the update/);
   t.notMatch(commands.join(), /rollback/);
   const plan = planRollback(shop.state, { namespace: "shop", to: 1, nowMs: shop.now });
   t.strictSame(plan.kind === "ready" && plan.databases, [{ name: "db", revision: 1 }]);

@@ -51,7 +51,7 @@ const resources = { cpuMillis: 1_000, memoryBytes: 0 };
 export function specsIn(namespace: string): readonly ServiceSpec[] {
   const one = { namespace, mode: { kind: "replicated", replicas: 1 } } as const;
   const mounts = [
-    { kind: "volume", source: `${namespace}_data`, target: "/data", readOnly: false },
+    { kind: "volume", source: `${namespace}_data`, target: "/var/lib/mysql", readOnly: false },
   ] as const;
   const times = { windowMs: 1_000, cooldownMs: 3_000, idleMs: 4_000, holdMs: 30_000 };
   return [
@@ -386,7 +386,7 @@ const script: Script = {
     { service: web, action: "pause", nowMs },
     { service: web, action: "resume", nowMs },
   ],
-  roll_back_service: () => [{ service: web, revision: 1, nowMs }],
+  roll_back_service: () => [{ service: web, revision: 1, force: true, nowMs }],
   scale_service: () => [{ service: web, replicas: 2, nowMs }],
   autoscale_service: ({ services }) => {
     const service = services.get(scaled);
@@ -431,6 +431,15 @@ const script: Script = {
       status: { lineage: "a1", cluster, repository: "/mnt/backup", sinceMs: nowMs },
     },
   ],
+  record_restore_point: ({ index, services }) => {
+    const attempt = { image: services.get(db)?.spec.template.image ?? "", index };
+    const results = [
+      { ...attempt, error: "The bucket is full." },
+      { ...attempt, kind: "backup", id: "a1", atMs: nowMs },
+      { expired: "a1" },
+    ] as const;
+    return results.map((result) => ({ name: volume, nodeId: first, result }));
+  },
   mark_storage: () => [{ name: volume, nodeId: first, isMissing: true }],
   reset_storage: () => [{ name: volume, nodes: [first] }],
   adopt_storage: () => [

@@ -53,6 +53,14 @@ const configSchema = z.object({
   rootfs: z.object({ diff_ids: stringListSchema }),
 });
 
+function parseEnvironment(entries: unknown): Readonly<Record<string, string>> {
+  const pairs = (Array.isArray(entries) ? entries : []).map((entry) => {
+    const [name, ...value] = String(entry).split("=");
+    return [name, value.join("=")];
+  });
+  return Object.fromEntries(pairs);
+}
+
 /** Parses the output of `docker image inspect`. */
 export function parseImageInspection(inspection: unknown): LocalImageInfo {
   const image = inspectionSchema.parse(inspection);
@@ -64,6 +72,7 @@ export function parseImageInspection(inspection: unknown): LocalImageInfo {
     ),
     id: image.Id,
     user: String(image.Config?.["User"] ?? ""),
+    environment: parseEnvironment(image.Config?.["Env"]),
     size: image.Size,
     createdAtMs: Date.parse(image.Created) || 0,
     tags: image.RepoTags,

@@ -23,6 +23,8 @@ const memberViewSchema = z.object({
   isStopped: z.literal(true).optional(),
   /** Why it is not on the same side as the others. */
   exception: z.enum(releaseExceptions).optional(),
+  /** For a database that stays: how to return its image and data together, as a sentence. */
+  remedy: z.string().optional(),
 });
 
 export const releaseViewSchema = z.object({

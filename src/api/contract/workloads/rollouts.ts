@@ -120,6 +120,8 @@ export const routes = {
     query: queueQuery,
     body: z.strictObject({
       revision: z.number().int().positive().optional(),
+      /** Starts a database's earlier image even on files that a later one has used. */
+      force: z.literal(true).optional(),
       version: expectedVersionSchema,
     }),
     response: reviewedSchema,

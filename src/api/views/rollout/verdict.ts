@@ -132,9 +132,12 @@ function checkPending(
   // A job has its own retry limit, and its run reports the failure.
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
   // An ordinal that waits for a lower one is part of a normal start, a budget of a drain, and
-  // another member's turn of an update.
+  // another member's turn or a database's backup of an update.
   const pending = slots
-    .filter(({ reason }) => reason !== "disruption_budget" && reason !== "awaiting_member")
+    .filter(
+      ({ reason }) =>
+        !["disruption_budget", "awaiting_member", "saving_data"].includes(reason ?? ""),
+    )
     .filter(
       ({ cause, reason }) =>
         cause === "unplaceable" ||

@@ -8,13 +8,23 @@ import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
-type Options = { readonly to?: string; readonly dryRun?: boolean; readonly detach?: boolean };
+type Options = {
+  readonly to?: string;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+  readonly force?: true;
+};
 type Result = RouteResponse<"rollBackProject">;
 
 export async function rollBackProject(
   session: Session,
-  { to, dryRun = false, detach = false }: Options,
+  { to, dryRun = false, detach = false, force }: Options,
 ): Promise<void> {
+  if (force)
+    throw new CliError(
+      "usage",
+      "--force is only for a database. Name its service, or leave out the flag.",
+    );
   const { client, signal } = session;
   const { namespace } = await listProjectServices(session, "roll back");
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
@@ -77,5 +87,5 @@ function listWarnings(namespace: string, { databases, removed, notices = [] }: R
 }
 
 function describeDatabase(namespace: string, { name, revision }: Result["databases"][number]) {
-  return `the database ${name} stays on its newer image, which may have converted its files. If the older one can read them: skein rollback ${namespace}/${name} --to ${revision}`;
+  return `the database ${name} stays on its newer image, which may have converted its files. To roll it back too: skein rollback ${namespace}/${name} --to ${revision}`;
 }

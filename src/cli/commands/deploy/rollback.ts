@@ -16,13 +16,14 @@ type Options = QueueFlags & {
   readonly to?: string;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
+  readonly force?: true;
 };
 
 /** `skein rollback NAME [--to REV]`: returns a service to an earlier revision. */
 export async function rollBack(
   session: Session,
   text: string,
-  { to, dryRun, detach, ...flags }: Options,
+  { to, dryRun, detach, force, ...flags }: Options,
 ): Promise<void> {
   if (dryRun)
     throw new CliError(
@@ -40,7 +41,7 @@ export async function rollBack(
   // The cluster refuses to roll back a hook.
   if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
   const { signal } = session;
-  const body = await chooseRevision(session, params, to);
+  const body = { ...(await chooseRevision(session, params, to)), force };
   const applied = await session.client
     .call("rollBackService", { params, query: toQueueQuery(flags), body, signal })
     .catch((error: unknown) => {

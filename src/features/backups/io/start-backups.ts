@@ -1,9 +1,12 @@
 // Starts the off-site backups of a node's volumes. All else is loaded when a volume or request needs it.
 
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { filterChanges, startController } from "../../../lib/index.ts";
+import { filterChanges, type NodeId, startController } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
+import { runWhile } from "../../../lib/run-while.ts";
 import { mayHaveBackups, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import type { StorageRecords } from "../../../model/state/volumes/storage-record.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { serveBackups } from "./backup-peers.ts";
 import { volumeBackupHandlers } from "./volume-backup-handlers.ts";
@@ -30,8 +33,38 @@ export function startBackups(deps: BackupDeps) {
     clock,
     logger,
   });
+  const running = new AsyncDisposableStack();
+  running.use(controller);
+  running.use(
+    runWhile({
+      name: "the copies of databases before updates",
+      watch: [state, isSettled],
+      isNeeded: () => isSettled.get() && hasDatabase(state.get(), self),
+      start: async () => {
+        const { startRestorePoints } = await import("../restore-points.ts");
+        const { takeCopy } = await import("./take-copy.ts");
+        return startRestorePoints({
+          ...deps,
+          takeCopy: (due, options) => takeCopy(deps, load, due, options),
+        });
+      },
+      clock,
+      logger,
+    }),
+  );
   return {
     handlers: bindHandlers(volumeBackupHandlers, { ...deps, backups: serveBackups(deps, load) }),
-    [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+const nodesByStorage = new WeakMap<StorageRecords, ReadonlySet<NodeId>>();
+
+function hasDatabase({ storage }: ClusterState, node: NodeId): boolean {
+  if (storage === undefined) return false;
+  const nodes = nodesByStorage.getOrInsertComputed(storage, () => {
+    const locations = storage.values().flatMap((record) => record.locations);
+    return new Set(locations.filter(({ database }) => database).map(({ nodeId }) => nodeId));
+  });
+  return nodes.has(node);
 }

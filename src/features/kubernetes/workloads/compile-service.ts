@@ -3,6 +3,8 @@
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
 import { serviceKey } from "../../../lib/index.ts";
 import { hashText } from "../../../lib/text-hash.ts";
+import { forceImageLabel } from "../../../model/spec/database.ts";
+import { forceImageAnnotation } from "../../../model/spec/database-server.ts";
 import type { Labels } from "../../../model/spec/pods/label-selector.ts";
 import type { PodCount } from "../../../model/spec/pods/pod-update-spec.ts";
 import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
@@ -78,11 +80,12 @@ export async function compileService(
     checkPodSecurity(pod);
     checkPodRanges(pod);
   }
+  const forcedImage = owner.metadata?.annotations?.[forceImageAnnotation];
   const base: ServiceSpec = {
     namespace,
     name: current?.spec.name ?? chooseServiceName(view.state, owner),
     owner: { kind: owner.kind, name: nameOf(owner), uid },
-    labels: {},
+    labels: forcedImage === undefined ? {} : { [forceImageLabel]: forcedImage },
     template: known ?? compilePod(pod, { source: JSON.stringify(source), naming }),
     ports: [],
     ingress: [],

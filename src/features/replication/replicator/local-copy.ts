@@ -11,6 +11,7 @@ import {
   type Watchable,
 } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
+import { listRestoreSnapshots } from "../../../model/state/databases/restore-points.ts";
 import { type GroupChange, updateGroup } from "../../../model/state/replication/group-commands.ts";
 import { groupsOf, snapshotName } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
@@ -162,6 +163,12 @@ export class LocalCopy {
     }
   }
 
+  /** The snapshots from before updates of a database. */
+  restorePoints(pool: Pool): readonly Snapshot[] {
+    const names = listRestoreSnapshots(this.deps.state.get(), this.group()?.volumes ?? []);
+    return pool.snapshots().filter((snapshot) => names.includes(snapshotName(snapshot)));
+  }
+
   /** Deletes a selection of the snapshots that nothing requires. */
   async prune(
     select: (plan: ReturnType<typeof planRetention>) => readonly Snapshot[],
@@ -170,7 +177,8 @@ export class LocalCopy {
     using _lock = await this.lock(options);
     const [pool, group] = [await this.open(options), this.group()];
     if (pool === undefined || group === undefined || !this.isCurrent.get()) return;
-    const pinned = Array.from(this.#pins, ({ snapshot }) => snapshot.uuid);
+    const held = [...this.#pins].map(({ snapshot }) => snapshot);
+    const pinned = [...held, ...this.restorePoints(pool)].map(({ uuid }) => uuid);
     const known = roleOf(group, this.deps.self) === undefined ? [] : this.bases;
     const bases = known ?? pool.snapshots().map(({ uuid }) => uuid);
     const expiryNowMs = this.deps.expiryClock.now();

@@ -240,7 +240,10 @@ export class StandbyLink implements AsyncDisposable {
   #findBacklog(pool: Pool, remote: ReadonlySet<string>): Snapshot | undefined {
     const [snapshots, group] = [this.#copy.snapshots(pool), this.#copy.group()];
     this.#backfilled = this.#backfilled.intersection(new Set(snapshots.map(({ uuid }) => uuid)));
-    const history = group && isWritable(group) ? selectHistory(snapshots, group) : [];
+    const history =
+      group && isWritable(group)
+        ? [...selectHistory(snapshots, group), ...this.#copy.restorePoints(pool)]
+        : [];
     return snapshots.findLast(
       (each) =>
         (each.hold === "manual" || (each.hold === undefined && history.includes(each))) &&

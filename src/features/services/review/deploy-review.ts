@@ -1,6 +1,7 @@
 // The one list of checks for a user's change, whichever client or kind of workload it comes from.
 
 import type { Abortable } from "../../../lib/index.ts";
+import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
@@ -22,6 +23,7 @@ type Reviewer = (
 
 const reviewers: readonly Reviewer[] = [
   reviewPlatforms,
+  reviewDatabases,
   reviewStorage,
   reviewStores,
   reviewProtection,
@@ -38,8 +40,10 @@ export function createDeployReview(deps: ProtectionDeps): DeployReview {
     const change = proposeChange({ state, observations }, commands, options);
     const findings: Finding[] = [];
     for (const review of reviewers) findings.push(...(await review(change, deps, options)));
-    const error = findings.find((finding) => finding.kind === "error");
-    if (error !== undefined && commands.every(mayBeRefused)) {
+    const error = findings
+      .filter((finding) => finding.kind === "error")
+      .find(({ isFinal }) => isFinal || commands.every(mayBeRefused));
+    if (error !== undefined) {
       const message = options.isPublic ? error.message : formatRefusal(error);
       return {
         refusal: { kind: "rejected", code: error.code, message },
@@ -89,6 +93,14 @@ function reviewStorage(change: ProposedChange): readonly Finding[] {
   const state = { ...before, ...(after.objects && { objects: after.objects }) };
   const options = { removed, within, isPartial: !isWholeProject };
   return toWarnings(collectStorageNotices({ state, observations }, specs, options));
+}
+
+async function reviewDatabases(change: ProposedChange): Promise<readonly Finding[]> {
+  if (!change.specs.some((spec) => findServer(change.after, spec))) return [];
+  const { findDatabaseConflict, describeUnsavedUpdates } = await import("./database-conflicts.ts");
+  const message = findDatabaseConflict(change);
+  if (message === undefined) return toWarnings(describeUnsavedUpdates(change));
+  return [{ kind: "error", code: "conflict", message, isFinal: true }];
 }
 
 async function reviewStores(

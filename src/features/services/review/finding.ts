@@ -11,7 +11,12 @@ export type Finding = {
   /** Which running services stop before their successors start. */
   | { readonly kind: "stop_first" }
   /** The change cannot work as it is. */
-  | { readonly kind: "error"; readonly code: RejectionCode }
+  | {
+      readonly kind: "error";
+      readonly code: RejectionCode;
+      /** It endangers data, so even a rollback or a Kubernetes object is refused. */
+      readonly isFinal?: true;
+    }
 );
 
 export function toWarnings(messages: readonly string[]): readonly Finding[] {

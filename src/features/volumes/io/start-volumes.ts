@@ -12,8 +12,10 @@ import {
   whenCell,
 } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
+import { repositoryOf } from "../../../model/spec/index.ts";
 import { volumeOwnership } from "../../../model/state/admission/owners.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
+import { findUnrecordedUse } from "../../../model/state/databases/database-data.ts";
 import {
   type ClusterState,
   nodeName,
@@ -167,7 +169,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     warnings: () => exports.warnings(),
     prestart: chain(forPods("resolveClaims"), prepare),
     sandboxPrestart: chain(chain(forPods("holdVolumes"), prepare), forPools("mountPools")),
-    claimStorage: claimStorage(context, guard),
+    claimStorage: chain(checkDatabase(context, local), claimStorage(context, guard)),
     bindPaths: chain(forPods("bindPaths"), forPools("mountPools")),
     store,
     context,
@@ -182,6 +184,20 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     },
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+/** Checks the files of PostgreSQL before a changed image or mount is recorded for them. */
+function checkDatabase({ state, runtime }: VolumeContext, local: LocalVolumes): PrestartHook {
+  return async (request, options) => {
+    const change = findUnrecordedUse(state.get(), request.taskId);
+    if (change === undefined || runtime.volumes === undefined) return request;
+    const { image } = request.template;
+    if (repositoryOf(image) !== repositoryOf(change.data.image)) return request;
+    const { environment = {} } = (await runtime.images?.find(image, options)) ?? {};
+    const { checkPostgresData } = await import("./check-postgres-data.ts");
+    await checkPostgresData(local.store, { ...change, request, environment }, options);
+    return request;
   };
 }
 

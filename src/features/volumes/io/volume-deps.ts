@@ -21,7 +21,7 @@ export type VolumeDeps = Pick<
 > & {
   readonly runtime: Pick<
     ContainerRuntime,
-    "volumes" | "remove" | "list" | "info" | "openExec" | "files"
+    "volumes" | "remove" | "list" | "info" | "openExec" | "files" | "images"
   >;
   /** Resolves once this node has applied everything committed so far. */
   readonly catchUp: (options: Abortable) => Promise<unknown>;

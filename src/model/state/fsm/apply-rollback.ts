@@ -1,6 +1,7 @@
 // Maintains a service's revision history and applies rollbacks.
 
 import { withEntry } from "../../../lib/persistent-map.ts";
+import { withForcedImage } from "../../spec/database-server.ts";
 import { isJobMode, oneOffOrigin, type TaskTemplate } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
@@ -30,7 +31,7 @@ const maxRevisionRecords = 20;
 /** Restores an older revision's template as a new revision. History is append-only. */
 export function rollBackService(
   state: ClusterState,
-  { service: key, revision, nowMs, expected }: CommandOf<"roll_back_service">,
+  { service: key, revision, force, nowMs, expected }: CommandOf<"roll_back_service">,
 ): ApplyResult {
   const service = state.services.get(key);
   if (service === undefined)
@@ -59,8 +60,10 @@ export function rollBackService(
     });
   }
   const record = { index: state.index, atMs: nowMs, cause: "rollback", source: target } as const;
+  const restored = addRevision(markOutgoingRevision(state, service), template, record);
   const next: Service = {
-    ...addRevision(markOutgoingRevision(state, service), template, record),
+    ...restored,
+    ...(force && { spec: withForcedImage(restored.spec) }),
     updatedAtMs: nowMs,
     rollout: "normal",
   };

@@ -12,6 +12,8 @@ import {
 } from "../apply-result.ts";
 import { findSharedRule } from "../backups/shared-volumes.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { recordDatabaseUse } from "../databases/database-data.ts";
+import { completeUpdates, recordRestorePoint } from "../databases/restore-points.ts";
 import { recordStop } from "../stored-reasons.ts";
 import type { Task } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
@@ -65,6 +67,8 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
       return markStorage(state, command);
     case "record_backup":
       return recordBackup(state, command);
+    case "record_restore_point":
+      return recordRestorePoint(state, command);
     case "reset_storage":
       return rejectIfLocked(state, command.name) ?? resetStorage(state, command);
     case "adopt_storage":
@@ -83,7 +87,8 @@ export function reconcileStorage(command: Command, applied: ApplyResult): ApplyR
   if (applied.outcome.kind === "rejected" || clusterVersionOf(applied.state) < storageMinVersion)
     return applied;
   const state = applied.state.storage ? applied.state : migrateToStorageRecords(applied.state);
-  return { ...applied, state: withServiceStorage(state, changedServices(command)) };
+  const keys = changedServices(command);
+  return { ...applied, state: completeUpdates(withServiceStorage(state, keys), keys) };
 }
 
 function changedServices(command: Command): readonly ServiceKey[] {
@@ -119,10 +124,11 @@ function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">):
 /** The record after a valid claim. */
 export function applyClaim(
   state: ClusterState,
-  { nodeId, service }: Task,
+  task: Task,
   mount: StorageMount,
   { name, hasData, ...details }: StorageClaim,
 ): StorageRecord {
+  const { nodeId, service } = task;
   const spec = state.services.get(service)?.spec;
   const owner = spec && !isExternalVolume(spec, name) && { namespace: spec.namespace };
   const record = { kind: mount.kind, ...owner, locations: [], ...storageOf(state).get(name) };
@@ -142,8 +148,9 @@ export function applyClaim(
   const staysElsewhere =
     mount.kind === "path" && before && before.nodeId !== nodeId && !before.lost;
   const nodeName = state.nodes.get(nodeId)?.name ?? nodeId;
+  const database = recordDatabaseUse(state, task, name, before?.database);
   const location: StorageLocation = staysElsewhere
-    ? { ...before, users }
+    ? { ...before, users, ...(database && { database }) }
     : {
         slot,
         ...(volume && { volume }),
@@ -153,6 +160,7 @@ export function applyClaim(
         hasData: hasData || before?.hasData === true,
         ...details,
         ...(before?.backup && { backup: before.backup }),
+        ...(database && { database }),
       };
   const locations =
     before === undefined

@@ -4,6 +4,7 @@ import type { NodeId } from "../../../lib/index.ts";
 import { pinsToNode } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
+import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { sameValue } from "../same-value.ts";
 import { engineVolumesOf, recordNameOf } from "../volumes/engine-volumes.ts";
 import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-locations.ts";
@@ -112,7 +113,7 @@ function recordTransfer(
   const lost = losses.find(({ nodeName }) => nodeName === node.name) ?? losses[0];
   const moved = locked.length > 0 ? locked : losses.filter(({ nodeId }) => nodeId === lost?.nodeId);
   const locations = record.locations.map((each) => {
-    if (moved.includes(each)) return relocate(each, node);
+    if (moved.includes(each)) return relocate(isCopy ? each : withoutDatabaseUse(each), node);
     return moved.length === 0 && each.nodeId === standsInFor
       ? { ...each, replacement: node.id }
       : each;

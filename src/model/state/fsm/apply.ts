@@ -121,6 +121,7 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
     case "reset_storage":
     case "adopt_storage":
     case "record_backup":
+    case "record_restore_point":
     case "alias_storage":
     case "unprotect_storage":
     case "restore_storage":

@@ -273,6 +273,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
     kind: z.literal("roll_back_service"),
     service: serviceKeySchema,
     revision: z.number().int().positive().optional(),
+    force: z.literal(true).optional(),
     nowMs: z.number(),
     expected: expectedSchema,
   }),

@@ -206,6 +206,8 @@ export type Command =
       readonly kind: "roll_back_service";
       readonly service: ServiceKey;
       readonly revision?: number;
+      /** Also sets the label that lets a database's image start on any data. */
+      readonly force?: true;
       readonly nowMs: number;
       readonly expected?: ExpectedVersions;
     }

@@ -144,7 +144,9 @@ function startEpoch(
       ? each === group.primary
       : offers.some((offer) => sameValue(offer, { node: each, snapshot }));
   const released = kind === "failover" ? withoutFencedPods(state, group) : state;
-  const moved = relocateVolumes(released, volumes, group.primary, node);
+  const moved = relocateVolumes(released, volumes, group.primary, node, {
+    isRestore: kind === "restore",
+  });
   const left =
     node.id === group.primary ? [] : usersOfGroup(state, group).mounts.map(({ name }) => name);
   return withGroup(withoutEmptyLocations(moved, left, group.primary), {

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
+import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { withLocks } from "../fsm/apply-volumes.ts";
 import { sameValue } from "../same-value.ts";
 import { relocate, withRecords } from "../volumes/storage-changes.ts";
@@ -75,12 +76,13 @@ export function relocateVolumes(
   volumes: readonly string[],
   from: NodeId,
   to: ClusterNode,
+  { isRestore = false } = {},
 ): ClusterState {
   const changes = volumes.flatMap((name) => {
     const record = state.storage?.get(name);
     if (record === undefined) return [];
     const locations = record.locations.map((each) =>
-      each.nodeId === from ? relocate(each, to) : each,
+      each.nodeId === from ? relocate(isRestore ? withoutDatabaseUse(each) : each, to) : each,
     );
     return [[name, { ...record, hasOutdatedCopies: true, locations }] as const];
   });

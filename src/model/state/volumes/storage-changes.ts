@@ -5,6 +5,7 @@ import { editMap } from "../../../lib/persistent-map.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { volumesWithSource } from "../claims/claims.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
+import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -70,7 +71,8 @@ export function relocate(
     users,
     imageVolumes,
     backup,
-  }: Pick<StorageLocation, "backup" | "slot" | "volume" | "users" | "imageVolumes">,
+    database,
+  }: Pick<StorageLocation, "backup" | "database" | "slot" | "volume" | "users" | "imageVolumes">,
   { id, name }: ClusterNode,
 ): StorageLocation {
   return {
@@ -81,6 +83,7 @@ export function relocate(
     users,
     hasData: true,
     ...(backup && { backup }),
+    ...(database && { database }),
     ...(imageVolumes && {
       imageVolumes: imageVolumes.map(({ identity: _identity, ...each }) => each),
     }),
@@ -106,7 +109,11 @@ export function withoutStorageOn(state: ClusterState, gone: readonly NodeId[]): 
     if (!location.hasData || location.slot === perNodeSlot) return [];
     if (location.shareId === networkShareId) return [location];
     const replacement = location.replacement && state.nodes.get(location.replacement);
-    return [replacement ? relocate(location, replacement) : { ...location, lost: "node_removed" }];
+    return [
+      replacement
+        ? withoutDatabaseUse(relocate(location, replacement))
+        : { ...location, lost: "node_removed" },
+    ];
   };
   return withRecords(
     state,

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { protectionFields } from "../../spec/storage/protection-spec.ts";
 import { backupStatusSchema } from "../backups/backup-status.ts";
+import { restorePointFailureSchema, restorePointSchema } from "../databases/database-record.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
 import { volumeGroupSchema } from "../replication/volume-group.ts";
 import { lossCauses, storageKinds } from "./storage-record.ts";
@@ -75,6 +76,12 @@ export const storageCommandSchemas = [
     nodeId: nodeIdSchema,
     lineage: name.optional(),
     status: backupStatusSchema,
+  }),
+  z.object({
+    kind: z.literal("record_restore_point"),
+    name,
+    nodeId: nodeIdSchema,
+    result: z.union([restorePointSchema, restorePointFailureSchema, z.object({ expired: name })]),
   }),
   z.object({ kind: z.literal("unprotect_storage"), name }),
   z.object({ kind: z.literal("reset_storage"), name, nodes: z.array(nodeIdSchema) }),

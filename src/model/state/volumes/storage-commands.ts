@@ -1,5 +1,6 @@
 import type { NodeId, TaskId } from "../../../lib/index.ts";
 import type { BackupStatus } from "../backups/backup-status.ts";
+import type { RestorePoint, RestorePointFailure } from "../databases/database-record.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { ImageVolume, StorageClaim, StorageKind, StorageRecord } from "./storage-record.ts";
 
@@ -28,6 +29,13 @@ export type StorageCommand =
       /** The lineage that the data is expected to have now. */
       readonly lineage?: string;
       readonly status: BackupStatus;
+    }
+  /** Records an attempt to save a database's data before an update, or the id of a copy that expires. */
+  | {
+      readonly kind: "record_restore_point";
+      readonly name: string;
+      readonly nodeId: NodeId;
+      readonly result: RestorePoint | RestorePointFailure | { readonly expired: string };
     }
   /** Discards the locations on these nodes, so that their users start empty. Deletes no files. */
   | { readonly kind: "reset_storage"; readonly name: string; readonly nodes: readonly NodeId[] }

@@ -1,6 +1,7 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import type { Protection } from "../../spec/storage/protection-spec.ts";
 import type { BackupStatus } from "../backups/backup-status.ts";
+import type { DatabaseRecord } from "../databases/database-record.ts";
 
 /**
  * Storage records by name. The names of the kinds cannot collide:
@@ -56,6 +57,7 @@ export type StorageLocation = {
   /** A node that imported a backup while this one was down. It takes over if this one is removed. */
   readonly replacement?: NodeId;
   readonly backup?: BackupStatus;
+  readonly database?: DatabaseRecord;
 } & LocationDetails;
 
 /** The part of a location that only its node can determine. */

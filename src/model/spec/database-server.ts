@@ -1,0 +1,158 @@
+// Reads a database's version and data directory from its spec. `apply` reads the result, so a
+// change of it needs a new cluster version.
+
+import { forceImageLabel, keepsDatabase } from "./database.ts";
+import { repositoryOf, withoutPin } from "./images/image-reference.ts";
+import { containersOf } from "./pod.ts";
+import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
+
+/** Stands for {@link forceImageLabel} on a Kubernetes workload, whose labels cannot hold an image's name. */
+export const forceImageAnnotation = "skein.internal/force-image";
+
+export const upgradeRemedy =
+  'Load a dump into a new volume, as "Upgrade PostgreSQL" in the guide "Update a service" shows.';
+
+type DatabaseVersion = {
+  readonly product: string;
+  /** As many as the tag gives. */
+  readonly numbers: readonly number[];
+};
+
+const productNames: readonly (readonly [string, RegExp])[] = [
+  [
+    "PostgreSQL",
+    /^(?:postgres(?:ql)?(?:-repmgr)?|postgis|pgvector|pgvecto-rs|timescaledb(?:-ha)?)$/,
+  ],
+  ["MySQL", /^(?:mysql|percona)(?:-server|-xtradb-cluster)?$/],
+  ["MariaDB", /^mariadb(?:-galera)?$/],
+  ["MongoDB", /^mongo(?:db)?(?:-community-server|-enterprise-server)?$/],
+];
+/** Their files record the full version, and an older patch release refuses them. */
+const strictProducts = /^(?:elasticsearch|opensearch|neo4j)$/;
+/** Other products whose tags are their versions. A user's own image has tags of its own. */
+const otherProducts =
+  /^(?:redis|valkey|clickhouse(?:-server)?|cassandra|scylla|couchdb|influxdb|cockroach|etcd)$/;
+
+/** The container that runs a template's database. */
+export function findDatabaseContainer(template: TaskTemplate): TaskTemplate | undefined {
+  const servers = containersOf(template).filter(
+    (each) => each.role !== "init" && keepsDatabase(each.template),
+  );
+  return (servers.find(({ role }) => role === "main") ?? servers[0])?.template;
+}
+
+export function isImageForced({ labels }: ServiceSpec, image: string): boolean {
+  return labels[forceImageLabel] === withoutPin(image);
+}
+
+/** Says how to override a refusal of the image. */
+export function describeOverride({ owner }: ServiceSpec, image: string): string {
+  const name = withoutPin(image);
+  const setting = owner
+    ? `give the ${owner.kind} the annotation \`${forceImageAnnotation}: ${name}\``
+    : `add \`${forceImageLabel}: ${name}\` to its \`deploy.labels\``;
+  return `To start it on these files anyway, ${setting}.`;
+}
+
+/** Sets the label that overrides the checks of the spec's database image. */
+export function withForcedImage(spec: ServiceSpec): ServiceSpec {
+  const image = findDatabaseContainer(spec.template)?.image;
+  if (image === undefined) return spec;
+  return { ...spec, labels: { ...spec.labels, [forceImageLabel]: withoutPin(image) } };
+}
+
+/** Undefined for an image of unknown name. */
+export function parseDatabaseVersion(image: string): DatabaseVersion | undefined {
+  const repository = repositoryOf(image);
+  const name = repository.slice(repository.lastIndexOf("/") + 1);
+  const tag = withoutPin(image).slice(repository.length + 1);
+  const isOther = strictProducts.test(name) || otherProducts.test(name);
+  const product = isOther ? name : productNames.find(([, names]) => names.test(name))?.[0];
+  if (product === undefined) return undefined;
+  if (product === "PostgreSQL") return { product, numbers: parsePostgresMajor(name, tag) };
+  const version = /^v?(\d+(?:\.\d+){0,2})/.exec(tag)?.[1];
+  return { product, numbers: version?.split(".").map(Number) ?? [] };
+}
+
+/** The tags of extensions begin with the extension's version, and name PostgreSQL's as `pg17`. */
+function parsePostgresMajor(name: string, tag: string): readonly number[] {
+  const pattern = /^post/.test(name) ? /^(9\.\d|[1-4]\d)(?!\d)/ : /(?:^|-)pg(9\.\d|\d\d)(?!\d)/;
+  return pattern.exec(tag)?.[1]?.split(".").map(Number) ?? [];
+}
+
+/**
+ * Compares the file formats of two images. `same`: each can read the other's files. `unknown`: the
+ * tags do not tell, as with `latest`.
+ */
+export function compareFileFormats(
+  image: string,
+  other: string,
+): "older" | "same" | "newer" | "unknown" {
+  const [a, b] = [parseDatabaseVersion(image), parseDatabaseVersion(other)];
+  if (a === undefined || a.product !== b?.product) return "unknown";
+  for (let at = 0; at < countFormatNumbers(b); at += 1) {
+    const [own, others] = [a.numbers[at], b.numbers[at]];
+    if (own === undefined || others === undefined) return "unknown";
+    if (own !== others) return own < others ? "older" : "newer";
+  }
+  return "same";
+}
+
+/** How many numbers of a version determine its file format. */
+function countFormatNumbers({ product, numbers: [major, minor] }: DatabaseVersion): number {
+  if (product === "PostgreSQL") return major === 9 ? 2 : 1;
+  const isStrict = product === "MySQL" ? major === 8 && minor === 0 : strictProducts.test(product);
+  return isStrict ? 3 : 2;
+}
+
+/** The directory of a database's files in its container. Undefined if only the image knows it. */
+export function findDataPath(container: TaskTemplate): string | undefined {
+  const { image, environment, variables = [], entrypoint = [], command = [] } = container;
+  const source = variables.findLast(({ name }) => name === "PGDATA")?.source;
+  // Only the node resolves a pod's references.
+  if (source !== undefined && source.kind !== "text") return undefined;
+  const option = /--(?:datadir|dbpath)[= ]["']?([^\s"']+)/.exec(
+    [...entrypoint, ...command].join(" "),
+  );
+  const declared = source?.kind === "text" ? source.text : (environment["PGDATA"] ?? option?.[1]);
+  if (declared === undefined) return findDefaultDataPath(image);
+  return /^\/[^$]*$/.test(declared) ? declared : undefined;
+}
+
+function findDefaultDataPath(image: string): string | undefined {
+  const { product, numbers: [major] = [] } = parseDatabaseVersion(image) ?? {};
+  const isBitnami = /(?:^|\/)bitnami\w*\//.test(image);
+  switch (product) {
+    case "PostgreSQL":
+      if (isBitnami) return "/bitnami/postgresql/data";
+      if (repositoryOf(image).endsWith("timescaledb-ha")) return "/home/postgres/pgdata/data";
+      if (major === undefined) return undefined;
+      return major < 18 ? "/var/lib/postgresql/data" : `/var/lib/postgresql/${major}/docker`;
+    case "MySQL":
+    case "MariaDB":
+      return isBitnami ? `/bitnami/${product.toLowerCase()}/data` : "/var/lib/mysql";
+    case "MongoDB":
+      return isBitnami ? "/bitnami/mongodb/data/db" : "/data/db";
+    default:
+      return undefined;
+  }
+}
+
+/** The innermost mount that contains a path, and the path from the root of its volume. */
+export function resolveMountedPath<Mount extends { target: string; subpath?: string | undefined }>(
+  mounts: readonly Mount[],
+  path: string,
+): { readonly mount: Mount; readonly directory: string } | undefined {
+  const parts = splitPath(path);
+  const mount = mounts
+    .filter(({ target }) => splitPath(target).every((part, at) => part === parts[at]))
+    .sort((a, b) => splitPath(a.target).length - splitPath(b.target).length)
+    .at(-1);
+  if (mount === undefined) return undefined;
+  const inside = parts.slice(splitPath(mount.target).length);
+  return { mount, directory: `/${[...splitPath(mount.subpath ?? ""), ...inside].join("/")}` };
+}
+
+function splitPath(path: string): readonly string[] {
+  return path.split("/").filter((part) => part !== "" && part !== ".");
+}

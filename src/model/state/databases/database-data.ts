@@ -1,0 +1,179 @@
+// Finds the storage that has a database's files, and records which image starts on it.
+
+import type { TaskId } from "../../../lib/index.ts";
+import { isDataDirectory, mayHoldData } from "../../spec/database.ts";
+import {
+  findDatabaseContainer,
+  findDataPath,
+  isImageForced,
+  resolveMountedPath,
+} from "../../spec/database-server.ts";
+import { isJobMode } from "../../spec/service-queries.ts";
+import type { ServiceSpec, TaskTemplate } from "../../spec/service-spec.ts";
+import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
+import { clusterVersionOf, databaseRecordsMinVersion } from "../fsm/cluster-version.ts";
+import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
+import { findLocation } from "../volumes/storage.ts";
+import {
+  perNodeSlot,
+  replicaStorage,
+  type StorageMount,
+  serviceStorageMounts,
+} from "../volumes/storage-mounts.ts";
+import type { StorageLocation } from "../volumes/storage-record.ts";
+import type { DatabaseRecord, DatabaseUse } from "./database-record.ts";
+
+const maxEarlierImages = 5;
+
+/** How one replica of a database uses its storage. */
+export type DatabaseData = Pick<DatabaseUse, "image" | "target" | "directory"> & {
+  /** The storage with the data directory, or else the likeliest. */
+  readonly mount: StorageMount;
+  /** All storage that the database writes to. */
+  readonly mounts: readonly StorageMount[];
+  /** The data directory in the container, if the spec gives it. */
+  readonly path: string | undefined;
+};
+
+const containers = new WeakMap<TaskTemplate, TaskTemplate | undefined>();
+
+/** The container of a service that is a database. A job is only a client. */
+export function findServer(
+  state: ClusterState,
+  spec: ServiceSpec,
+  template = spec.template,
+): TaskTemplate | undefined {
+  if (clusterVersionOf(state) < databaseRecordsMinVersion || isJobMode(spec.mode)) return undefined;
+  return containers.getOrInsertComputed(template, findDatabaseContainer);
+}
+
+export function findDatabaseData(
+  state: ClusterState,
+  spec: ServiceSpec,
+  template: TaskTemplate,
+  slot: number,
+): DatabaseData | undefined {
+  const server = findServer(state, spec, template);
+  if (server === undefined) return undefined;
+  const storage = replicaStorage(state, spec, template, slot);
+  const targets = server.mounts.filter(mayHoldData).map(({ target }) => target);
+  const declared = storage
+    .filter((mount) => mount.spec !== undefined && targets.includes(mount.spec.target))
+    .map((mount) => ({ target: mount.spec?.target ?? "", subpath: mount.spec?.subpath, mount }));
+  const path = findDataPath(server);
+  const resolved = path === undefined ? undefined : resolveMountedPath(declared, path);
+  const chosen =
+    resolved?.mount ??
+    declared.find(({ target }) => isDataDirectory(target)) ??
+    declared.find(({ mount }) => mount.kind !== "synced");
+  const mount = chosen?.mount ?? storage.find(({ kind }) => kind === "image");
+  if (mount === undefined) return undefined;
+  return {
+    image: server.image,
+    ...(chosen && { target: chosen.target }),
+    ...(resolved && { directory: resolved.directory }),
+    mount,
+    mounts: declared.map((each) => each.mount),
+    path,
+  };
+}
+
+export function findTaskData(state: ClusterState, task: Task): DatabaseData | undefined {
+  const spec = state.services.get(task.service)?.spec;
+  const template = task.held === undefined ? templateOf(state, task) : undefined;
+  return spec && template && findDatabaseData(state, spec, template, task.slot);
+}
+
+/** The name of a storage record, and one of its locations. */
+export type LocatedData = { readonly name: string; readonly location: StorageLocation };
+
+/** The locations of a database's files on which some image has been recorded. */
+export function listDatabaseLocations(state: ClusterState, { spec }: Service): LocatedData[] {
+  if (findServer(state, spec) === undefined) return [];
+  const located = new Map<StorageLocation, string>();
+  for (const slot of new Set(serviceStorageMounts(state, spec).map((mount) => mount.slot))) {
+    const mount = findDatabaseData(state, spec, spec.template, slot)?.mount;
+    if (mount === undefined) continue;
+    for (const location of listLocations(state, mount)) {
+      const user = location.database?.service;
+      // A service that was renamed takes over the record with its first start.
+      const isOwn = user === serviceKeyOf(spec) || (user && !state.services.has(user));
+      if (isOwn) located.set(location, mount.name);
+    }
+  }
+  return Array.from(located, ([location, name]) => ({ name, location }));
+}
+
+/** The location of a mount, or those on all nodes for a global service. */
+export function listLocations(
+  state: ClusterState,
+  mount: StorageMount,
+): readonly StorageLocation[] {
+  if (mount.slot === perNodeSlot && !mount.binding)
+    return (state.storage?.get(mount.name)?.locations ?? []).filter(
+      ({ slot }) => slot === perNodeSlot,
+    );
+  const location = findLocation(state, mount);
+  return location === undefined ? [] : [location];
+}
+
+/** A task's use of a database's files, unless it is the recorded one or the user has forced it. */
+export function findUnrecordedUse(state: ClusterState, id: TaskId) {
+  const task = state.tasks.get(id);
+  const spec = task && state.services.get(task.service)?.spec;
+  const data = task && findTaskData(state, task);
+  if (!spec || data === undefined || isImageForced(spec, data.image)) return undefined;
+  const record = findLocation(state, data.mount, task.nodeId)?.database;
+  const isRecorded = recordDatabaseUse(state, task, data.mount.name, record) === record;
+  return isRecorded ? undefined : { spec, data };
+}
+
+/** Whether a database uses its files as recorded. */
+function isSameUse(use: DatabaseUse | undefined, data: DatabaseData): boolean {
+  const { image, target, directory } = data;
+  return use?.image === image && use.target === target && use.directory === directory;
+}
+
+/** The record of a location once a task has claimed it. It is `before` if nothing changes. */
+export function recordDatabaseUse(
+  state: ClusterState,
+  task: Task,
+  name: string,
+  before: DatabaseRecord | undefined,
+): DatabaseRecord | undefined {
+  const data = findTaskData(state, task);
+  if (data?.mount.name !== name) return before;
+  if (before?.service === task.service && isSameUse(before.use, data)) return before;
+  if (before?.use !== undefined && hasOtherUser(state, task, before)) return before;
+  const { image, target, directory } = data;
+  const previous = before?.use;
+  const history = previous === undefined ? [] : [...previous.earlierImages, previous.image];
+  // An image that returns is no longer an earlier one, and neither are those that followed it.
+  const earlier = history.includes(image) ? history.slice(0, history.indexOf(image)) : history;
+  const use = {
+    image,
+    taskId: previous?.image === image ? previous.taskId : task.id,
+    earlierImages: earlier.slice(-maxEarlierImages),
+    ...(target !== undefined && { target }),
+    ...(directory !== undefined && { directory }),
+  };
+  return { ...before, service: task.service, use };
+}
+
+/** Two tasks that run on one volume would overwrite each other's record without end. */
+function hasOtherUser(state: ClusterState, task: Task, { service }: DatabaseRecord): boolean {
+  return tasksOf(state, service).some(
+    (other) =>
+      other.desired === "running" &&
+      other.nodeId === task.nodeId &&
+      (service !== task.service || other.revision > task.revision),
+  );
+}
+
+/** A location whose files were replaced. No image is known to have run on the new ones. */
+export function withoutDatabaseUse(location: StorageLocation): StorageLocation {
+  if (location.database === undefined) return location;
+  const { use: _use, ...database } = location.database;
+  return { ...location, database };
+}

@@ -1,0 +1,73 @@
+// Words the command that returns a database to an earlier image, together with its data.
+
+import { formatIsoTime } from "../../../lib/format-time.ts";
+import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
+import { compareFileFormats } from "../../spec/database-server.ts";
+import { withoutPin } from "../../spec/images/image-reference.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { locationNodeName, storageOf } from "../volumes/storage.ts";
+import { findServer, type LocatedData, listDatabaseLocations } from "./database-data.ts";
+import { restorePointsOf } from "./database-record.ts";
+
+/** Says how to return to an earlier image with its data, or that no copy of that data exists. */
+export function describeRestore(
+  state: ClusterState,
+  { name, location }: LocatedData,
+  wanted: string,
+): string {
+  const volume = shellQuoteIfNeeded(location.source ?? name);
+  const points = restorePointsOf(location.database);
+  const point =
+    points.findLast(({ image }) => image === wanted) ??
+    points.findLast(({ image }) => withoutPin(image) === withoutPin(wanted));
+  if (point === undefined) {
+    return location.backup?.success === undefined
+      ? "No backup or snapshot of the data from before the update exists."
+      : `No backup was taken for the update, but ${volume} may have a scheduled one from before it.`;
+  }
+  const locations = storageOf(state).get(name)?.locations ?? [];
+  const isOnSeveralNodes = locations.some(({ nodeId }) => nodeId !== location.nodeId);
+  const node = isOnSeveralNodes ? ` --node ${locationNodeName(state, location)}` : "";
+  const restore = `skein volume restore ${volume} --snapshot ${point.id}${node}`;
+  const copy = `the ${point.kind} from before the update (${formatIsoTime(point.atMs)})`;
+  const image = withoutPin(point.image);
+  const service = location.database && state.services.get(location.database.service);
+  // The manifest of a Kubernetes workload would bring the new image back.
+  if (service === undefined || service.spec.owner || !findRevisionOf(state, service, point.image))
+    return `To return to ${image}, deploy it after you have restored ${copy}: ${restore}`;
+  return `To return to ${image} with ${copy}: ${restore}`;
+}
+
+/** Says how to undo the update of a database, once a new image has been started on the data. */
+export function describeUndo(state: ClusterState, service: Service): string | undefined {
+  const image = findServer(state, service.spec)?.image;
+  for (const data of listDatabaseLocations(state, service)) {
+    const { use, restorePoint: point } = data.location.database ?? {};
+    if (use === undefined) continue;
+    // An earlier attempt at the update may have run, even if the newest has not.
+    const isUnfinished =
+      point !== undefined && !point.isUpdateComplete && point.image !== use.image;
+    const before = isUnfinished ? point.image : use.earlierImages.at(-1);
+    if (before === undefined || (!isUnfinished && use.image !== image)) continue;
+    const restore = describeRestore(state, data, before);
+    if (compareFileFormats(before, use.image) !== "same") return restore;
+    return `${withoutPin(before)} can read the present data, which \`skein rollback ${serviceKeyOf(service.spec)}\` keeps. ${restore}`;
+  }
+  return undefined;
+}
+
+/** The copies from before a service's last updates, each with the revision that wrote its data. */
+export function listRestorePoints(state: ClusterState, service: Service) {
+  return listDatabaseLocations(state, service)
+    .flatMap(({ location }) => restorePointsOf(location.database))
+    .map((point) => ({ ...point, revision: findRevisionOf(state, service, point.image) }));
+}
+
+/** The newest revision that ran an image. */
+function findRevisionOf(state: ClusterState, service: Service, image: string): number | undefined {
+  const { spec, templates, revisions = [] } = service;
+  return revisions.findLast(({ revision, hasFailed, hasNotRun }) => {
+    const template = hasFailed || hasNotRun ? undefined : templates.get(revision);
+    return template !== undefined && findServer(state, spec, template)?.image === image;
+  })?.revision;
+}

@@ -1,0 +1,36 @@
+// Keeps a database's new image from starting until its node has saved the data.
+// See docs/design/scheduling.md#updates-of-a-database.
+
+import { findDatabaseData, findServer } from "../../model/state/databases/database-data.ts";
+import { listDueRestorePoints } from "../../model/state/databases/restore-points.ts";
+import { findLocation, locationNodeName, type Service } from "../../model/state/index.ts";
+import { explainRestorePoint, type PendingReplica } from "../explain/pending.ts";
+import { hasFailedToServe } from "../failures.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import type { SlotState } from "../slots.ts";
+
+/** How long the update of a database that is down waits for its copy. The update may be its repair. */
+const maxWaitWhileDownMs = 900_000;
+
+export function findAwaitedRestorePoint(
+  draft: PlanDraft,
+  service: Service,
+  slot: SlotState,
+): PendingReplica | undefined {
+  const { view } = draft;
+  const { spec } = service;
+  if (findServer(view.stateFor(slot.service), spec) === undefined) return undefined;
+  const { state } = view;
+  const data = findDatabaseData(state, spec, spec.template, slot.slot);
+  const location = data && findLocation(state, data.mount, slot.only);
+  // Placement explains a node that is down.
+  if (location === undefined || view.isDown(location.nodeId)) return undefined;
+  const due = listDueRestorePoints(state, service).find((each) => each.location === location);
+  if (due === undefined) return undefined;
+  if (slot.leaving.every(({ task }) => hasFailedToServe(draft, service, task))) {
+    const untilMs = service.updatedAtMs + maxWaitWhileDownMs;
+    if (due.error !== undefined || view.hasPassed(untilMs)) return undefined;
+    draft.wakeAt(untilMs);
+  }
+  return explainRestorePoint(slot, locationNodeName(state, location), due);
+}
