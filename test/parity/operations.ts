@@ -1,5 +1,6 @@
 // What users and failures do to a workload, and what users then see.
 
+import { simulateGroups } from "../../src/features/replication/what-if/simulate-groups.ts";
 import { assert } from "../../src/lib/index.ts";
 import type { Task } from "../../src/model/state/index.ts";
 import type { Settings, Workload } from "./workload.ts";
@@ -46,4 +47,18 @@ export function waitsOf({ api, key }: Workload): string[] {
         ?.map(({ reason }) => reason),
     ),
   ];
+}
+
+function groupInput({ cluster: { state, observations, now } }: Workload) {
+  return { state, observations, voters: 3, nowMs: now };
+}
+
+/** Runs the scheduler and the planner of volume groups. Returns the fewest serving replicas. */
+export function runWithGroups(web: Workload): number {
+  let fewest = Infinity;
+  for (let round = 0; round < 16; round += 1) {
+    for (const command of simulateGroups(groupInput(web))) web.cluster.submit(command);
+    fewest = Math.min(fewest, web.run(5_000));
+  }
+  return fewest;
 }

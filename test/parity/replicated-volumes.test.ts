@@ -1,9 +1,8 @@
 import t from "tap";
-import { simulateGroups } from "../../src/features/replication/what-if/simulate-groups.ts";
 import { groupsOf } from "../../src/model/state/replication/groups.ts";
 import { KubeHarness } from "../features/kubernetes/harness.ts";
 import { storageClass } from "../features/kubernetes/storage/manifests.ts";
-import { firstServing, unstartable } from "./operations.ts";
+import { firstServing, runWithGroups, unstartable } from "./operations.ts";
 import { type Difference, type Row, testParity } from "./table.ts";
 import { Workload } from "./workload.ts";
 
@@ -14,20 +13,6 @@ const replicatedByDefault = {
     annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
   },
 };
-
-function groupInput({ cluster: { state, observations, now } }: Workload) {
-  return { state, observations, voters: 3, nowMs: now };
-}
-
-/** Runs the scheduler and the planner of volume groups. Returns the fewest serving replicas. */
-function runWithGroups(web: Workload): number {
-  let fewest = Infinity;
-  for (let round = 0; round < 16; round += 1) {
-    for (const command of simulateGroups(groupInput(web))) web.cluster.submit(command);
-    fewest = Math.min(fewest, web.run(5_000));
-  }
-  return fewest;
-}
 
 const mistypedPlacement = {
   deploy: { placement: { constraints: ["node.labels.disk == typo"] } },

@@ -2,6 +2,7 @@
 
 import type { Command } from "../../src/model/state/index.ts";
 import type { Document } from "../features/kubernetes/harness.ts";
+import { runWithGroups } from "./operations.ts";
 import { type Difference, testParity } from "./table.ts";
 import { type Settings, toObjects, toServices, type Workload } from "./workload.ts";
 
@@ -9,7 +10,8 @@ type Options = { readonly isDryRun?: boolean; readonly isReversed?: boolean };
 
 const topics = {
   "left behind": /leaves the data of volume default_data\S* behind on n\d/,
-  "direct I/O": /default\/web writes to the pool .* n1 has 6\.12, .*--innodb-flush-method=fsync/,
+  "direct I/O":
+    /default\/web writes to the pool .* n1 has 6\.[\d.]+, .*--innodb-flush-method=fsync/,
   split: /\/srv\/data is split/,
   "no pool": /needs a pool on 2 nodes, but none can have one.*n1, n2, n3: Install btrfs-progs/s,
 };
@@ -106,28 +108,57 @@ for (const [variant, options] of Object.entries({
   ]);
 }
 
-function reviewMysql(kernel: string, args: readonly string[] = []) {
+const mysql = { ...replicated, image: "mysql:8.4" };
+
+function reviewMysql(kernel: string, args: readonly string[] = [], options: Options = {}) {
   return async (web: Workload) => {
     await web.api.apply(replicatedClass);
     web.cluster.kernel = kernel;
     const flags = args.length > 0 && { service: { command: args }, container: { args } };
-    return await review(web, { ...replicated, image: "mysql:8.4", ...flags });
+    return await review(web, { ...mysql, ...flags }, options);
+  };
+}
+
+function reviewRunningMysql(next: Settings) {
+  return async (web: Workload) => {
+    await web.api.apply(replicatedClass);
+    await web.submit(mysql);
+    runWithGroups(web);
+    web.cluster.kernel = "6.1.0";
+    return await review(web, next);
   };
 }
 
 testParity([
+  ...["6.1.0", "6.12", "6.12.76", "6.14.11"].map((kernel) => ({
+    situation: `MySQL in a pool is refused on Linux ${kernel}`,
+    run: reviewMysql(kernel),
+    expected: { refused: ["direct I/O"] },
+  })),
+  ...["6.12.77", "6.15.0", "7.0.1"].map((kernel) => ({
+    situation: `MySQL in a pool gets no warning on Linux ${kernel}`,
+    run: reviewMysql(kernel),
+    expected: [],
+  })),
   {
-    situation: "MySQL in a pool gets a warning on an old kernel",
-    run: reviewMysql("6.12"),
+    situation: "MySQL in a pool is also refused with the claim last",
+    run: reviewMysql("6.1.0", [], { isReversed: true }),
+    expected: { refused: ["direct I/O"] },
+  },
+  {
+    situation: "MySQL that runs in a pool gets only a warning while its containers stay",
+    options: { hasPools: true },
+    run: reviewRunningMysql({ ...mysql, spec: { minReadySeconds: 5 } }),
     expected: ["direct I/O"],
   },
   {
-    situation: "MySQL in a pool gets no warning on a new kernel",
-    run: reviewMysql("6.14"),
-    expected: [],
+    situation: "MySQL that runs in a pool cannot be updated without the setting",
+    options: { hasPools: true },
+    run: reviewRunningMysql({ ...mysql, image: "mysql:8.4.1" }),
+    expected: { refused: ["direct I/O"] },
   },
   {
-    situation: "the setting that the warning names ends it",
+    situation: "the setting that the refusal names ends it",
     run: reviewMysql("6.12", ["--innodb-flush-method=fsync"]),
     expected: [],
   },

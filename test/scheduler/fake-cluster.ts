@@ -105,7 +105,7 @@ export class FakeCluster {
   readonly commands: Extract<Command, { kind: "update_tasks" }>[] = [];
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
-  kernel = "6.14";
+  kernel = "6.15.0";
   readonly unwritable = new Set<string>();
   readonly withoutPodFilter = new Set<string>();
   readonly #drainingSinceMs = new Map<NodeId, number>();

@@ -33,7 +33,7 @@ export type NodeReport = {
   readonly runtime: string;
   readonly runtimeVersion: string;
   readonly platform: { readonly os: string; readonly arch: string };
-  /** The kernel's version, such as `6.12`. */
+  /** The kernel's version, such as `6.12.77`. */
   readonly kernel?: string | undefined;
   /** The node's total resources. */
   readonly capacity: { readonly cpuMillis: number; readonly memoryBytes: number };

@@ -164,7 +164,7 @@ function fixedFields(
     runtime: runtimeKind,
     runtimeVersion: info.version,
     platform: { os: info.os, arch: info.arch },
-    kernel: /^\d+\.\d+/.exec(release())?.[0],
+    kernel: /^\d+\.\d+(?:\.\d+)?/.exec(release())?.[0],
     capacity: { cpuMillis: info.cpuMillis, memoryBytes: info.memoryBytes },
     ...(info.equipment && { equipment: info.equipment }),
     ...(settings.issuer && { issuer: settings.issuer }),

@@ -1,18 +1,26 @@
-// Warns of databases that write to a pool with direct I/O, on kernels where that is unsafe.
+// Refuses databases that write to a pool with direct I/O, on kernels where that is unsafe.
 //
-// Before Linux 6.14, btrfs computes a checksum from the application's own buffer. If the buffer
-// changes during the write, the checksum is wrong, and the block can no longer be read or sent.
+// There, btrfs computes a checksum from the application's own buffer. If the buffer changes during
+// the write, the checksum is wrong, and the block can no longer be read or sent.
 
 import type { NodeId } from "../../../lib/index.ts";
 import { isAtLeast } from "../../../lib/supported-versions.ts";
-import { containersOf, type TaskTemplate, withoutPin } from "../../../model/spec/index.ts";
-import { nodeName, serviceKeyOf } from "../../../model/state/index.ts";
+import {
+  containersOf,
+  type ServiceSpec,
+  type TaskTemplate,
+  withoutPin,
+} from "../../../model/spec/index.ts";
+import { nodeName, sameValue, serviceKeyOf } from "../../../model/state/index.ts";
 import type { DesiredGroup } from "../../../model/state/replication/desired-groups.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
+import type { Finding } from "../review/finding.ts";
 import type { ProposedChange } from "../review/proposed-change.ts";
 import { eligibleNodes, findDataNode, involvedGroups } from "./involved-volumes.ts";
 
-const firstSafeKernel = "6.14";
+const firstSafeKernel = "6.15";
+/** The long-term series that has received the fix, and its first release with it. */
+const backport = { series: "6.12", since: "6.12.77" };
 const maxNamedNodes = 5;
 
 /** The images with InnoDB, and the version from which direct I/O is their default. */
@@ -24,10 +32,13 @@ const innodbDataPath = /^\/var\/lib\/mysql\/?$/;
 
 type Container = Pick<TaskTemplate, "image" | "entrypoint" | "command" | "environment" | "mounts">;
 
-export function directIoNotices(change: ProposedChange): readonly string[] {
+export function reviewDirectIo(change: ProposedChange): readonly Finding[] {
+  // A pod would start before a later object could solve the problem. A rollback stays possible.
+  const isObject = change.commands.some(({ kind }) => kind === "put_object");
   return involvedGroups(change).flatMap((group) => {
     const nodes = listUnsafeNodes(change, group);
     if (nodes.length === 0) return [];
+    const isKnownUnsafe = nodes.some((node) => change.observations.reports.get(node)?.kernel);
     return group.services.flatMap((spec) => {
       const key = serviceKeyOf(spec);
       if (!change.services.has(key)) return [];
@@ -35,16 +46,30 @@ export function directIoNotices(change: ProposedChange): readonly string[] {
         ({ service, name, isWritten }) =>
           service === key && isWritten && group.volumes.includes(name),
       );
-      return containersOf(spec.template).flatMap(({ template }) => {
+      return containersOf(spec.template).flatMap(({ template }): Finding | [] => {
         const mount = pooled.find((each) =>
           template.mounts.some(({ target }) => target === each.spec?.target),
         );
         const remedy = mount && findDirectIoRemedy(template);
         if (mount === undefined || remedy === undefined) return [];
-        return `${key} writes to the pool of volume ${mount.name} with direct I/O, which can make its files unreadable before Linux ${firstSafeKernel}: ${formatNodes(change, nodes)}. ${remedy}`;
+        const message = `${key} writes to the pool of volume ${mount.name} with direct I/O, which can make its files unreadable before Linux ${firstSafeKernel}, or ${backport.since} in that series: ${formatNodes(change, nodes)}. ${remedy}`;
+        return isKnownUnsafe && !continuesAsBefore(change, spec, mount.name)
+          ? { kind: "error", code: "conflict", message, ...(isObject && { isFinal: true }) }
+          : { kind: "warning", message };
       });
     });
   });
+}
+
+/**
+ * Whether the data is in a pool already, and no container is replaced. A refusal would then protect
+ * nothing, but block the project's other changes, or its restore from a backup.
+ */
+function continuesAsBefore({ before }: ProposedChange, spec: ServiceSpec, volume: string): boolean {
+  const record = before.storage?.get(volume);
+  if (record?.protection?.replication === undefined || record.locations.length === 0) return false;
+  const deployed = before.services.get(serviceKeyOf(spec))?.spec;
+  return deployed === undefined || sameValue(deployed.template, spec.template);
 }
 
 /** Returns how to turn direct I/O off, or undefined if the container is not known to use it. */
@@ -91,8 +116,13 @@ function listUnsafeNodes(change: ProposedChange, group: DesiredGroup): readonly 
   const nodes = new Set([...holders, ...eligibleNodes(change, group.mounts)]);
   return [...nodes].filter((node) => {
     const kernel = observations.reports.get(node)?.kernel;
-    return kernel === undefined || !isAtLeast(kernel, firstSafeKernel);
+    return kernel === undefined || !isSafeKernel(kernel);
   });
+}
+
+function isSafeKernel(version: string): boolean {
+  const hasBackport = version.startsWith(`${backport.series}.`);
+  return isAtLeast(version, hasBackport ? backport.since : firstSafeKernel);
 }
 
 function formatNodes({ after, observations }: ProposedChange, nodes: readonly NodeId[]): string {

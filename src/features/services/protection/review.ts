@@ -24,7 +24,7 @@ export async function reviewProtection(
   const { before, after, specs } = change;
   const isAskedFor = usesProtection(after) || listClientSpecs(change).some(hasProtectedVolume);
   if (!isAskedFor && !usesProtection(before)) return [];
-  const [{ checkSettings }, { checkNodes }, { describeProtection }, { directIoNotices }] =
+  const [{ checkSettings }, { checkNodes }, { describeProtection }, { reviewDirectIo }] =
     await Promise.all([
       import("./check-settings.ts"),
       import("./check-nodes.ts"),
@@ -36,7 +36,8 @@ export async function reviewProtection(
   const { warnings, protection } = describeProtection(change, deps.facts().log.voters.length);
   return [
     ...(await checkNodes(change, deps, options)),
-    ...toWarnings([...warnings, ...pinnedStorageNotices(after, specs), ...directIoNotices(change)]),
+    ...toWarnings([...warnings, ...pinnedStorageNotices(after, specs)]),
+    ...reviewDirectIo(change),
     ...protection.map((message): Finding => ({ kind: "protection", message })),
   ];
 }

@@ -10,7 +10,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/No space left/, "Free space on this node's disk, or delete snapshots."],
   [
     /Input\/output error/,
-    "`dmesg` names the damaged file or disk. Before Linux 6.14, writing with O_DIRECT can cause this: turn it off in the application.",
+    "`dmesg` names the damaged file or disk. Before Linux 6.15, or 6.12.77 in that series, writing with O_DIRECT can cause this: turn it off in the application.",
   ],
 ];
 
