@@ -1,12 +1,11 @@
 // What a host of the replication simulation has beyond one of the storage simulation.
 
-import { nodeId } from "../../src/lib/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { MemoryPoolStore } from "../../test/features/replication/memory-pool.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "../storage/context.ts";
 import type { Attachment, StorageEngine } from "../storage/engine.ts";
-import { startSimWatchdog } from "../watchdog.ts";
+import { startHostWatchdog } from "../storage/host-watchdog.ts";
 
 export type EngineHost = { readonly name: string; readonly engine: StorageEngine };
 
@@ -46,7 +45,7 @@ export class PoolHost {
   }
 
   ensureWatchdog(): WatchdogClient {
-    this.#boot ??= this.#startWatchdog();
+    this.#boot ??= startHostWatchdog(this.#context, this.#host);
     return this.#boot.watchdog;
   }
 
@@ -80,23 +79,6 @@ export class PoolHost {
   #locate(path: string) {
     const [, group = "", , volume = ""] = path.split("/");
     return { pool: this.store.pools.get(group), volume };
-  }
-
-  #startWatchdog() {
-    const { name, engine } = this.#host;
-    const process = this.#context.newProcess(nodeId(name));
-    const watchdog = startSimWatchdog(process.clock, async () =>
-      engine.backend.containers
-        .filter(({ state }) => state.kind === "running")
-        .map(({ id, request }) => ({
-          taskId: request.taskId,
-          kill: async () => {
-            this.#context.count("killed by the watchdog");
-            engine.backend.crash(id, 137);
-          },
-        })),
-    );
-    return { process, watchdog };
   }
 }
 

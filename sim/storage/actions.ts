@@ -19,6 +19,8 @@ import type { Scenario } from "./scenario.ts";
 export type Action = (scenario: Scenario, project: Project, host: StorageHost) => boolean;
 
 const outagesMs = [500, 3_000, 12_000, 25_000];
+/** Outlasts the detection of a failure and the lease of a writer. */
+export const longOutageMs = 45_000;
 
 /** Changes of the Compose file and of services. */
 export const changes = {
@@ -127,6 +129,23 @@ export const faults = {
     scenario.restore = restore === undefined ? backUp(scenario) : undefined;
     restore?.();
     return restore !== undefined;
+  },
+} satisfies Record<string, Action>;
+
+export const fileServerFaults = {
+  "long outage": (scenario, _project, other) => {
+    const { context, cluster } = scenario;
+    const writesToServer = ({ engine }: StorageHost) =>
+      engine.running.some(({ mount }) => formOf(mount) === "shared" && !mount.readOnly);
+    const host = cluster.members.find(writesToServer) ?? other;
+    scenario.hideUnusedData(host, { isPermanent: false });
+    if (context.chance(0.5)) cluster.partition(host, true);
+    else cluster.terminate(host);
+    context.after(longOutageMs, () => {
+      cluster.partition(host, false);
+      cluster.start(host);
+    });
+    return true;
   },
 } satisfies Record<string, Action>;
 

@@ -22,6 +22,7 @@ import {
   type NodeReport,
   type Task,
 } from "../../src/model/state/index.ts";
+import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { createMemoryNetwork, type MemoryNetwork } from "../../src/transport/index.ts";
 import type { SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
@@ -61,7 +62,9 @@ export type ClusterObserver = EngineObserver & {
     command: Command,
     origin: { readonly isFromOperator: boolean; readonly before: ClusterState },
   ): void;
-  /** Without it, daemons run neither a replicator nor fences. */
+  /** Lets daemons run fences without a replicator. */
+  watchdogFor?(host: StorageHost): WatchdogClient;
+  /** Lets daemons run a replicator, and fences. */
   replicationFor?(host: StorageHost, process: SimProcess): ReplicationParts;
 };
 
@@ -179,6 +182,7 @@ export class StorageCluster {
       propose: (data, options) => this.#propose(host, process, data, options),
       publish: (bytes) => process.isUp && this.#publish(host, bytes),
       replication: this.#observer.replicationFor?.(host, process),
+      watchdog: this.#observer.watchdogFor?.(host),
       onPrestart: (request) => this.#observer.onPrestart(host, request),
     });
     this.#change(host, "STARTS", { daemon, store: daemon.store, hasLeft: false });

@@ -33,6 +33,7 @@ export type ReplicationParts = Pick<ReplicatorDeps, "store" | "peers"> & {
 
 type Options = {
   readonly replication: ReplicationParts | undefined;
+  readonly watchdog: WatchdogClient | undefined;
   readonly process: SimProcess;
   readonly engine: StorageEngine;
   readonly network: PeerNetwork;
@@ -172,8 +173,10 @@ export class StorageDaemon {
     const context = this.#context;
     const scheduler = await startSchedulerLoop(parts);
     this.scheduler = scheduler;
-    const { replication } = this.#options;
-    const fence = replication && (await this.#replicate(replication));
+    const { replication, watchdog } = this.#options;
+    const fence = replication
+      ? await this.#replicate(replication)
+      : watchdog && this.#startFence(watchdog);
     const run = fence ? runWithLease(parts.runtime, fence) : parts.runtime.run.bind(parts.runtime);
     const agent = await startAgent({
       ...parts,
@@ -203,9 +206,13 @@ export class StorageDaemon {
     this.#report(agent);
   }
 
-  async #replicate(replication: ReplicationParts): Promise<FenceWatch> {
+  #startFence(watchdog: WatchdogClient): FenceWatch {
     const barrier = (options: Abortable) => this.#options.propose(undefined, options);
-    const fence = startFenceWatch({ ...this.parts, watchdog: replication.watchdog, barrier });
+    return startFenceWatch({ ...this.parts, watchdog, barrier });
+  }
+
+  async #replicate(replication: ReplicationParts): Promise<FenceWatch> {
+    const fence = this.#startFence(replication.watchdog);
     const raft = { status: new Cell({ voters: [1, 2, 3] }) };
     this.replicator = await this.#storage.replicate({ ...replication, raft, fence });
     this.fence = fence;

@@ -6,8 +6,13 @@ import { assert, type NodeId } from "../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { claimsOfTask } from "../../src/model/state/claims/claim-mounts.ts";
 import { volumesWithSource } from "../../src/model/state/claims/claims.ts";
+import {
+  clusterVersionOf,
+  writerLeaseMinVersion,
+} from "../../src/model/state/fsm/cluster-version.ts";
 import { type Command, noObservations, slotCount, type Task } from "../../src/model/state/index.ts";
 import { objectsWithUid } from "../../src/model/state/objects/stored-object.ts";
+import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import {
   type ClusterObserver,
   isReachable,
@@ -18,6 +23,7 @@ import { maxDelayMs, type StorageContext } from "./context.ts";
 import { Datasets } from "./datasets.ts";
 import { type Directory, describeDirectory } from "./disk.ts";
 import type { Attachment } from "./engine.ts";
+import { startHostWatchdog } from "./host-watchdog.ts";
 import { formOf, type MountForm } from "./project.ts";
 
 /** Storage that is claimed after the start must be known once its node was connected this long. */
@@ -47,6 +53,9 @@ export class Oracle implements ClusterObserver {
   readonly #claims = new Map<string, { readonly uid: string; readonly deletesData: boolean }>();
   /** By task and mount: the uid of the claim that the task was created for. */
   readonly #claimUids = new Map<string, string>();
+  readonly #watchdogs = new Map<StorageHost, WatchdogClient>();
+  /** Tasks that were placed under an older cluster version, which waits for no lost writer. */
+  readonly #placedBeforeUpgrade = new Set<string>();
   #movedAtMs = 0;
   #deployedAtMs = 0;
   /** Host paths whose sharers are on different nodes, with a warning. */
@@ -55,6 +64,13 @@ export class Oracle implements ClusterObserver {
   constructor(context: StorageContext, cluster: () => StorageCluster) {
     this.#context = context;
     this.#cluster = cluster;
+  }
+
+  watchdogFor(host: StorageHost): WatchdogClient {
+    return this.#watchdogs.getOrInsertComputed(
+      host,
+      () => startHostWatchdog(this.#context, host).watchdog,
+    );
   }
 
   /** Invariant 2: `up` must warn when each replica gets its own storage. */
@@ -83,6 +99,8 @@ export class Oracle implements ClusterObserver {
 
   onCommitted(command: Command, { isFromOperator }: { readonly isFromOperator: boolean }): void {
     if (moves.includes(command.kind)) this.#movedAtMs = this.#context.now;
+    if (command.kind === "raise_rules")
+      for (const id of this.#cluster().tasks.keys()) this.#placedBeforeUpgrade.add(id);
     if (!isFromOperator) return;
     const diskOf = (id: NodeId | undefined) =>
       this.#cluster().hosts.find(({ name }) => id?.startsWith(name))?.engine.disk;
@@ -323,14 +341,19 @@ export class Oracle implements ClusterObserver {
         this.#keyOf(each) === this.#keyOf(attachment),
     );
     if (previous === undefined) return;
+    const { state } = this.#cluster();
+    const isFenced =
+      formOf(mount) === "shared" &&
+      clusterVersionOf(state) >= writerLeaseMinVersion &&
+      !this.#placedBeforeUpgrade.has(request.taskId);
     // Without a fence, a writer on an unreachable node is not waited for.
     const isUnstable = (each: StorageHost) =>
       !isReachable(each) || this.#context.now - each.changedAtMs < claimWithinMs;
     const unstable = this.#cluster()
       .hosts.filter(isUnstable)
       .map(({ name }) => name);
-    if (previous.host !== host && (unstable.includes(host) || unstable.includes(previous.host)))
-      return;
+    const isUnaware = unstable.includes(host) || unstable.includes(previous.host);
+    if (!isFenced && previous.host !== host && isUnaware) return;
     this.#reportViolation(
       3,
       `${request.name} starts while ${previous.request.name} writes to ${directory.name}`,

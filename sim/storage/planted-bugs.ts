@@ -59,6 +59,22 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     replace: "if (spec === undefined || task.held !== undefined) return false;",
   },
   {
+    name: "replaces a lost writer of shared storage at once",
+    section: "invariant 3",
+    seeds: 300,
+    file: "model/state/volumes/sole-writer.ts",
+    find: "if (slotCount(spec) === 1) return written;",
+    replace: "",
+  },
+  {
+    name: "relies on a lease that the writer's node does not enforce",
+    section: "invariant 3",
+    seeds: 300,
+    file: "model/state/task-lease.ts",
+    find: "    enforcedStorageLease(state, task),\n",
+    replace: "",
+  },
+  {
     name: "creates volumes before it has checked the paths",
     section: "invariant 4",
     seeds: 100,

@@ -24,6 +24,9 @@ export function formOf({ target }: MountSpec): MountForm {
   return target.split("/")[1] as MountForm;
 }
 
+/** The storage that the projects of a run begin with. */
+export type Focus = "any" | "claims" | "file server";
+
 /** A Compose file as the operator edits it: a main service, and perhaps one that shares a mount. */
 export class Project {
   readonly namespace: string;
@@ -40,7 +43,8 @@ export class Project {
   readonly #context: StorageContext;
   readonly #allowsOverlap: boolean;
 
-  constructor(context: StorageContext, namespace: string, hasClaims: boolean) {
+  constructor(context: StorageContext, namespace: string, focus: Focus) {
+    const hasClaims = focus === "claims";
     this.hasClaims = hasClaims;
     this.deletesData = hasClaims && context.chance(0.5);
     this.#context = context;
@@ -56,8 +60,9 @@ export class Project {
     ]);
     this.#allowsOverlap = !hasClaims && context.chance(0.1);
     if (this.shape === "scaled") this.replicas = context.pickOne([2, 3]);
-    do this.addMount();
-    while (this.mounts.length < 3 && context.chance(0.4));
+    // Only a replica without local data fails over.
+    this.addMount(focus === "file server" && this.shape === "single" ? "shared" : undefined);
+    while (this.mounts.length < 3 && context.chance(0.4)) this.addMount();
     if (context.chance(0.4)) this.addSidecar();
   }
 
@@ -66,12 +71,13 @@ export class Project {
     return name.split(/[/_]/).includes(this.namespace);
   }
 
-  addMount(): void {
+  addMount(chosen?: MountForm): void {
     const common = ["volume", "volume", "volume", "path", "synced"] as const;
     const special = (["external", "anonymous", "shared", "roaming", "required"] as const).filter(
       (form) => this.shape === "single" && !this.mounts.some((mount) => formOf(mount) === form),
     );
-    const form = this.hasClaims ? "claim" : this.#context.pickOne([...common, ...special]);
+    const form =
+      chosen ?? (this.hasClaims ? "claim" : this.#context.pickOne([...common, ...special]));
     const number = this.mounts.length + 1;
     const source = `${forms[form].kind === "bind" ? "/srv/" : ""}${this.namespace}_${form}${number}`;
     this.#context.count(`mount: ${form}`);

@@ -11,7 +11,7 @@ import {
 } from "../../src/model/state/index.ts";
 import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import type { StorageHost } from "./cluster.ts";
-import type { Project } from "./project.ts";
+import { formOf, type Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Failed starts back off for up to a minute, in the agent and again in the scheduler. */
@@ -33,6 +33,7 @@ export async function recover(scenario: Scenario): Promise<void> {
     !hasUnerasedData(cluster.state);
   for (let waitedMs = 0; waitedMs < recoverMs; waitedMs += remedyEveryMs) {
     for (const project of stuck()) createPaths(scenario, project);
+    for (const project of stuck()) createExternalVolumes(scenario, project);
     // A claim that was still being deleted could not be created again.
     for (const project of stuck()) if (project.hasClaims) scenario.up(project);
     if ((await context.time.until(remedyEveryMs, isDone, 1_000)) !== undefined) return;
@@ -87,6 +88,17 @@ function createPaths({ cluster }: Scenario, { mounts, shape }: Project): void {
   }
 }
 
+/** Nor does it create an external volume. */
+function createExternalVolumes(scenario: Scenario, project: Project): void {
+  const { context, cluster } = scenario;
+  const refusals = listPending(scenario, project).flatMap(({ nodes }) => nodes);
+  const missing = refusals.find(({ decision }) => decision === "missing")?.volume;
+  if (missing === undefined || cluster.directories.some(({ name }) => name === missing)) return;
+  // The replica's other data may have to follow.
+  scenario.damage(missing);
+  context.pickOne(cluster.members).engine.disk.ensure(missing);
+}
+
 /** Does what the alerts and the messages of pending tasks suggest. */
 function applyRemedies(scenario: Scenario, project: Project): void {
   const {
@@ -138,7 +150,11 @@ function applyRemedies(scenario: Scenario, project: Project): void {
     const name = host && blockerOn(host);
     if (name === undefined || host === undefined) continue;
     const from = locate(name);
-    if (host.engine.disk.find(name) === undefined) volumes.reset(name, from);
-    else volumes.adopt(name, host.name, from);
+    const isExternal = project.mounts.some(
+      (mount) => mount.source === name && formOf(mount) === "external",
+    );
+    if (host.engine.disk.find(name) !== undefined) volumes.adopt(name, host.name, from);
+    else if (isExternal && from === undefined) host.engine.disk.ensure(name);
+    else volumes.reset(name, from);
   }
 }

@@ -3,7 +3,7 @@ import { StorageCluster, type StorageHost } from "./cluster.ts";
 import type { StorageContext } from "./context.ts";
 import { Exports } from "./exports.ts";
 import { Oracle } from "./oracle.ts";
-import { Project } from "./project.ts";
+import { type Focus, Project } from "./project.ts";
 import { VolumeCommands } from "./volume-commands.ts";
 
 /** The cluster, oracle and projects of one storage simulation run. */
@@ -19,14 +19,14 @@ export class Scenario {
   /** Restores the last backup. */
   restore: (() => void) | undefined;
 
-  constructor(context: StorageContext, directory: string, hasClaims: boolean) {
+  constructor(context: StorageContext, directory: string, focus: Focus) {
     this.context = context;
     this.oracle = new Oracle(context, () => this.cluster);
     this.cluster = new StorageCluster(context, this.oracle, directory);
     this.volumes = new VolumeCommands(context, this.cluster, this.oracle);
     this.projects = context
       .pickOne([["a"], ["a"], ["a", "b"]])
-      .map((name) => new Project(context, name, hasClaims));
+      .map((name) => new Project(context, name, focus));
   }
 
   /** `skein up --remove-orphans` */

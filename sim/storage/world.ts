@@ -7,6 +7,8 @@ import {
   changes,
   claimChanges,
   faults,
+  fileServerFaults,
+  longOutageMs,
   seedExistingData,
   volumeCommands,
 } from "./actions.ts";
@@ -31,7 +33,9 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
   const context = new StorageContext(options);
   const hasClaims = options.seed % 4 === 0;
-  const scenario = new Scenario(context, directory.path, hasClaims);
+  const hasFileServer = options.seed % 8 === 2;
+  const focus = hasClaims ? "claims" : hasFileServer ? "file server" : "any";
+  const scenario = new Scenario(context, directory.path, focus);
   const { cluster, projects } = scenario;
   const isUpgraded = context.chance(0.2);
   cluster.bootstrap(isUpgraded ? maxClusterVersion - 1 : maxClusterVersion);
@@ -55,10 +59,13 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   const [favorite, rate] = [context.pickOne(["update", "copy"]), context.pickOne([0.2, 0.5])];
   await act(
     scenario,
-    all.filter(([name]) => name === favorite || context.chance(rate)),
+    [
+      ...all.filter(([name]) => name === favorite || context.chance(rate)),
+      ...(hasFileServer ? Object.entries(fileServerFaults) : []),
+    ],
     steps,
   );
-  await context.advance(25_000);
+  await context.advance(hasFileServer ? longOutageMs : 25_000);
   context.trace.line(() => "all outages have ENDED");
   await recover(scenario);
   runProtectionWorld(context, hasClaims);

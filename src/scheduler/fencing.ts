@@ -37,13 +37,13 @@ export function mayRunUnobserved(draft: PlanDraft, { spec }: Service, task: Task
   return remainingMs > 0;
 }
 
-/** Stops the lost tasks that hold a claim under a lease, which then starts to run out. */
+/** Stops the lost tasks that write to shared storage under a lease, which then starts to run out. */
 export function revokeClaimLeases(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.runningTasks(key))
     if (task.claimLeaseMs && draft.view.isLost(task)) draft.stopLost(task);
 }
 
-/** Requests a pass for when the lease of a stopped task's claims ends. */
+/** Requests a pass for when a stopped task's lease on shared storage ends. */
 export function awaitClaimLeases(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.stoppedTasks(key))
     if (task.claimLeaseMs)

@@ -384,7 +384,7 @@ export class SchedulerView {
     return status.phase !== "completed" && status.phase !== "failed";
   }
 
-  /** Whether a stopped pod on an unreachable node has outlived the lease of its claims. */
+  /** Whether a stopped task on an unreachable node has outlived its lease on shared storage. */
   #isFencedOut(task: Task): boolean {
     if (!task.claimLeaseMs || task.desired === "running" || this.isAlive(task.nodeId)) return false;
     return this.stoppedForMs(task) >= task.claimLeaseMs;

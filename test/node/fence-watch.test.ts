@@ -449,3 +449,51 @@ t.test("An extension of a volume group's lease", async (t) => {
     t.equal(recordedIn(harness), undefined);
   });
 });
+
+t.test("The only writer of shared storage", async (t) => {
+  const mount = { kind: "volume", source: "data", target: "/data", readOnly: false } as const;
+  const base = serviceSpec();
+  const spec = serviceSpec({
+    mode: { kind: "replicated", replicas: 1 },
+    update: { ...base.update, order: "stop-first" },
+    template: { ...base.template, mounts: [{ ...mount, isShared: true }] },
+  });
+  const recordedLease = ({ state }: FenceHarness) =>
+    state.get().tasks.get(taskId("t1"))?.claimLeaseMs;
+  const growCluster = ({ state }: FenceHarness) =>
+    state.set({ ...state.get(), nodes: clusterOf("n1", "n2", "n3").nodes });
+
+  t.test("gains a lease while it runs, which is recorded once it is enforced", async (t) => {
+    await using harness = new FenceHarness({ spec });
+    harness.isWatchdogDown = true;
+    growCluster(harness);
+    t.equal(await harness.untilFencedOff(10_000), Number.POSITIVE_INFINITY);
+    t.equal(recordedLease(harness), undefined);
+    harness.isWatchdogDown = false;
+    t.equal(await harness.untilFencedOff(10_000), Number.POSITIVE_INFINITY);
+    t.equal(recordedLease(harness), 25_000);
+    harness.hasQuorum = false;
+    t.ok((await harness.untilFencedOff(60_000)) <= 25_000 - graceMs - fenceMarginMs);
+  });
+
+  t.test("gains none before all nodes are upgraded", async (t) => {
+    await using harness = new FenceHarness({ spec });
+    harness.state.set({ ...harness.state.get(), rules: 9 });
+    growCluster(harness);
+    harness.hasQuorum = false;
+    t.equal(await harness.untilFencedOff(60_000), Number.POSITIVE_INFINITY);
+  });
+
+  t.test("loses its lease to a deploy that declines it", async (t) => {
+    await using harness = new FenceHarness({ spec });
+    growCluster(harness);
+    await harness.untilFencedOff(5_000);
+    t.equal(recordedLease(harness), 25_000);
+    const specs = [{ ...spec, failover: { isUnfenced: true as const } }];
+    harness.state.set(applyAll([{ kind: "put_services", specs, nowMs: 0 }], harness.state.get()));
+    await harness.untilFencedOff(5_000);
+    t.equal(recordedLease(harness), undefined);
+    harness.hasQuorum = false;
+    t.equal(await harness.untilFencedOff(60_000), Number.POSITIVE_INFINITY);
+  });
+});

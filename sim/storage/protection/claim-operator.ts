@@ -23,7 +23,7 @@ export class ClaimOperator implements Operator {
 
   constructor(cluster: ProtectionCluster) {
     this.#cluster = cluster;
-    this.#project = new Project(cluster.context, "shop", true);
+    this.#project = new Project(cluster.context, "shop", "claims");
     this.#class = cluster.pickSettings();
   }
 

@@ -1,4 +1,4 @@
-// The deploy step that keeps a service from starting empty on a mistyped external volume.
+// The deploy step that reports a mistyped external volume, for which a task would wait.
 
 import { type DeployContext, DeployError } from "../../api/client/deploy-context.ts";
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
@@ -47,7 +47,7 @@ function listVolumes({ template }: ServiceSpec): readonly string[] {
   return mountsOf(template).flatMap(({ kind, source }) => (kind === "volume" && source) || []);
 }
 
-/** Leaves out names with a Swarm template, which stand for a new volume for each task or node. */
+/** Leaves out names with a Swarm template, which differ by task or node. Their tasks wait instead. */
 function listExternalVolumes(spec: ServiceSpec): readonly string[] {
   return listVolumes(spec).filter(
     (name) => spec.volumes?.[name]?.isExternal && !name.includes("{{"),

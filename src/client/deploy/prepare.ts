@@ -54,16 +54,24 @@ export async function prepareDeploy(
   };
 }
 
-/** The previous release rejects the field, and rolls a database back without it. */
+/** The previous release rejects these settings, and does what they ask for without them. */
 async function adaptToDaemon(
   { client, signal }: DeployContext,
   manifest: Manifest,
 ): Promise<Manifest> {
   const { services } = manifest;
-  if (!services.some(({ rollsBackDatabase }) => rollsBackDatabase)) return manifest;
+  const adapted = services.map((spec) => withoutDeclinedFence(withoutDatabaseRollback(spec)));
+  if (adapted.every((spec, index) => spec === services[index])) return manifest;
   const { version } = await client.call("status", { signal, skipValidation: true });
   if (!awaitsUpgrade(version)) return manifest;
-  return { ...manifest, services: services.map(withoutDatabaseRollback) };
+  return { ...manifest, services: adapted };
+}
+
+function withoutDeclinedFence(spec: ServiceSpec): ServiceSpec {
+  if (spec.failover?.isUnfenced === undefined) return spec;
+  const { failover, ...rest } = spec;
+  const { isUnfenced: _declined, ...known } = failover;
+  return Object.keys(known).length === 0 ? rest : { ...rest, failover: known };
 }
 
 /**

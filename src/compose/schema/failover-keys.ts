@@ -18,6 +18,6 @@ export const xFailoverKeys: SectionSchema = {
   fence: supported(
     boolean,
     "true",
-    "Makes a node that loses the quorum stop its task before another node may start it, so that two never run at once. Needs `order: stop-first`, which is then the default. Default false.",
+    "Makes a node that loses the quorum stop its task before another node may start it, so that two never run at once. Needs `order: stop-first`, which is then the default. By default, only a task that is the single writer of shared storage is fenced. `false` declines that, so that it may be replaced while it still runs.",
   ),
 };

@@ -35,6 +35,7 @@ export const alertReasons = {
   key_rotation_stuck: "A rotation of the cluster key has not ended after 15 minutes.",
   node_hook_failed: "The node hook fails, or its last host did not join or took no waiting task.",
   data_lost: "A service's data has disappeared, or its node was removed.",
+  volume_split: "Replicas that name one volume have separate copies of it, on several nodes.",
   primary_down: "A volume's primary has failed, and no standby has taken over yet.",
   volume_degraded: "A volume has too few copies in sync. A first copy in progress does not count.",
   failover_unavailable: "A volume asks for automatic failover, but would need a manual one.",

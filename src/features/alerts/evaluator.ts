@@ -46,6 +46,7 @@ import { RollbackChecker } from "./rollback.ts";
 import { detectServiceAlerts, detectStalledUpdate } from "./service-alerts.ts";
 import { detectSettingsAlerts } from "./settings-alerts.ts";
 import { detectSourceAlerts } from "./source-alerts.ts";
+import { detectSplitVolumes } from "./split-volume-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
 import { type TaskObservations, TaskObserver } from "./task-observer.ts";
 import { detectTokenAlerts } from "./token-alerts.ts";
@@ -154,6 +155,7 @@ export class AlertEvaluator {
       ...detectExpiredJobs(context),
       ...detectNotificationAlerts(context),
       ...losses,
+      ...services.flatMap((each) => detectSplitVolumes(context, each)),
       ...detectPolicyAlerts(context),
       ...detectObjectAlerts(context),
       ...services.flatMap(detectIgnoredAllowList),

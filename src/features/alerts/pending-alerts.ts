@@ -223,7 +223,7 @@ function explainWait(
   broken: ReadonlySet<string>,
 ): SchedulingBlocker | undefined {
   if (reason === "awaiting_claim") {
-    const remedy = `check the PersistentVolumeClaims of namespace ${namespace}`;
+    const remedy = `check the PersistentVolumeClaims of namespace ${namespace}, and that their storage classes exist`;
     return { cause: "a claim that is missing, unbound or taken", remedy };
   }
   if (reason === "awaiting_resume") {

@@ -60,6 +60,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   key_rotation_stuck: ({ state }) => state.keyring?.rotation === undefined,
   node_hook_failed: durable,
   data_lost: durable,
+  volume_split: durable,
   primary_down: hasVolumeRecovered,
   volume_degraded: hasVolumeRecovered,
   failover_unavailable: hasVolumeRecovered,

@@ -230,6 +230,13 @@ function describeStorageBlocker(
   { observations }: AlertContext,
   { all }: RejectionSummary,
 ): SchedulingBlocker {
+  const blocked = all.find((each) => each.writerNode !== undefined);
+  if (blocked !== undefined) {
+    return {
+      cause: blocked.message,
+      remedy: `bring back ${blocked.writerNode} or, if it is switched off, remove it with \`skein node rm --force ${blocked.writerNode}\`. If two writers do no harm, deploy with \`x-failover: {fence: false}\``,
+    };
+  }
   const { volume, decision, message = "" } = all.find((each) => each.decision !== undefined) ?? {};
   if (volume === undefined) {
     return {
@@ -240,10 +247,14 @@ function describeStorageBlocker(
   }
   if (decision === "lost")
     return { cause: message, remedy: lostDataRemedy, actions: [resetVolumeAction(volume)] };
-  const holders = all.filter(({ nodeId }) => {
-    const probe = reportedProbe(observations, nodeId, volume);
-    return probe?.isThere && !probe.isEmpty;
-  });
+  if (decision === "missing") {
+    const remedy = `correct its name, or run \`docker volume create ${volume}\` on the node that should hold it`;
+    return { cause: message, remedy };
+  }
+  const probeOn = ({ nodeId }: NodeRejection) => reportedProbe(observations, nodeId, volume);
+  const present = all.filter((each) => probeOn(each)?.isThere);
+  const withFiles = present.filter((each) => !probeOn(each)?.isEmpty);
+  const holders = withFiles.length > 0 ? withFiles : present;
   return {
     cause: message,
     remedy: "adopt the copy that the service should use, or remove the others",

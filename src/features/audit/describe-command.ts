@@ -212,6 +212,7 @@ function describeClusterCommand(
     case "end_shutdown":
     case "extend_leases":
     case "end_lease_extension":
+    case "record_lease":
     case "bootstrap":
     case "raise_rules":
     case "admit_node":

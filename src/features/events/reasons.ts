@@ -154,9 +154,7 @@ export const eventReasons = {
     "The NFS directory of a deleted claim cannot be removed. It is tried again until it is gone.",
   ),
   VolumeRemoved: normal("A user deleted a volume on a node."),
-  VolumeUnexpected: warning(
-    "An external volume was missing, or a volume in use was created outside Skein with options.",
-  ),
+  VolumeUnexpected: warning("A volume in use was created outside Skein with options."),
   DirectoryMade: normal("The missing source directory of a bind mount was created."),
 
   RunStarted: normal("A job run started."),

@@ -25,6 +25,7 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "drain_blocked",
   "no_place",
   "data_lost",
+  "volume_split",
   "pool_full",
   "backup_failed",
   "backup_overdue",

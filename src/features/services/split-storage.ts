@@ -117,8 +117,11 @@ function splitByReplicas(facts: Facts, { spec, label, mount }: Use): string | un
   if (isPinned && !runsPerNode(spec.mode)) return undefined;
   const isShared = isSharedByReplicas(toReplicaMount(spec, mount, facts.findSpec));
   if (isShared && !hasDataApart(facts, spec)) return undefined;
+  const problem = `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files.`;
+  // A constraint would only keep them from their data.
+  if (isShared) return `${problem} They stay with the data that they have. See: skein status`;
   const alternative = mount.isRoaming ? "add `:ro` if it is only read" : "use shared storage";
-  return `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`${placementKey(spec)}\`, or ${alternative}.`;
+  return `${problem} If they have to, keep them on one node with \`${placementKey(spec)}\`, or ${alternative}.`;
 }
 
 /** Whether the replicas already have data on several nodes, which keeps them there. */

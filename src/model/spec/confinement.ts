@@ -334,7 +334,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   },
   rollback: rolloutRules,
   ...allow("onlyReportsHealth", "rollsBackDatabase"),
-  failover: allow("afterMs", "reconnect", "isFenced"),
+  failover: allow("afterMs", "reconnect", "isFenced", "isUnfenced"),
   balance: allow(
     "strategy",
     "locality",

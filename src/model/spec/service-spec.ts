@@ -413,6 +413,8 @@ const failoverSpec = z.strictObject({
   reconnect: z.literal("keep-original").optional(),
   /** A partitioned node stops its task before another node may start it. */
   isFenced: optionalTrue,
+  /** The only writer of shared storage is replaced without a lease, even if it may still run. */
+  isUnfenced: optionalTrue,
 });
 
 /** A service in the same namespace that must meet `condition` before this one first starts. */

@@ -5,16 +5,18 @@ import type { NodeId } from "../../lib/index.ts";
 import { leaseMs, minLeaseMs } from "../spec/fencing-lease.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
 import { type ClusterState, defaultMaxVoters, templateOf } from "./cluster-state.ts";
+import { clusterVersionOf, writerLeaseMinVersion } from "./fsm/cluster-version.ts";
 import { groupsOfTask } from "./replication/groups.ts";
 import type { Task } from "./task.ts";
+import { isConfinedTo, soleWriterStorage } from "./volumes/sole-writer.ts";
 import { claimedStorage, isExclusiveClaim } from "./volumes/storage-mounts.ts";
 
-/** The shortest lease that a task's service, claims and volume groups ask for, if any does. */
+/** The shortest lease that a task's service, shared storage and volume groups ask for, if any does. */
 export function leaseOfTask(state: ClusterState, task: Task): number | undefined {
   const spec = state.services.get(task.service)?.spec;
   const leases = [
     spec && leaseMs(spec),
-    task.claimLeaseMs,
+    enforcedStorageLease(state, task),
     ...groupsOfTask(state, task).map(({ fence }) => fence?.leaseMs),
   ].filter((each) => each !== undefined);
   return leases.length === 0 ? undefined : Math.min(...leases);
@@ -26,7 +28,24 @@ export function leaseOfTask(state: ClusterState, task: Task): number | undefined
  */
 export function hasOwnLease(state: ClusterState, task: Task): boolean {
   const spec = state.services.get(task.service)?.spec;
-  return task.claimLeaseMs !== undefined || (spec !== undefined && leaseMs(spec) !== undefined);
+  if (enforcedStorageLease(state, task) !== undefined) return true;
+  return spec !== undefined && leaseMs(spec) !== undefined;
+}
+
+/** A node enforces a lease before it is recorded, and until its end is recorded. */
+function enforcedStorageLease(state: ClusterState, task: Task): number | undefined {
+  if (task.claimLeaseMs !== undefined || !mayChangeLease(state, task)) return task.claimLeaseMs;
+  return storageLeaseOf(state, task);
+}
+
+/** Whether the task's node has to record that it gains or loses its lease on shared storage. */
+export function hasOutdatedLease(state: ClusterState, task: Task): boolean {
+  return mayChangeLease(state, task) && task.claimLeaseMs !== storageLeaseOf(state, task);
+}
+
+function mayChangeLease(state: ClusterState, { desired, result }: Task): boolean {
+  if (clusterVersionOf(state) < writerLeaseMinVersion) return false;
+  return desired === "running" && result === undefined;
 }
 
 /** A daemon that exits for an upgrade is back within this time, in either version. */
@@ -53,16 +72,22 @@ function canHaveThreeVoters({ nodes, maxVoters = defaultMaxVoters }: ClusterStat
 }
 
 /**
- * The lease of a new task with an exclusive claim on shared storage, which no location keeps a
- * successor away from. It is fixed at creation, so that a partitioned node and the leader agree on
- * it. A task that would not be replaced anyway gets none, and keeps running without a quorum.
+ * The lease that a task needs as the only writer of shared storage, which no location keeps a
+ * successor away from. The leader relies only on the one that the task records, so that it agrees
+ * with a partitioned node. A task that would not be replaced anyway gets none, and keeps running
+ * without a quorum.
  */
-export function chooseClaimLease(state: ClusterState, task: Task): number | undefined {
+export function storageLeaseOf(state: ClusterState, task: Task): number | undefined {
   const [spec, template] = [state.services.get(task.service)?.spec, templateOf(state, task)];
-  if (!template?.sandbox || spec?.mode.kind !== "replicated" || hasStableNames(spec))
-    return undefined;
-  const isNeeded = claimedStorage(state, spec, template, task.slot).some(
+  if (!template || spec?.mode.kind !== "replicated" || !canHaveThreeVoters(state)) return undefined;
+  if (template.sandbox === undefined) {
+    const isSoleWriter = soleWriterStorage(state, spec, template, task).length > 0;
+    return isSoleWriter && !isConfinedTo(state, spec, task.nodeId)
+      ? minLeaseMs(template)
+      : undefined;
+  }
+  const hasSharedClaim = claimedStorage(state, spec, template, task.slot).some(
     (mount) => mount.isShared && isExclusiveClaim(mount),
   );
-  return isNeeded && canHaveThreeVoters(state) ? minLeaseMs(template) : undefined;
+  return hasSharedClaim && !hasStableNames(spec) ? minLeaseMs(template) : undefined;
 }

@@ -53,7 +53,7 @@ export type Task = {
   readonly stopRecord?: StopRecord;
   /** Replaces the template's grace period for this stop. */
   readonly stopGraceMs?: number;
-  /** The lease that its claims on shared storage require. It never changes. */
+  /** Its lease as the only writer of shared storage. After its creation, only its node changes it. */
   readonly claimLeaseMs?: number;
   /** The proposer's wall-clock time. */
   readonly createdAtMs: number;

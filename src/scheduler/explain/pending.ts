@@ -42,10 +42,12 @@ export type PlacementRefusal = {
   readonly wait?: "locating_storage" | "awaiting_stop" | "awaiting_claim" | "awaiting_resume";
   /** The wall-clock time at which the wait ends by itself. */
   readonly untilMs?: number;
-  /** For `volume_elsewhere`: the operator must choose the data that the task starts on. */
-  readonly decision?: "lost" | "ambiguous" | "outdated";
+  /** For `volume_elsewhere`: the operator must choose or provide the data that the task starts on. */
+  readonly decision?: "lost" | "ambiguous" | "outdated" | "missing";
   /** For `volume_elsewhere`: the operation that lets the task of a pooled volume run elsewhere. */
   readonly awaits?: "move" | "failover" | "automatic_failover";
+  /** For `volume_elsewhere`: the lost node on which a task without a lease may still write. */
+  readonly writerNode?: string;
   /** For `constraint`: the bind address of a host port that the node lacks. */
   readonly address?: string;
   /** The additional free CPU or memory that the task would need. */
@@ -111,7 +113,7 @@ export function explainUnplaceable(
   }
   const { nodes, volume } = summaries.getOrInsertComputed(refusals, summarizeRefusals);
   const before = preempted === undefined ? "" : ` ${preempted}`;
-  const help = refusals.some(({ decision, awaits }) => decision ?? awaits)
+  const help = refusals.some(({ decision, awaits, writerNode }) => decision ?? awaits ?? writerNode)
     ? ` Resolve it by ${suggestPlacementRemedy(refusals)}.`
     : "";
   const predicate = `is pending: ${nodes || "the cluster has no eligible node"}.${before}${help}`;
@@ -250,9 +252,14 @@ export function explainDependency(
 export function suggestPlacementRemedy(refusals: readonly PlacementRefusal[]): string {
   const pooled = refusals.find((each) => each.awaits !== undefined);
   if (pooled !== undefined) return suggestPoolRemedy(pooled);
+  const writerNode = refusals.find((each) => each.writerNode !== undefined)?.writerNode;
+  if (writerNode !== undefined)
+    return `bringing back ${writerNode} or, if it is switched off, removing it with \`skein node rm --force ${writerNode}\``;
   const { decision, volume = "" } = refusals.find((each) => each.decision !== undefined) ?? {};
   if (decision === "lost")
     return `restoring the data, or starting empty with \`skein volume reset ${shellQuoteIfNeeded(volume)}\``;
+  if (decision === "missing")
+    return `correcting its name, or running \`docker volume create ${volume}\` on the node that should hold it`;
   if (decision !== undefined)
     return `choosing a copy with \`skein volume adopt ${volume} --node NODE\``;
   // A task must run where its data is, so no other node helps, not even a new one.

@@ -200,10 +200,12 @@ function simulateObservations(
     const images = [
       ...new Set(own.flatMap((task) => imagesToPrefetch(state, task, undefined))),
     ].map((image) => ({ image, isThere: true, failures: 0 }));
-    // Nodes have not probed the storage of a hypothetical service.
-    const volumes = [...listStorageToProbe(state)].map(
-      (name) => report.volumes?.find((probe) => probe.name === name) ?? { name, isThere: false },
+    // Nodes have not probed the storage of a hypothetical service. Only live ones are assumed to.
+    const probed = report.volumes ?? [];
+    const unprobed = [...listStorageToProbe(state)].filter(
+      (name) => isDown && !probed.some((probe) => probe.name === name),
     );
+    const volumes = [...probed, ...unprobed.map((name) => ({ name, isThere: false }))];
     // Nor do they report on pools before the first protected volume. A deploy checks that itself.
     const replication = report.replication ?? { freeBytes: Number.MAX_SAFE_INTEGER, pools: [] };
     nextReports.set(id, {

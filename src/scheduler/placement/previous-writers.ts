@@ -16,6 +16,7 @@ import {
   storageWithoutClaims,
   type Task,
 } from "../../model/state/index.ts";
+import { isConfinedTo, soleWriterStorage } from "../../model/state/volumes/sole-writer.ts";
 import { isExclusiveClaim } from "../../model/state/volumes/storage-mounts.ts";
 import { isUpToDate, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -61,22 +62,35 @@ export function awaitPreviousWriters(
   const anonymous = storageWithoutClaims(service.spec, template, slot).filter(
     ({ kind }) => kind === "image",
   );
+  const key = serviceKeyOf(service.spec);
   return [...exclusiveStorage(view.state, service, template, slot), ...anonymous].flatMap(
     ({ name, kind, isShared, binding }) => {
       const isSharedClaim = isShared && binding !== undefined;
+      const isSoleWriter = ({ nodeId }: Task) =>
+        soleWriterStorage(view.state, service.spec, template, { slot, nodeId }).some(
+          (mount) => mount.name === name,
+        );
+      const mustEndFirst = (task: Task) => {
+        const isLost = view.isLost(task);
+        // A sole replica may have had another slot, and keeps a lost task until it is replaced.
+        const isOwnLeaving = task.service === key && (isLost || task.desired === "stopped");
+        const isSucceeded =
+          isPredecessor(view, task, name, request) || (isOwnLeaving && isSoleWriter(task));
+        if (isLost && (isSharedClaim || (isSucceeded && isSoleWriter(task))))
+          return task.result === undefined && !view.hasEnded(task);
+        return isSucceeded && mayWrite(view, task, service);
+      };
       const writer = usages
         .writersOf(name)
         .filter((task) => isShared || only === undefined || task.nodeId === only)
-        .find((task) =>
-          isSharedClaim && view.isLost(task)
-            ? task.result === undefined && !view.hasEnded(task)
-            : isPredecessor(view, task, name, request) && mayWrite(view, task, service),
-        );
+        .find(mustEndFirst);
       if (writer === undefined) return [];
       const what = kind === "image" ? "its anonymous volumes" : name;
       const why = `${fullTaskName(view.state, writer)} on ${view.nodeNameOf(writer)} has to stop writing to ${what} first`;
       if (isSharedClaim && view.isLost(writer)) return [awaitLostWriter(view, writer, why)];
-      const isOwn = writer.service === serviceKeyOf(service.spec);
+      if (view.isLost(writer) && isSoleWriter(writer))
+        return [awaitLostReplica(view, service, writer, why)];
+      const isOwn = writer.service === key;
       const isStopping = (writer.desired === "stopped" || isOwn) && !view.isLost(writer);
       return [{ nodes: [], why, ...(isStopping && { wait: "awaiting_stop" as const }) }];
     },
@@ -90,6 +104,21 @@ function awaitLostWriter(view: SchedulerView, writer: Task, why: string): Storag
       ? "Its node cannot confirm that. Bring it back or, if it is switched off, remove it or delete the pod by force"
       : "Its node is down, so it stops when its lease ends";
   return { nodes: [], why: `${why}. ${next}`, wait: "awaiting_claim" };
+}
+
+/** The same for the only writer of a Compose service's shared storage. */
+function awaitLostReplica(
+  view: SchedulerView,
+  { spec }: Service,
+  writer: Task,
+  why: string,
+): StorageConstraint {
+  if (writer.claimLeaseMs !== undefined && !view.isAlive(writer.nodeId))
+    return { nodes: [], why: `${why}, which it does when its lease ends`, wait: "awaiting_stop" };
+  // The state of that node explains the wait, and removing it would not help.
+  if (isConfinedTo(view.state, spec, writer.nodeId)) return { nodes: [writer.nodeId], why };
+  const writerNode = view.nodeNameOf(writer);
+  return { nodes: [], why: `${why}, and ${writerNode} cannot confirm that`, writerNode };
 }
 
 /** Distinguishes a predecessor from a service that shares the storage on purpose. */

@@ -18,12 +18,12 @@ import {
   type StorageMount,
   serviceKeyOf,
   storageWithoutClaims,
-  usesOfVolume,
 } from "../../model/state/index.ts";
 import { isDrainedFromPrimary } from "../../model/state/replication/evacuation.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { findPinnedStorage } from "../../model/state/replication/standby-rules.ts";
 import {
+  hasWriter,
   isSharedByReplicas,
   listReplicaLocations,
   nodesOfLocations,
@@ -41,6 +41,7 @@ import {
   findVolume,
   pinToData,
   probeOf,
+  requireExternalVolume,
   type StorageConstraint,
 } from "./storage-search.ts";
 import { volumeSourceConstraints } from "./volume-sources.ts";
@@ -60,13 +61,14 @@ export function storageConstraints(
     ...volumeSourceConstraints(view, request),
   ];
   if (only !== undefined) {
-    const losses = storageWithoutClaims(service.spec, template, slot).flatMap((mount) => {
+    const unusable = storageWithoutClaims(service.spec, template, slot).flatMap((mount) => {
       const location = findLocation(view.state, mount, only);
-      return location?.lost ? [recordedConstraint(view, mount, [location])] : [];
+      if (location === undefined) return requireExternalVolume(view, service.spec, mount, only);
+      return location.lost ? [recordedConstraint(view, mount, [location])] : [];
     });
     return [
       ...exclusions,
-      ...losses,
+      ...unusable,
       ...locateClaims(view, usages, { ...request, spec: service.spec }),
     ];
   }
@@ -102,15 +104,11 @@ function followReplicas(
       ...usages.claimantsOf(mount),
     ]);
     if (node === undefined || others.length > 0 || !isSharedByReplicas(replicaMount)) continue;
-    const isWritten =
-      mount.isWritten ||
-      replicaMount.preparedBy.length > 0 ||
-      usesOfVolume(state, mount.name).some((use) => !use.mount.readOnly);
     // What awaits the operator blocks the other replicas too, and is no reason to leave them.
     const isExcluded = [...known, ...pins].some(
       ({ nodes, decision }) => !decision && nodes.length > 0 && !nodes.includes(node),
     );
-    if (!isWritten || isExcluded) continue;
+    if (!hasWriter(state, replicaMount) || isExcluded) continue;
     const isRecorded = locations.length > 0;
     pins.push(
       isRecorded ? recordedConstraint(view, mount, locations) : pinToData(view, mount.name, [node]),
@@ -203,7 +201,11 @@ function locateMount(
   const locations = requiredLocations(view.state, mount, (id) => view.node(id)?.report);
   if (locations.length > 0) return [recordedConstraint(view, mount, locations)];
   const claimant = usages.claimantOf(mount);
-  if (claimant !== undefined) return [pinToData(view, mount.name, [claimant])];
+  if (claimant !== undefined) {
+    // The task of the volume's owner may have yet to create it.
+    const waits = requireExternalVolume(view, replica.spec, mount, claimant);
+    return [...waits, pinToData(view, mount.name, [claimant])];
+  }
   if (mount.kind === "image" || mount.isRoaming) return [];
   if (mount.kind !== "path")
     return [...findVolume(view, replica, mount), ...poolConstraints(view, mount)];

@@ -3,23 +3,27 @@
 import type { NodeId } from "../../lib/index.ts";
 import { type MountSpec, type ServiceSpec, storageKind } from "../../model/spec/index.ts";
 import {
+  awaitedStorageMinVersion,
+  clusterVersionOf,
+} from "../../model/state/fsm/cluster-version.ts";
+import {
   canBeProbed,
   describeData,
   findUnmetConstraint,
-  isExternalVolume,
   listStorageToProbe,
   type StorageMount,
   slotCount,
   storageOf,
   usesOfVolume,
 } from "../../model/state/index.ts";
+import { mustExistAlready } from "../../model/state/volumes/storage-mounts.ts";
 import type { PlacementRefusal } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 
 /** Restricts a task to the nodes that its storage allows. */
 export type StorageConstraint = Pick<
   PlacementRefusal,
-  "volume" | "wait" | "untilMs" | "decision" | "awaits"
+  "volume" | "wait" | "untilMs" | "decision" | "awaits" | "writerNode"
 > & {
   readonly nodes: readonly NodeId[];
   readonly why: string;
@@ -39,7 +43,7 @@ export function findVolume(
 ): StorageConstraint[] {
   const { state, nodesInOrder } = view;
   const { name } = mount;
-  const isExternal = isExternalVolume(replica.spec, name);
+  const isExternal = mustExistAlready(replica.spec, mount);
   const needsLocation = !mount.isShared;
   if (!(needsLocation ? canBeProbed(name) : isExternal && listStorageToProbe(state).has(name)))
     return [];
@@ -52,26 +56,65 @@ export function findVolume(
   const isFound = holders.some((node) => !needsLocation || !probeOf(view, node, name)?.isEmpty);
   const waits = awaitProbes(view, probed, name, { includesDown: mustExist && !isFound });
   if (waits.length > 0) return waits;
-  const existing = mustExist && holders.length > 0 ? [pinToData(view, name, idsOf(holders))] : [];
+  if (isExternal && holders.length === 0) return awaitExternalVolume(view, name, fitting);
+  const existing = isExternal ? [pinToData(view, name, idsOf(holders))] : [];
   if (!needsLocation || storageKind(mount.spec?.driver) !== "engine") return existing;
 
-  const copies = unrecordedCopies(view, name, holders);
+  const withFiles = unrecordedCopies(view, name, holders);
+  const isFirst = !record?.locations.length && replica.siblings.size === 0;
+  // An external volume that looks empty may be a mount point, so it is a choice like any other.
+  const copies = withFiles.length === 0 && mustExist && isFirst ? holders : withFiles;
   if (copies.length === 0) return existing;
   if (record?.hasOutdatedCopies) {
-    const nodes = idsOf(nodesInOrder.filter((node) => !copies.includes(node)));
-    const why = `the copy of volume ${name} on ${formatNodeNames(copies)} is outdated`;
-    return [{ nodes, volume: name, why, decision: "outdated" }];
+    const others = (isExternal ? holders : nodesInOrder).filter((node) => !copies.includes(node));
+    const rest = isExternal ? ", and an external volume is never created anew" : "";
+    const why = `the copy of volume ${name} on ${formatNodeNames(copies)} is outdated${rest}`;
+    return [{ nodes: idsOf(others), volume: name, why, decision: "outdated" }];
   }
-  const isFirst = !record?.locations.length && replica.siblings.size === 0;
   const free = copies.filter((each) => fits(replica, each) && !replica.siblings.get(each.node.id));
   if (free.length === 0) return isFirst ? [pinToData(view, name, idsOf(copies))] : existing;
   const distinct = new Set(free.map((each) => probeOf(view, each, name)?.shareId ?? each.node.id));
   const slots = mount.binding
     ? 1
     : Math.max(...usesOfVolume(state, name).map(({ spec }) => slotCount(spec)));
-  if (isExternal || !isFirst || distinct.size <= slots) return [pinToData(view, name, idsOf(free))];
+  if (!isFirst || distinct.size <= slots) return [pinToData(view, name, idsOf(free))];
   const why = `${formatNodeNames(free)} each have a volume ${name}, and it is not known which is current`;
   return [{ nodes: [], volume: name, why, decision: "ambiguous" }];
+}
+
+/** For an external volume that none of the nodes which fit has. */
+function awaitExternalVolume(
+  view: SchedulerView,
+  name: string,
+  fitting: readonly NodeInfo[],
+): StorageConstraint[] {
+  // A preview cannot know what the nodes will find.
+  if (fitting.some((node) => node.status === "alive" && !probeOf(view, node, name))) return [];
+  const holders = view.nodesInOrder.filter((node) => probeOf(view, node, name)?.isThere);
+  if (holders.length > 0) return [pinToData(view, name, idsOf(holders))];
+  const why = `no node has the external volume ${name}`;
+  return [{ nodes: [], volume: name, why, decision: "missing" }];
+}
+
+/** Makes a task that can run only on this node wait until its external volume exists there. */
+export function requireExternalVolume(
+  view: SchedulerView,
+  spec: ServiceSpec,
+  mount: StorageMount,
+  nodeId: NodeId,
+): StorageConstraint[] {
+  const { name } = mount;
+  const node = view.node(nodeId);
+  if (node === undefined || !mustExistAlready(spec, mount)) return [];
+  if (!listStorageToProbe(view.state).has(name)) return [];
+  const probe = probeOf(view, node, name);
+  if (probe === undefined) {
+    const isProbed = clusterVersionOf(view.state) >= awaitedStorageMinVersion;
+    return isProbed ? awaitProbes(view, [node], name, { includesDown: false }) : [];
+  }
+  if (probe.isThere) return [];
+  const why = `${node.node.name} does not have the external volume ${name}`;
+  return [{ nodes: [], volume: name, why, decision: "missing" }];
 }
 
 type HostPath = {

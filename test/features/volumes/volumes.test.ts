@@ -254,6 +254,17 @@ t.test("a volume with different options is rejected or reported", async (t) => {
   matchWhole(t, await fixture.waitForEvents(1), [/^VolumeUnexpected: .*created outside Skein/]);
 });
 
+t.test("a node never creates an external volume", async (t) => {
+  const fixture = await createVolumeFixture(t, { volumes: { old: { isExternal: true } } });
+  await t.rejects(
+    start(fixture, { source: "old" }),
+    /does not exist on a.*docker volume create old/,
+  );
+  t.equal(await fixture.a.store.find("old", fixture), undefined);
+  await fixture.a.store.create({ name: "old", isForeign: true }, fixture);
+  await t.resolves(start(fixture, { source: "old" }));
+});
+
 t.test("a missing directory is created, unless another node may have it", async (t) => {
   const fixture = await createVolumeFixture(t, { requiredPaths: ["/no/never"] });
   const bind = (source: string, more = {}) => start(fixture, { kind: "bind", source, ...more });

@@ -421,6 +421,7 @@ const script: Script = {
   end_lease_extension: ({ nodes }) => [
     { nodeId: second, id: nodes.get(second)?.leaseExtension?.id ?? 0 },
   ],
+  record_lease: () => [{ taskId: writer.id }],
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],
   claim_storage: () => [{ taskId: writer.id, claims: [{ name: volume, hasData: true }] }],

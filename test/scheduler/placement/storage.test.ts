@@ -119,7 +119,10 @@ t.test("a path on a file server fails over, but only to a node that has it mount
   cluster.disks.set("n2:/mnt/a", { isEmpty: true });
   for (const node of ["n1", "n3"]) cluster.disks.set(`${node}:/mnt/a`, { shareId: "network" });
   t.equal(up(cluster, { db: "volumes: ['/mnt/a:/a']" }), "n1");
+  for (const { id: taskId } of cluster.state.tasks.values())
+    cluster.submit({ kind: "record_lease", taskId, leaseMs: 25_000 });
   cluster.setMember("n1", "failed");
+  cluster.run(25_000);
   t.equal(settle(cluster, "db"), "n3");
 });
 

@@ -40,7 +40,7 @@ t.test(
     ] as const) {
       const cluster = running({ ...data, ...more });
       cluster.setMember("n1", "failed");
-      cluster.run(30_000);
+      cluster.run(45_000);
       t.strictSame(cluster.perNode(), { [node]: 1 });
     }
   },
@@ -54,12 +54,8 @@ t.test("a task is placed on the node that has its external volume", async (t) =>
   t.strictSame(steps({ n2: reporting(true), n3: lost }), ["start web.1 r1 on n2"]);
   t.strictSame(steps({}), [], "it waits for a node that has not reported");
   t.strictSame(steps({ n2: { ...reporting(true), ...lost } }), [], "and for the one that has it");
-  t.strictSame(
-    steps({ n2: reporting(false) }),
-    ["start web.1 r1 on n1"],
-    "it does not wait if no node has the volume",
-  );
-  t.strictSame(steps({ n2: reporting(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
+  t.strictSame(steps({ n2: reporting(false) }), [], "and while no node has it");
+  t.strictSame(steps({ n2: reporting(true) }, notOn("n2")), [], "or none that fits");
 });
 
 t.test("a lock stops the replica on its nodes, which then follows the data", async (t) => {

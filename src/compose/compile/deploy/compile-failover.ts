@@ -22,7 +22,8 @@ export function compileFailover(
   if (section === undefined) return undefined;
   const afterMs = section.durationMs("after");
   const reconnect = section.choice("reconnect", reconnectPolicies);
-  const isFenced = section.boolean("fence") ?? false;
+  const fence = section.boolean("fence");
+  const isFenced = fence === true;
   if (kind === "global" || kind === "global-job") {
     const message = "the tasks of a global service or job do not fail over to another node";
     diagnostics.problem(section.position, message, "remove `x-failover`");
@@ -44,6 +45,7 @@ export function compileFailover(
     ...(afterMs !== undefined && { afterMs }),
     ...(reconnect === "keep-original" && { reconnect }),
     ...(isFenced && { isFenced }),
+    ...(fence === false && { isUnfenced: true }),
   };
   return Object.keys(spec).length === 0 ? undefined : spec;
 }

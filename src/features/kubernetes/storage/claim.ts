@@ -2,7 +2,11 @@
 
 import type { IPersistentVolumeClaim } from "kubernetes-models/v1/PersistentVolumeClaim";
 import { isSharedVolume } from "../../../model/spec/index.ts";
-import { explainUnbound } from "../../../model/state/claims/bind-claims.ts";
+import {
+  describeMissingClass,
+  explainUnbound,
+  isClassMissing,
+} from "../../../model/state/claims/bind-claims.ts";
 import {
   boundVolumeOf,
   builtInClass,
@@ -168,6 +172,13 @@ function warnOfLocalVolume(
 ) {
   const { className = defaultClassOf(state), accessModes } = record;
   if (className === "" || staticVolumesOfClass(state, className).length > 0) return;
+  if (isClassMissing(state, className)) {
+    findings.warn(
+      `${path}.storageClassName`,
+      `the claim waits: ${describeMissingClass(className)}`,
+    );
+    return;
+  }
   const known = findClass(state, className);
   if (!known && className !== builtInClass)
     findings.warn(

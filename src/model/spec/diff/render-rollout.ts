@@ -66,6 +66,6 @@ export function renderFailover({ failover }: ServiceSpec): Keys {
   return omitEmpty({
     after: failover.afterMs === undefined ? undefined : durationLiteral(failover.afterMs),
     reconnect: failover.reconnect,
-    fence: failover.isFenced,
+    fence: failover.isUnfenced ? false : failover.isFenced,
   });
 }

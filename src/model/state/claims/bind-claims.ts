@@ -5,6 +5,7 @@ import { deriveUuid, hashText } from "../../../lib/text-hash.ts";
 import { storageKind } from "../../spec/index.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { awaitedStorageMinVersion, clusterVersionOf } from "../fsm/cluster-version.ts";
 import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { storageOf } from "../volumes/storage.ts";
@@ -18,6 +19,7 @@ import {
   findClass,
   findPersistentVolume,
   isProvisional,
+  localClassNames,
   oldestFirst,
   type PersistentVolume,
   staticVolumesOfClass,
@@ -52,7 +54,7 @@ export function bindClaims(state: ClusterState): ClusterState {
   for (const claim of open) {
     const current = boundVolumeOf(next, claim);
     const match = free.values().find((volume) => findMismatch(state, claim, volume) === undefined);
-    const isFinal = current?.record.provisioner === "class" || usesBuiltInClass(state, claim);
+    const isFinal = current?.record.provisioner === "class" || hasNoStoredClass(state, claim);
     if (current && !match && isFinal) continue;
     if (current) next = discardVolume(next, current);
     if (match) free.delete(match);
@@ -71,6 +73,7 @@ export function explainUnbound(state: ClusterState, claim: Claim): string {
     : staticVolumesOfClass(state, className).at(-1);
   const mismatch = volume && findMismatch(state, claim, volume);
   if (volume && mismatch) return `the PersistentVolume ${volume.name} ${mismatch}`;
+  if (!volumeName && isClassMissing(state, className)) return describeMissingClass(className);
   return volumeName
     ? `the PersistentVolume ${volumeName} does not exist. Create it`
     : `no PersistentVolume has the class "${className}". Create one`;
@@ -89,8 +92,19 @@ function classNameOf(state: ClusterState, { record }: Claim): string {
   return record.className ?? defaultClassOf(state);
 }
 
-/** The built-in class stands in for unknown ones. A class that a static volume has is not unknown. */
-function usesBuiltInClass(state: ClusterState, claim: Claim): boolean {
+/** Whether claims of this class wait for it. Its name may promise more than one node's disk. */
+export function isClassMissing(state: ClusterState, name: string): boolean {
+  if (clusterVersionOf(state) < awaitedStorageMinVersion) return false;
+  if (name === "" || localClassNames.has(name)) return false;
+  return findClass(state, name) === undefined && staticVolumesOfClass(state, name).length === 0;
+}
+
+export function describeMissingClass(name: string): string {
+  return `the StorageClass ${name} does not exist. Create it, with the provisioner skein/local for one node's disk or skein/nfs for a file server, or create a PersistentVolume of that class`;
+}
+
+/** Whether neither a stored class nor a static volume defines the claim's class. */
+function hasNoStoredClass(state: ClusterState, claim: Claim): boolean {
   const name = classNameOf(state, claim);
   if (name === "" || findClass(state, name) !== undefined) return false;
   return name === builtInClass || staticVolumesOfClass(state, name).length === 0;
@@ -145,7 +159,8 @@ function provision(state: ClusterState, claim: Claim): PersistentVolume | undefi
   const className = classNameOf(state, claim);
   const { provisions, nodes, deletesData, replication, backup, coverage } =
     findClass(state, className) ?? {};
-  if (volumeName || selector || !(provisions || usesBuiltInClass(state, claim))) return undefined;
+  const usesBuiltInClass = hasNoStoredClass(state, claim) && !isClassMissing(state, className);
+  if (volumeName || selector || !(provisions || usesBuiltInClass)) return undefined;
   const name = `pvc-${claim.uid}`;
   // The prefix gives the namespace its ownership. The uid keeps a later claim from the data.
   const source = sourcePrefixOf(claim) + hashText(claim.uid, 12);

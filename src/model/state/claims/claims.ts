@@ -18,6 +18,24 @@ export const claimKind = "PersistentVolumeClaim";
 export const volumeKind = "PersistentVolume";
 /** Provisions local volumes and retains them. It is the default unless a stored class is. */
 export const builtInClass = "skein-local";
+/**
+ * The built-in class also stands in for these, unless they are created. They are what kind, k3s,
+ * minikube, Docker Desktop, MicroK8s and OpenEBS call one node's disk, or what charts ask for when
+ * any disk will do.
+ */
+export const localClassNames: ReadonlySet<string> = new Set([
+  builtInClass,
+  "standard",
+  "default",
+  "local",
+  "local-path",
+  "local-storage",
+  "local-hostpath",
+  "hostpath",
+  "microk8s-hostpath",
+  "openebs-hostpath",
+  "csi-hostpath-sc",
+]);
 
 /** Bounds the work of one log entry. Further slots wait for claims that are created by hand. */
 export const maxClaimsPerSet = 1_000;

@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { editMap } from "../../../lib/persistent-map.ts";
+import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import { runsPerNode } from "../../spec/index.ts";
 import { hasStableNames } from "../../spec/pods/pod-update.ts";
 import {
@@ -18,7 +18,7 @@ import { isVacating } from "../scheduling/shutdown.ts";
 import { stopCodeOf, storesReasonCodes } from "../stored-reasons.ts";
 import type { Task, TaskStop } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { chooseClaimLease } from "../task-lease.ts";
+import { hasOutdatedLease, storageLeaseOf } from "../task-lease.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { findLocation } from "../volumes/storage.ts";
 import { storageOfTask } from "../volumes/storage-mounts.ts";
@@ -122,7 +122,7 @@ function isInterruption({ reason, record }: TaskStop): boolean {
 }
 
 function completeNewTask(state: ClusterState, task: Task): Task {
-  const claimLeaseMs = chooseClaimLease(state, task);
+  const claimLeaseMs = storageLeaseOf(state, task);
   const deadlineMs = findBarePodRecord(state, task.service)?.deadlineMs;
   return {
     ...task,
@@ -130,6 +130,19 @@ function completeNewTask(state: ClusterState, task: Task): Task {
     ...(claimLeaseMs && { claimLeaseMs }),
     ...(deadlineMs && { deadlineMs }),
   };
+}
+
+export function recordLease(
+  state: ClusterState,
+  { taskId, leaseMs }: CommandOf<"record_lease">,
+): ApplyResult {
+  const task = state.tasks.get(taskId);
+  if (task !== undefined && task.claimLeaseMs === leaseMs) return accepted(state);
+  if (!task || !hasOutdatedLease(state, task) || storageLeaseOf(state, task) !== leaseMs)
+    return rejected(state, "stale", `Task ${taskId} no longer needs that change of its lease.`);
+  const { claimLeaseMs: _outdated, ...rest } = task;
+  const changed = { ...rest, ...(leaseMs && { claimLeaseMs: leaseMs }) };
+  return accepted({ ...state, tasks: withEntry(state.tasks, taskId, changed) });
 }
 
 function updateLegacyLocations(

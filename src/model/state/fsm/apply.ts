@@ -43,7 +43,7 @@ import { putServices, removeServices, scaleService } from "./apply-services.ts";
 import { stopTask } from "./apply-stop-task.ts";
 import { applyStorage } from "./apply-storage.ts";
 import { putValue, removeValue } from "./apply-stored-values.ts";
-import { updateTasks } from "./apply-tasks.ts";
+import { recordLease, updateTasks } from "./apply-tasks.ts";
 import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import { clusterVersionOf, reservedPortsMinVersion, storageMinVersion } from "./cluster-version.ts";
@@ -104,6 +104,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return extendLeases(state, command);
     case "end_lease_extension":
       return endLeaseExtension(state, command);
+    case "record_lease":
+      return recordLease(state, command);
     case "label_node":
       return labelNode(state, command);
     case "remove_node":

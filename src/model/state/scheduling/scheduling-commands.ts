@@ -27,6 +27,12 @@ export const schedulingCommandSchemas = [
   }),
   /** From that node, once its watchdog enforces the ordinary leases again. */
   z.object({ kind: z.literal("end_lease_extension"), nodeId: nodeIdSchema, id: z.int() }),
+  /** From a task's node, whose watchdog enforces this lease. Without one, the task's lease ends. */
+  z.object({
+    kind: z.literal("record_lease"),
+    taskId: taskIdSchema,
+    leaseMs: z.int().positive().optional(),
+  }),
   /** Stops a task, which the scheduler then replaces. A bare pod's object is deleted instead. */
   z.object({
     kind: z.literal("stop_task"),

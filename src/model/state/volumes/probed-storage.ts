@@ -16,6 +16,7 @@ import {
   expandVolumeName,
   isExternalVolume,
   isLocalVolume,
+  mustExistAlready,
   serviceStorageMounts,
 } from "./storage-mounts.ts";
 
@@ -67,13 +68,16 @@ function namesByUrgency(state: ClusterState): readonly string[] {
     .flatMap(({ spec }) => serviceStorageMounts(state, spec))
     .flatMap((mount) => {
       const service = state.services.get(mount.service);
-      if (service === undefined || (runsPerNode(service.spec.mode) && !mount.binding)) return [];
+      if (service === undefined) return [];
       const { spec, runs, version } = service;
+      const mustExist = mustExistAlready(spec, mount);
+      if (runsPerNode(spec.mode) && !mount.binding)
+        return mustExist ? [{ name: mount.name, urgency: 0 }] : [];
       const isActive = runs?.some((run) => run.state === "active") ?? !spec.isStopped;
       const isLocated = findLocation(state, mount) !== undefined;
       const isWrittenPath = mount.kind === "path" && mount.isWritten && !mount.isShared;
       const isAwaited = !isLocated && (isWrittenPath || (isLocalVolume(mount) && !mount.isRoaming));
-      const isUseful = mount.kind === "path" || (!isLocated && isExternalVolume(spec, mount.name));
+      const isUseful = mount.kind === "path" || (!isLocated && mustExist);
       if (!isAwaited && !isUseful) return [];
       return [{ name: mount.name, urgency: isAwaited && isActive ? version : 0 }];
     });

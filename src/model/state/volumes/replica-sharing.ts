@@ -12,6 +12,7 @@ import {
   slotCount,
 } from "./storage-mounts.ts";
 import type { StorageLocation } from "./storage-record.ts";
+import { usesOfVolume } from "./volume-uses.ts";
 
 /** A replica's mount, with the jobs that its service awaits and that write to the same storage. */
 export type ReplicaMount = {
@@ -43,6 +44,11 @@ export function toReplicaMount(
 export function isSharedByReplicas({ spec, mount, preparedBy }: ReplicaMount): boolean {
   if (mount.isShared || mount.name.includes("{{") || mustSpanNodes(spec)) return false;
   return mount.kind === "volume" || preparedBy.length > 0;
+}
+
+export function hasWriter(state: ClusterState, { mount, preparedBy }: ReplicaMount): boolean {
+  if (mount.isWritten || preparedBy.length > 0) return true;
+  return usesOfVolume(state, mount.name).some((use) => !use.mount.readOnly);
 }
 
 /** Whether the spec itself rules out that all replicas run on one node. */

@@ -192,6 +192,16 @@ export function isExternalVolume({ volumes = {} }: ServiceSpec, name: string): b
   );
 }
 
+/**
+ * Whether a mount names an engine volume that no task may create: an external one, or the existing
+ * one that a PersistentVolume refers to.
+ */
+export function mustExistAlready(spec: ServiceSpec, mount: StorageMount): boolean {
+  if (mount.kind !== "volume") return false;
+  if (mount.binding === undefined) return isExternalVolume(spec, mount.name);
+  return mount.binding.volume.record.provisioner === undefined && mount.spec?.driver === undefined;
+}
+
 const mountsByState = new WeakMap<ClusterState, readonly StorageMount[]>();
 
 /** The storage of every replica of every service, whether or not it has a task now. */

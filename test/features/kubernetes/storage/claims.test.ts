@@ -94,20 +94,48 @@ t.test("the order of a pod, its claim, and the volume or class does not matter",
 });
 
 t.test(
-  "a claim of an unknown class gets a local volume, and keeps it once it has data",
+  "a claim of a well-known local class gets a local volume, and keeps it once it has data",
   async (t) => {
     await using api = await KubeHarness.start();
-    t.match((await api.tryApply(claim("data", manual))).warnings, /there is no class manual/);
+    const { warnings } = await api.tryApply(claim("data", { storageClassName: "local-path" }));
+    t.match(warnings, /there is no class local-path/);
     await api.apply(deployment("web", "data"));
     api.run();
     const [data] = dataOf(api, "web");
-    t.match(await api.tryApply(localVolume("disk", "n3")), {
+    t.match(await api.tryApply(storageClass("local-path", nfs)), {
       warnings: `already has data in the local volume ${data}`,
-      body: { status: { phase: "Available" } },
     });
     t.same(dataOf(api, "web"), [data]);
   },
 );
+
+const longhorn = { storageClassName: "longhorn" };
+
+t.test("a claim of any other missing class waits for that class", async (t) => {
+  await using api = await KubeHarness.start();
+  const remedy = /StorageClass longhorn does not exist\. Create it/;
+  t.match((await api.tryApply(claim("data", longhorn))).warnings, remedy);
+  await api.apply(deployment("web", "data"), statefulSet("db", {}, longhorn));
+  api.run();
+  for (const name of ["web", "db"])
+    t.match(pendingOf(api, name), { reason: "awaiting_claim", message: remedy });
+  t.match(await api.get(pvc, "data"), { status: { phase: "Pending" } });
+  await api.apply(storageClass("longhorn", { provisioner: "skein/local" }));
+  api.run();
+  for (const name of ["web", "db"]) t.equal(nodesOf(api, name).length, 1);
+});
+
+t.test("a claim that was bound without its class stays bound, also unused", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.state = { ...api.cluster.state, rules: 9 };
+  api.sync();
+  const { volumeName } = (await api.apply(claim("data", longhorn))).spec;
+  api.cluster.submit({ kind: "raise_rules", rules: 10 });
+  await api.apply(claim("other"), deployment("web", "data"));
+  api.run();
+  t.match(await api.get(pvc, "data"), { spec: { volumeName }, status: { phase: "Bound" } });
+  t.equal(nodesOf(api, "web").length, 1);
+});
 
 t.test("local volumes with the same path on different nodes stay apart", async (t) => {
   await using api = await KubeHarness.start();
