@@ -1,8 +1,11 @@
-// The `backups` benchmark: what one change adds to a repository, and the daemon's memory.
+// The `backups` benchmark: what one change adds to a repository, the daemon's memory, and how long
+// a database waits.
 
+import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { ClusterObserver } from "../../test/e2e/cluster-observer.ts";
 import { shortDirectory } from "../../test/e2e/directory.ts";
+import { buildImage } from "../../test/e2e/images/build.ts";
 import { outputOf } from "../../test/e2e/kubernetes/cluster.ts";
 import { shortTimeouts } from "../../test/e2e/one-node.ts";
 import { skip } from "../../test/e2e/replication/cluster.ts";
@@ -22,8 +25,8 @@ const createFiles =
 
 export const backupsBench: Bench = {
   name: "backups",
-  summary: "off-site backups of many files, and of large ones",
-  loads: ["one-change", "memory"],
+  summary: "off-site backups of many files, of large ones, and of a database",
+  loads: ["one-change", "memory", "database"],
   defaults: { rounds: 1, seconds: 1 },
   run,
 };
@@ -38,6 +41,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   if (options.loads.includes("one-change"))
     for (const volume of ["plain", "pooled"])
       cases.push(await measureChange(testbed, volume, options));
+  if (options.loads.includes("database")) cases.push(await measureDatabase(testbed, options));
   return cases;
 }
 
@@ -77,7 +81,7 @@ async function startTestbed(stack: AsyncDisposableStack, { log, signal }: BenchO
   writeFileSync(`${directory}/secret`, "password");
   writeFileSync(`${directory}/compose.yaml`, JSON.stringify(project));
   await skein(`up -f ${directory}/compose.yaml`);
-  return { skein, sh, inVolume, repository, daemonPid: hosts.daemonPid(1) };
+  return { skein, sh, inVolume, directory, repository, volume, daemonPid: hosts.daemonPid(1) };
 }
 
 async function measureChange(testbed: Testbed, volume: string, { rounds }: BenchOptions) {
@@ -95,6 +99,42 @@ async function measureChange(testbed: Testbed, volume: string, { rounds }: Bench
     before = after;
   }
   return compareWithLimit(`one change, ${volume}`, "KiB", addedKib, 1_024);
+}
+
+/** The longest commit of PostgreSQL during a backup, with writes all over 1 GB of tables. */
+async function measureDatabase(testbed: Testbed, { rounds, log }: BenchOptions) {
+  const { skein, sh, directory, volume } = testbed;
+  const image = "skein-test/postgres:1";
+  buildImage(image, directory);
+  execFileSync("docker", ["save", "-o", `${directory}/image.tar`, image]);
+  await sh(`docker load -q -i ${directory}/image.tar`);
+  const db = {
+    image,
+    environment: { POSTGRES_PASSWORD: "password" },
+    volumes: ["data:/var/lib/postgresql/data"],
+    healthcheck: { test: "pg_isready -h 127.0.0.1", interval: "1s", timeout: "5s" },
+  };
+  const secrets = { backup: { file: "./secret" } };
+  const project = { name: "shop", services: { db }, volumes: { data: volume }, secrets };
+  writeFileSync(`${directory}/shop.yaml`, JSON.stringify(project));
+  await skein(`up -f ${directory}/shop.yaml`);
+  const inDatabase = (script: string) =>
+    sh(`docker exec -u postgres -w /tmp $(docker ps -qf name=shop.db) sh -ec '${script}'`);
+  await inDatabase("pgbench -q -i -s 68 2>&1");
+  const longestMs: number[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    const load = inDatabase(
+      "rm -f pgbench_log.*; pgbench -n -c 8 -T 3600 -l 2>&1 & echo $! >pid; wait",
+    );
+    const { backups } = JSON.parse(await skein("volume backup shop_data --json"));
+    // On this signal, pgbench ends as if its time were over.
+    await inDatabase("kill -ALRM $(cat pid)");
+    log(`${backups[0].method}, ${/tps = \d+/.exec(await load)}`);
+    const latencies = await inDatabase(`cut -d" " -f3 pgbench_log.* | sort -n | tail -1`);
+    // A dump delays no commit, but is not what this measures.
+    longestMs.push(backups[0].method === "paused" ? Number(latencies) / 1_000 : Number.NaN);
+  }
+  return compareWithLimit("longest commit, 1 GB", "ms", longestMs, 2_000);
 }
 
 async function measureMemory({ skein, inVolume, daemonPid }: Testbed, { rounds }: BenchOptions) {

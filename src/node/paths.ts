@@ -100,6 +100,11 @@ export function listMemoryPaths(nodeId: string): readonly string[] {
   return pathsOf.map((pathOf) => pathOf(nodeId));
 }
 
+/** The copies of databases that are being backed up or exported. All in it gets deleted. */
+export function stagedCopiesPath(dataDirectory: string): string {
+  return join(dataDirectory, "skein-staged-copies");
+}
+
 /** The scratch space of pods. All in it gets deleted, and a custom data directory may be shared. */
 export function podScratchPath(dataDirectory: string): string {
   return join(dataDirectory, "skein-pod-scratch");

@@ -79,7 +79,7 @@ testParity([
     expected: "The dump /database/dump.sql is not in the volume. Write it to /data",
   },
   {
-    situation: "a database that was read live raises an alert with a dump, until that is declined",
+    situation: "a database that 0.5 has read live raises an alert, until that is declined",
     run: async (web) => {
       await deployCovered(web);
       const { name, location } = backupOf(web);
@@ -95,13 +95,13 @@ testParity([
       web.cluster.submit({ kind: "record_backup", name, nodeId: location.nodeId, status });
       const listAlerts = () =>
         detectBackupAlerts({ state: web.cluster.state, nowMs: 0 } as AlertContext).map(
-          ({ reason, remedy }) => `${reason}: ${/pg_dumpall|$/.exec(remedy)}`,
+          ({ reason }) => reason,
         );
       const raised = listAlerts();
       await setBackupKeys(web, { live: "true" });
       return { raised, declined: listAlerts() };
     },
-    expected: { raised: ["backup_unsafe: pg_dumpall"], declined: [] },
+    expected: { raised: ["backup_unsafe"], declined: [] },
   },
   {
     situation: "a restored dump raises an alert at once, until a backup says that it is loaded",

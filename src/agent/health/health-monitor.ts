@@ -53,7 +53,7 @@ type ProbeLoop = {
 };
 
 export type HealthMonitorOptions = PortReadinessOptions & {
-  readonly runtime: Pick<ContainerRuntime, "exec">;
+  readonly runtime: Pick<ContainerRuntime, "exec" | "pauses">;
   readonly probes: Probes;
   /** Whether a container declares a TCP port, and does not listen on any port yet. */
   readonly isYetToListen?: (containerId: string) => boolean;
@@ -94,7 +94,8 @@ export class HealthMonitor implements AsyncDisposable {
       }
       const before = this.#imageHealth.get(id) ?? startingHealth;
       const now = this.#options.clock.now();
-      const next = applyImageHealth(target.imageHealth, before, now);
+      const { isInconclusive } = target.imageHealth;
+      const next = isInconclusive ? before : applyImageHealth(target.imageHealth, before, now);
       imageHealth.set(id, withStartGrace(before, next, target, now));
     }
     this.#imageHealth = imageHealth;
@@ -137,7 +138,7 @@ export class HealthMonitor implements AsyncDisposable {
     if (remainingMs > 0) await this.#waitForPort(loop.target.containerId, remainingMs, signal);
     while (!signal.aborted) {
       const { target } = loop;
-      const result = await this.#probe(target, signal);
+      const result = await ignorePausedFailure(this.#options, () => this.#probe(target, signal));
       if (result?.kind === "passed" && loop.health.health !== "healthy") {
         await beforeServing?.(target.containerId);
       }
@@ -201,6 +202,17 @@ export class HealthMonitor implements AsyncDisposable {
         )
       : await this.#options.probes.tcp({ address, port }, { signal });
   }
+}
+
+/** Returns undefined in place of a failure that the pause of a backup may have caused. */
+export async function ignorePausedFailure(
+  { runtime, clock }: Pick<HealthMonitorOptions, "runtime" | "clock">,
+  probe: () => Promise<HealthProbeResult | undefined>,
+): Promise<HealthProbeResult | undefined> {
+  const startMs = clock.now();
+  const result = await probe();
+  const wasPaused = result?.kind === "failed" && runtime.pauses?.overlaps(startMs, clock.now());
+  return wasPaused ? undefined : result;
 }
 
 export function toCommandResult({

@@ -5,6 +5,7 @@ import type { FailureDetails } from "../../model/reasons/schemas.ts";
 import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import type { NodeDevices, TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerFiles } from "./container-files.ts";
+import type { ContainerPauses } from "./container-pauses.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
 import type { ImageStore, LocalImageInfo } from "./image-store.ts";
@@ -96,6 +97,8 @@ export type Container = {
     readonly message: string;
     readonly details?: FailureDetails;
     readonly output?: string;
+    /** It is `unhealthy` after a check during a pause. See {@link ContainerPauses.overlaps}. */
+    readonly isInconclusive?: true;
   };
   /** The addresses at which the host reaches its exposed ports. Empty unless it is running. */
   readonly endpoints: readonly {
@@ -262,6 +265,8 @@ export interface ContainerRuntime extends AsyncDisposable {
   readonly foreign?: ForeignContainers;
   /** Absent in runtimes whose containers have no separate filesystem. */
   readonly files?: ContainerFiles;
+  /** Absent in runtimes without volumes. */
+  readonly pauses?: ContainerPauses | undefined;
   info(options: Abortable): Promise<RuntimeInfo>;
   /** Lists all of this node's containers, running or not. */
   list(options: Abortable): Promise<readonly Container[]>;

@@ -59,6 +59,12 @@ export type StorageState = {
 /** With `allowsCached`, an expensive result may be several minutes old. */
 export type ProbeOptions = Abortable & { readonly allowsCached?: boolean };
 
+export type ReadOptions = Abortable & {
+  readonly path?: string;
+  /** A directory of the host with a copy of the volume, which is read in its place. */
+  readonly copy?: string | undefined;
+};
+
 /** Marks anonymous volumes. Set by Docker 23 and later, and by Skein. */
 export const anonymousLabel = "com.docker.volume.anonymous";
 
@@ -100,7 +106,7 @@ export interface VolumeStore {
    * Streams the whole volume as `./`, `./a`, `./a/b`. With `path` set to `a/b`, streams only that,
    * as `b`.
    */
-  read(name: string, options: Abortable & { readonly path?: string }): AsyncIterable<Uint8Array>;
+  read(name: string, options: ReadOptions): AsyncIterable<Uint8Array>;
   /**
    * Extracts an archive over the existing files, and resolves once it is on disk. The entry `./`
    * sets the owner and mode of the volume's root.

@@ -4,11 +4,11 @@ import { type Clock, codeOf, messageOf, withTimeout } from "../../lib/index.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { ActionSpec } from "../../model/spec/pods/lifecycle-spec.ts";
 import type { HealthProbeResult, Probes } from "../health/health.ts";
-import { toCommandResult, toFailedProbe } from "../health/health-monitor.ts";
+import { ignorePausedFailure, toCommandResult, toFailedProbe } from "../health/health-monitor.ts";
 import type { ContainerRuntime } from "../runtime/index.ts";
 
 export type ActionDependencies = {
-  readonly runtime: Pick<ContainerRuntime, "exec">;
+  readonly runtime: Pick<ContainerRuntime, "exec" | "pauses">;
   readonly probes: Probes;
   readonly clock: Clock;
 };
@@ -25,17 +25,18 @@ export type ActionTarget = {
 
 type Limits = { readonly timeoutMs: number; readonly signal: AbortSignal };
 
-/** Returns undefined if the engine is unreachable. Rejects only when aborted. */
+/** Returns undefined if the engine is unreachable, or a pause has interfered. Rejects only when aborted. */
 export async function runAction(
   deps: ActionDependencies,
   target: ActionTarget,
   action: ActionSpec,
   limits: Limits,
 ): Promise<HealthProbeResult | undefined> {
-  const result = await withTimeout(deps.clock, limits, (signal) =>
-    perform(deps, target, action, signal),
-  ).catch((error: unknown) =>
-    codeOf(error) === "engine_unreachable" ? undefined : toFailedProbe(messageOf(error)),
+  const result = await ignorePausedFailure(deps, () =>
+    withTimeout(deps.clock, limits, (signal) => perform(deps, target, action, signal)).catch(
+      (error: unknown) =>
+        codeOf(error) === "engine_unreachable" ? undefined : toFailedProbe(messageOf(error)),
+    ),
   );
   limits.signal.throwIfAborted();
   return result;

@@ -145,7 +145,7 @@ export const xBackupKeys: SectionSchema = {
   live: supported(
     boolean,
     "true",
-    "Accepts that a database in the volume is read while it runs, and so ends the alert `backup_unsafe`. Default false.",
+    "Reads a database in the volume while it runs, without a pause or a dump, so the backup may be corrupt. Default false.",
   ),
 };
 

@@ -47,7 +47,8 @@ export const alertReasons = {
   backup_failed: "The last backup of a volume has failed.",
   backup_overdue: "A volume's backup was due more than an hour ago.",
   backup_missing: "The cluster's backup leaves out data that nobody has excluded.",
-  backup_unsafe: "A running database is backed up without a dump, a snapshot or a stop.",
+  backup_unsafe:
+    "The last backup of a database is from Skein 0.5 or earlier, which read its files while they changed.",
   dump_not_loaded: "A database was restored with a dump, which has yet to be loaded.",
   backup_shrank:
     "A volume's backups or dumps lost more than half of their size in the last three days.",

@@ -8,11 +8,7 @@ import {
   findUnchosenGaps,
   namespaceOfData,
 } from "../../model/state/backups/coverage-report.ts";
-import {
-  databaseNames,
-  describeDatabaseRemedy,
-  findUnsafeDatabase,
-} from "../../model/state/backups/live-database.ts";
+import { databaseNames, findUnsafeDatabase } from "../../model/state/backups/live-database.ts";
 import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
 import { recentDrop, sizeAfterDrop } from "../../model/state/backups/size-drop.ts";
 import {
@@ -123,7 +119,8 @@ function* findProblems(
     yield {
       reason: "backup_unsafe",
       cause: `The backup of ${volume} on ${node} has read the files of ${databaseNames[database.type]} while they were in use, so it may be corrupt.`,
-      remedy: `${describeDatabaseRemedy(context.state, backup, database)}.`,
+      remedy:
+        "An earlier version of Skein made it. The next backup is consistent, and ends this alert.",
       actions: [retry],
     };
   }

@@ -87,7 +87,10 @@ export function findCgroup(
  * Maps controllers to directories, from lines such as `4:cpu,cpuacct:/docker/ID`. The key for v2 is
  * empty.
  */
-function parseMemberships(memberships: string, containerId: string): ReadonlyMap<string, string> {
+export function parseMemberships(
+  memberships: string,
+  containerId: string,
+): ReadonlyMap<string, string> {
   const folders = new Map<string, string>();
   for (const [, controllers = "", path = ""] of memberships.matchAll(/^\d+:([^:]*):\/(.*)$/gm)) {
     const segments = path.split("/");

@@ -1,6 +1,7 @@
 import t from "tap";
 import type { HealthProbeResult } from "../../../src/agent/health/health.ts";
 import { HealthMonitor, type HealthTarget } from "../../../src/agent/health/health-monitor.ts";
+import { FakePauses } from "../../features/volumes/fake-pauses.ts";
 import { endpoint, health, healthCheck } from "../containers.ts";
 import { WatchedClock } from "../watched-clock.ts";
 
@@ -9,7 +10,8 @@ const address = "127.0.0.1";
 /** Creates a monitor whose probe results are controlled by `behaviour`. */
 function createMonitor(...targets: readonly HealthTarget[]) {
   const clock = new WatchedClock();
-  const behaviour = { open: [30_080], takesMs: 0, output: "" };
+  const behaviour = { open: [30_080], takesMs: 0, output: "", isPaused: false };
+  const pauses = Object.assign(new FakePauses(), { overlaps: () => behaviour.isPaused });
   const probed: unknown[] = [];
   const probedAtMs: number[] = [];
   const changedAtMs: number[] = [];
@@ -27,7 +29,7 @@ function createMonitor(...targets: readonly HealthTarget[]) {
   const monitor = new HealthMonitor({
     clock,
     probes: { http: probe, tcp: probe },
-    runtime: { exec: async () => ({ exitCode: 2, output: behaviour.output }) },
+    runtime: { exec: async () => ({ exitCode: 2, output: behaviour.output }), pauses },
     onChange: () => changedAtMs.push(clock.monotonic()),
   });
   monitor.watch(targets);
@@ -56,6 +58,27 @@ t.test("probes the check's port at its interval, and notifies only on changes", 
   t.strictSame(probed[0], { address, port: 30_080 });
   t.strictSame(probedAtMs, [0, 1_000, 2_000, 3_000, 4_000]);
   t.strictSame(changedAtMs, [0, 3_000]);
+});
+
+t.test("a probe that fails during the pause of a backup does not count", async (t) => {
+  const { clock, monitor, behaviour } = createMonitor(checkTarget());
+  await clock.advance(1_000);
+  Object.assign(behaviour, { open: [], isPaused: true });
+  await clock.advance(10_000);
+  t.equal(monitor.healthOf("a")?.health, "healthy");
+  behaviour.isPaused = false;
+  await clock.advance(10_000);
+  t.equal(monitor.healthOf("a")?.health, "unhealthy");
+});
+
+t.test("an image's check that fails during the pause of a backup does not count", async (t) => {
+  const target = { containerId: "a", startedAtMs: 1_000_000 };
+  const { monitor } = createMonitor({ ...target, imageHealth: { status: "healthy", message: "" } });
+  const failed = { status: "unhealthy", message: "no" } as const;
+  monitor.watch([{ ...target, imageHealth: { ...failed, isInconclusive: true } }]);
+  t.equal(monitor.healthOf("a")?.health, "healthy");
+  monitor.watch([{ ...target, imageHealth: failed }]);
+  t.equal(monitor.healthOf("a")?.health, "unhealthy");
 });
 
 t.test("a changed host applies from the next probe", async (t) => {

@@ -81,10 +81,16 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   t.equal(await readRows(1), rows);
 
   await inTask(1, "echo 15 > one/PG_VERSION");
-  await skein("volume backup shop/app");
-  t.match(await skein("backup --status"), /shop\/app .* unsafe .*--include shop\/app --live/s);
+  const listMethods = async () => {
+    const { backups } = JSON.parse(await skein("volume backup shop/app --json"));
+    return [...new Set(backups.map(({ method }: { method: string }) => method))];
+  };
+  t.strictSame(await listMethods(), ["paused"], "all data of a database is copied in a pause");
+  await inTask(1, forEachMount("echo mistake > $d/rows"));
+  for (const name of names) await skein(`volume restore ${name} --from backup --replace`);
+  t.equal(await readRows(1), rows, "all kinds are restored from that copy");
   await skein("backup --include shop/app --live");
-  t.match(await skein("backup --status"), /shop\/app .* backed up/, "the risk is accepted");
+  t.strictSame(await listMethods(), ["live"], "the risk is accepted");
 
   await skein("backup --include shop/app --stop");
   const [stopped] = JSON.parse(await skein("volume backup shop/app --json")).backups;

@@ -1,13 +1,10 @@
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { Readable } from "node:stream";
+import { writeFileSync } from "node:fs";
 import t, { type Test } from "tap";
-import { pack } from "tar-stream";
 import type { ContainerPathStat } from "../../../src/agent/runtime/container-files.ts";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
 import { backUpAllData } from "../../../src/features/backups/io/back-up-all.ts";
-import { findDatabase, watchForDatabases } from "../../../src/features/backups/io/find-database.ts";
-import { runBackupCommand } from "../../../src/features/backups/io/run-backup-command.ts";
+import { runBackupCommand } from "../../../src/features/volumes/io/databases/run-backup-command.ts";
 import { assert, Cell } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
@@ -16,12 +13,10 @@ import { hasUnloadedDump } from "../../../src/model/state/backups/restored-dump.
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { parseValid } from "../../compose/parse.ts";
-import { shortDirectory } from "../../e2e/directory.ts";
 import { createBackedUpNode, dayMs, options } from "./backed-up-node.ts";
 import { printSummary } from "./scripted-restic.ts";
 
 const before = { command: "make-dump", dump: "/data/dump.sql" };
-const sqliteFile = "SQLite format 3\0".padEnd(512, "\0");
 
 /** The volume `data` holds PostgreSQL. By default, its command writes a new dump. */
 async function arrange(t: Test, coverage?: CoverageSpec) {
@@ -62,21 +57,6 @@ async function arrange(t: Test, coverage?: CoverageSpec) {
   };
   return { ...node, engine, deploy, row };
 }
-
-t.test(
-  "a running database is unsafe until it has a dump, or the operator accepts it",
-  async (t) => {
-    const { backups, deploy, row } = await arrange(t);
-    await backups.backUp("data", options);
-    t.match(row(), { state: "unsafe", remedy: /x-backup: \{before: .*pg_dumpall.*live: true/ });
-    deploy({ volumes: { data: { coverage: { acceptsLive: true } } } });
-    t.has(row(), { state: "backed_up", method: "live", remedy: undefined });
-    deploy({ volumes: { data: { coverage: { before } } } });
-    t.equal(row()?.state, "unsafe", "a new setting does not change the last backup");
-    await backups.backUp("data", options);
-    t.has(row(), { state: "backed_up", method: "dump" });
-  },
-);
 
 t.test("a backup names its dump, and has the time at which the command began", async (t) => {
   const { backups, restic, engine, time, statusOf } = await arrange(t, { before });
@@ -264,45 +244,4 @@ t.test("with `stop`, the command runs before the tasks stop", async (t) => {
   const steps: string[] = [];
   await backups.backUp("data", { ...options, report: ({ step }) => steps.push(step) });
   t.strictSame(steps.slice(0, 3), ["dumping", "stopping", "uploading"]);
-});
-
-t.test("a database is recognized by its files, in a directory and in an archive", async (t) => {
-  const cases = [
-    ["18/docker/PG_VERSION", "18", "postgres"],
-    ["ibdata1", "", "mysql"],
-    ["db/WiredTiger", "", "mongodb"],
-    ["state/no-extension", sqliteFile, "sqlite"],
-    ["text.db", "no database", undefined],
-  ] as const;
-  for (const [file, content, type] of cases) {
-    const root = shortDirectory(t);
-    mkdirSync(`${root}/${file}`.replace(/[^/]+$/, ""), { recursive: true });
-    writeFileSync(`${root}/${file}`, content);
-    const expected = type && { type, file };
-    t.strictSame(await findDatabase(root, options), expected, file);
-
-    const archive = pack();
-    archive.entry({ name: `./${file}` }, content);
-    archive.finalize();
-    const found: unknown[] = [];
-    await Array.fromAsync(
-      watchForDatabases(Readable.from(archive), (database) => found.push(database)),
-    );
-    assert(found.length <= 1, "the archive has one file");
-    t.strictSame(found[0], expected, `${file} in an archive`);
-  }
-});
-
-t.test("a database is recognized in a mount of a single file", async (t) => {
-  const file = `${shortDirectory(t)}/app.db`;
-  writeFileSync(file, sqliteFile);
-  t.strictSame(await findDatabase(file, options), { type: "sqlite", file: "app.db" });
-});
-
-t.test("the search for a database follows no link", async (t) => {
-  const [root, outside] = [shortDirectory(t), shortDirectory(t)];
-  writeFileSync(`${outside}/app.db`, sqliteFile);
-  symlinkSync(outside, `${root}/folder`);
-  symlinkSync(`${outside}/app.db`, `${root}/app.db`);
-  t.equal(await findDatabase(root, options), undefined);
 });

@@ -16,9 +16,9 @@ import { prepareVolumes } from "../../../src/client/backup/rebuild/prepare-volum
 import { readState } from "../../../src/client/backup/rebuild/read-state.ts";
 import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
 import { Repository } from "../../../src/features/backups/io/repository.ts";
-import { findLinkGuard } from "../../../src/features/backups/io/restic.ts";
 import { parseVolumeBackups } from "../../../src/features/backups/volume-snapshot.ts";
 import { assert, Cell, CodedError, whenCell } from "../../../src/lib/index.ts";
+import { findLinkGuard } from "../../../src/lib/io/link-guard.ts";
 import { runProgram } from "../../../src/lib/io/run-program.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { MountSpec } from "../../../src/model/spec/index.ts";

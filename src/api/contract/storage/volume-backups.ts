@@ -40,14 +40,14 @@ export const backupViewSchema = z.object({
   lineage: z.string(),
   /** The id of the cluster that wrote it. */
   cluster: z.string(),
-  /** How the files were read: `snapshot`, `stopped` or `live`. */
+  /** How the files were read: `snapshot`, `stopped`, `paused` or `live`. Only `live` ones may be torn. */
   method: z.string(),
   isEmpty: z.boolean(),
   /** It holds a tar archive, since only the container engine can mount the volume. */
   isArchive: z.boolean().optional(),
   /** The size of its files. Absent in backups of version 0.3. */
   bytes: z.number().optional(),
-  /** Set if the volume's command ran before it was read. */
+  /** Set if the volume's command, or its database's own tool, ran before it was read. */
   command: z
     .object({
       /** Where it ran: `NAMESPACE/SERVICE`, with `.SLOT` if there were several replicas. */
@@ -68,7 +68,7 @@ export const backupViewSchema = z.object({
   siblings: z.array(z.string()),
 });
 
-/** Adds the steps `dumping`, `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
+/** Adds the steps `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
 export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
   repository: z.string().optional(),
   /** For `stored` and `chosen`. */

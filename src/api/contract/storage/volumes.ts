@@ -76,9 +76,9 @@ export const volumeStepSchema = z.object({
   bytes: z.number().optional(),
   /** An estimate. */
   totalBytes: z.number().optional(),
-  /** The services being stopped. At the end of an export, those that ran during it. */
+  /** The services being stopped. At the end of an export, those that could change the files. */
   services: z.array(z.string()).optional(),
-  /** For an import: why it may not have the intended effect. */
+  /** For an import or export: why it may not have the intended effect. */
   warning: z.string().optional(),
   /** For an export: the next chunk of the tar archive, in base64. */
   data: z.string().optional(),

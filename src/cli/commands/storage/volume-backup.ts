@@ -67,7 +67,7 @@ export async function backUpVolume(
   const names = [...new Set(live.map(({ volume }) => volume))].join(", ");
   if (names !== "")
     session.note(
-      `warning: the tasks of ${names} were not stopped, so the files may be inconsistent. For a database, set \`x-backup.before\`, \`x-backup.stop\` or \`x-copies\` on its volume. For other data, see: skein backup --status\n`,
+      `warning: the tasks of ${names} were not stopped, so the files may be inconsistent. To prevent that, see: skein backup --status\n`,
     );
   if (!detach)
     await waitUntilRunning(

@@ -94,9 +94,8 @@ export async function exportVolume(
       if (data !== undefined) yield Buffer.from(data, "base64");
       if (step === "stopping") stopped = services;
       if (step !== "done" || services.length === 0) continue;
-      session.note(
-        `warning: ${services.join(", ")} ran during the export, so the files may be inconsistent. For a database, add --stop\n`,
-      );
+      const inUse = `${services.join(", ")} ran during the export, so the files may be inconsistent. To prevent that, add --stop`;
+      session.note(`warning: ${each.warning ?? inUse}\n`);
     }
   }
   await saveArchive(session, archive(), { file, isCompressed: /\.t?gz$/.test(file) });
@@ -226,7 +225,7 @@ export async function* withProgress<Step extends VolumeStep>(
           `${step} ${volume}`,
           each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
         );
-      if (["checking", "dumping", "downloading", "replacing"].includes(step))
+      if (["checking", "staging", "dumping", "downloading", "replacing"].includes(step))
         report(`${step} ${volume}`);
       yield each;
     }

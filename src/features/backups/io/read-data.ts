@@ -1,23 +1,28 @@
 // Finds the files of each kind of data on this node, and writes them to a repository.
 
-import { existsSync } from "node:fs";
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { verifyTarComplete } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import type { Database } from "../../../model/state/backups/backup-status.ts";
 import { findSharedRule } from "../../../model/state/backups/shared-volumes.ts";
 import type { VolumeBackup } from "../../../model/state/backups/volume-backups.ts";
 import { sourcesOf } from "../../../model/state/index.ts";
 import { hasEntries } from "../../volumes/io/archive-inventory.ts";
+import {
+  type DataPart,
+  findVolumeDirectory,
+  type LiveData,
+} from "../../volumes/io/databases/live-data.ts";
+import { readArchive } from "../../volumes/io/databases/read-archive.ts";
 import { refuseForeignUser } from "../../volumes/io/find-volumes.ts";
 import { buildDefinition } from "../../volumes/io/import-volume.ts";
 import { holdsData } from "../../volumes/storage-guard.ts";
 import { toSnapshotLabels } from "../volume-snapshot.ts";
 import type { BackupDeps } from "./backup-deps.ts";
-import { findDatabase, watchForDatabases } from "./find-database.ts";
 import { resolveHostPath } from "./host-paths.ts";
+import type { LiveRead } from "./live-read.ts";
 import { measureContent } from "./measure-content.ts";
 import type { Repository } from "./repository.ts";
 import { hasManifest, type Manifest, manifestName, stagingPath } from "./snapshot-layout.ts";
@@ -30,13 +35,9 @@ type Upload = {
   readonly parent: string | undefined;
   /** The directory of a pooled volume in its snapshot. */
   readonly pinnedPath: string | undefined;
+  /** Set unless its tasks are stopped, or it is in a pool. */
+  readonly live: LiveRead | undefined;
   readonly onProgress: (progress: { bytes: number; totalBytes?: number }) => void;
-};
-
-type Uploaded = {
-  readonly backup: BackupView & { readonly bytes: number };
-  /** Looked for unless the files come from a snapshot. */
-  readonly database: Database | undefined;
 };
 
 /** The upload of an archive reports its progress after each part of this size. */
@@ -62,35 +63,49 @@ export async function requireData(
   }
 }
 
+/** Describes data for the search for its database. */
+export async function describeLiveData(
+  deps: BackupDeps,
+  member: VolumeBackup,
+  options: Abortable,
+): Promise<LiveData> {
+  const { name, volume, kind, spec } = member;
+  const view = await findArchivedVolume(deps, member, options);
+  const parts: readonly DataPart[] = view
+    ? [{ path: await findVolumeDirectory(deps.local, view, options) }]
+    : await findParts(deps, member, options);
+  return { name, volume, kind, parts, acceptsLive: spec.acceptsLive };
+}
+
 export async function uploadData(
   deps: BackupDeps,
   upload: Upload,
   { signal }: Abortable,
-): Promise<Uploaded> {
-  const { member, repository, labels, parent, pinnedPath } = upload;
-  const options = { signal };
-  if (member.kind === "volume" && pinnedPath === undefined) {
-    const view = await deps.local.requireCurrent(member.volume, options);
-    if (view.kind !== "engine") return await uploadArchive(deps, upload, options);
-  }
+): Promise<BackupView & { readonly bytes: number }> {
+  const { member, repository, labels, parent, pinnedPath, live } = upload;
+  if (pinnedPath === undefined && (await findArchivedVolume(deps, member, { signal })))
+    return await uploadArchive(deps, upload, { signal });
+  const copy = live?.capture.copy;
+  const options = { signal: copy ? AbortSignal.any([signal, copy.signal]) : signal };
   const parts = pinnedPath ? [{ path: pinnedPath }] : await findParts(deps, member, options);
-  const paths = parts.map(({ path }) => path);
+  const paths = parts.map(({ path }) => (copy?.base ?? "") + path);
   const sizes = await Array.fromAsync(paths, (path) => measureContent(path, options));
-  let database: Database | undefined;
-  for (const path of pinnedPath ? [] : paths) database ??= await findDatabase(path, options);
   const content = {
     ...labels,
-    ...(database && labels.method === "live" && { database: database.type }),
     isEmpty: sizes.every(({ isEmpty }) => isEmpty),
     bytes: sizes.reduce((sum, { bytes }) => sum + bytes, 0),
   };
   await using cleanup = new AsyncDisposableStack();
+  let [path = ""] = paths;
+  let extraPaths: readonly string[] = [];
   if (hasManifest(member)) {
     const syncStates = member.kind === "synced" ? deps.syncStates : undefined;
     const syncState = await syncStates?.exportState(member.volume, options);
-    paths.unshift(await writeManifest(deps, { parts, syncState }, cleanup));
+    path = join(copy?.base ?? (await createManifestDirectory(deps, cleanup)), manifestName);
+    await writeFile(path, JSON.stringify({ parts, syncState } satisfies Manifest));
+    // Relative to the manifest, a copy has the path of its original.
+    extraPaths = parts.map((part) => (copy ? `.${part.path}` : part.path));
   }
-  const [path = "", ...extraPaths] = paths;
   const onProgress = (bytes: number) => upload.onProgress({ bytes, totalBytes: content.bytes });
   const request = {
     ...toSnapshotLabels(content, upload.orderTags),
@@ -99,20 +114,27 @@ export async function uploadData(
     parent,
     onProgress,
   };
-  return { backup: { ...content, ...(await repository.backup(request, options)) }, database };
+  return { ...content, ...(await repository.backup(request, options)) };
 }
 
 /** The engine mounts the volume of a file server or plugin only for a container. */
+async function findArchivedVolume({ local }: BackupDeps, member: VolumeBackup, options: Abortable) {
+  if (member.kind !== "volume") return undefined;
+  const view = await local.requireCurrent(member.volume, options);
+  return view.kind === "engine" ? undefined : view;
+}
+
 async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abortable) {
-  const read = () => local.store.read(upload.member.volume, options);
-  const content = { ...upload.labels, isArchive: true, isEmpty: !(await hasEntries(read())) };
-  let database: Database | undefined;
-  const onFound = (found: Database) => {
-    database ??= found;
-  };
+  const { member, live } = upload;
+  const readInPlace = () => local.store.read(member.volume, options);
+  const isEmpty = !(await hasEntries(readInPlace()));
+  const content = { ...upload.labels, isArchive: true, isEmpty };
   async function* readWithProgress() {
     let bytes = 0;
-    for await (const chunk of watchForDatabases(read(), onFound)) {
+    const archive = live
+      ? readArchive(local, live.data, live.capture, options)
+      : verifyTarComplete(readInPlace());
+    for await (const chunk of archive) {
       yield chunk;
       const steps = Math.floor(bytes / archiveProgressBytes);
       bytes += chunk.length;
@@ -124,15 +146,12 @@ async function uploadArchive({ local }: BackupDeps, upload: Upload, options: Abo
     readWithProgress,
     options,
   );
-  return { backup: { ...content, ...stored }, database };
+  return { ...content, ...stored };
 }
 
-async function writeManifest(deps: BackupDeps, manifest: Manifest, cleanup: AsyncDisposableStack) {
+async function createManifestDirectory(deps: BackupDeps, cleanup: AsyncDisposableStack) {
   createDirectorySync(stagingPath(deps));
-  const directory = cleanup.use(await mkdtempDisposable(join(stagingPath(deps), "manifest-")));
-  const path = join(directory.path, manifestName);
-  await writeFile(path, JSON.stringify(manifest));
-  return path;
+  return cleanup.use(await mkdtempDisposable(join(stagingPath(deps), "manifest-"))).path;
 }
 
 async function findParts(
@@ -164,9 +183,9 @@ async function findPath(deps: BackupDeps, member: VolumeBackup, options: Abortab
 }
 
 async function findDirectory({ local }: BackupDeps, volume: string, options: Abortable) {
-  const { kind } = await local.requireCurrent(volume, options);
-  const path = (await local.store.find(volume, options))?.mountpoint;
-  if (kind === "engine" && path && existsSync(path)) return path;
+  const view = await local.requireCurrent(volume, options);
+  const path = view.kind === "engine" && (await findVolumeDirectory(local, view, options));
+  if (path) return path;
   throw new Error(
     "The daemon cannot read its directory. Run the daemon as root on the host, or use `x-export`.",
   );

@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 import { z } from "zod";
 import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
+import { findLinkGuard } from "../../../lib/io/link-guard.ts";
 import { runProgram } from "../../../lib/io/run-program.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
 import { isAtLeast } from "../../../lib/supported-versions.ts";
@@ -25,7 +26,6 @@ import { prepareConnection } from "./connection.ts";
 import { checkRepositoryDirectory } from "./repository-directory.ts";
 import {
   backupFeatures,
-  findLinkGuard,
   findResticProblem,
   type Invocation,
   type ResticResult,
@@ -64,7 +64,7 @@ type Labels = Pick<RepositorySnapshot, "host" | "tags" | "atMs">;
 type BackupRequest = Labels & {
   /** A file or directory. It is a top-level entry of the snapshot, under its base name. */
   readonly path: string;
-  /** Absolute paths that the snapshot has beside it, with their parent directories. */
+  /** Paths that the snapshot has beside it, with the directories that they name. They may be relative to its parent. */
   readonly extraPaths?: readonly string[];
   /** The snapshot whose unchanged files are not read again. */
   readonly parent?: string | undefined;
@@ -189,7 +189,9 @@ export class Repository {
     ];
     const cwd = dirname(path);
     const env = { ...(await backupFeatures({ ...this.#options, signal })), ...progressEnvironment };
-    const wrapper = await findLinkGuard([path, ...extraPaths], { signal });
+    const wrapper = await findLinkGuard([path, ...extraPaths.map((extra) => resolve(cwd, extra))], {
+      signal,
+    });
     let summary = "";
     const consume = async (output: AsyncIterable<Uint8Array>) => {
       summary = await followProgress(output, request);

@@ -81,19 +81,6 @@ const findWrappers = lazy(async () => {
   return wrappers.filter((_, index) => results[index] !== undefined).flat();
 });
 
-const bindWithoutLinks = 'mount --rbind -o nosymfollow "$0" "$0" && exec "$@"';
-
-/**
- * A wrapper under which the kernel follows no symbolic link in these paths. restic opens files by
- * name, so a task could otherwise swap a directory for a link, and get the host's files into its
- * backup. Empty if this process may not mount.
- */
-export async function findLinkGuard(paths: readonly string[], options: Abortable) {
-  const binds = paths.flatMap((path) => ["sh", "-c", bindWithoutLinks, path]);
-  const wrapper = ["unshare", "--mount", "--propagation", "slave", ...binds];
-  return (await output([...wrapper, "true"], options)) === undefined ? [] : wrapper;
-}
-
 /** Undefined if restic is not installed. */
 export function resticVersion({ program, signal }: Abortable & Program) {
   return readProgramVersion("restic", { path: program, signal });

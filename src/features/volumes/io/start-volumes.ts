@@ -1,6 +1,7 @@
 // Starts volume management on a node: handlers, prestart hooks, locks and scheduled exports.
 
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import {
   type Abortable,
@@ -26,7 +27,7 @@ import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { protectionOf } from "../../../model/state/replication/desired-groups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
-import { podScratchPath } from "../../../node/paths.ts";
+import { podScratchPath, stagedCopiesPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startKeepingVolumes, startStorageControllers } from "../storage-controllers.ts";
 import type { FillVolume } from "./fill-directory.ts";
@@ -159,6 +160,9 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     .catch((error: unknown) =>
       logger.error({ error: messageOf(error) }, "cannot start the storage of pods"),
     );
+  removeLeftCopies(deps).catch((error: unknown) =>
+    logger.warn({ error: messageOf(error) }, "cannot delete the copy of an interrupted backup"),
+  );
   running.defer(() => shutdown.abort());
   const prepare = chain(forPools("awaitPools"), prepareMounts(context, local, guard));
   const fillVolume: FillVolume = async (...request) =>
@@ -199,6 +203,15 @@ function checkDatabase({ state, runtime }: VolumeContext, local: LocalVolumes): 
     await checkPostgresData(local.store, { ...change, request, environment }, options);
     return request;
   };
+}
+
+/** Lists them at once, before this daemon can make a copy of its own. */
+async function removeLeftCopies({ dataDirectory }: VolumeDeps): Promise<void> {
+  const parent = stagedCopiesPath(dataDirectory);
+  for (const name of existsSync(parent) ? readdirSync(parent) : []) {
+    const { removeStaged } = await import("./databases/staging.ts");
+    await removeStaged(join(parent, name));
+  }
 }
 
 function asksForPool(state: ClusterState, id: TaskId): boolean {

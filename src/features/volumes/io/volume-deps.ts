@@ -21,7 +21,7 @@ export type VolumeDeps = Pick<
 > & {
   readonly runtime: Pick<
     ContainerRuntime,
-    "volumes" | "remove" | "list" | "info" | "openExec" | "files" | "images"
+    "volumes" | "remove" | "list" | "info" | "openExec" | "files" | "images" | "pauses"
   >;
   /** Resolves once this node has applied everything committed so far. */
   readonly catchUp: (options: Abortable) => Promise<unknown>;

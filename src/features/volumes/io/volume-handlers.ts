@@ -28,6 +28,7 @@ import {
 } from "./find-volumes.ts";
 import { buildDefinition, lockForImport } from "./import-volume.ts";
 import { activeTasks, nodesSharing } from "./volume-locks.ts";
+import type { Reading } from "./volume-peers.ts";
 import { asApiError, isNodeDown } from "./volume-rpc.ts";
 
 const chunkBytes = 256 * 1024;
@@ -197,17 +198,20 @@ async function* exportVolume(
   if (lock !== undefined) yield { step: "stopping", ...common, services: lock.services };
   await lock?.waitUntilStopped();
   let bytes = 0;
-  for await (const chunk of batchChunks(
-    context.peers.read(node.id, volume, lock ?? { signal }),
-    chunkBytes,
-  )) {
+  let reading: Reading = {};
+  const onOpen = (opened: Reading) => {
+    reading = opened;
+  };
+  const archive = context.peers.read(node.id, volume, { onOpen, signal: lock?.signal ?? signal });
+  for await (const chunk of batchChunks(archive, chunkBytes)) {
     bytes += chunk.length;
     yield { step: "copying", ...common, bytes, data: chunk.toString("base64") };
   }
   // A pool is read from a snapshot, which no task changes.
-  const writers = view.role === undefined ? activeTasks(context, where) : [];
+  const writers = view.role === undefined && !reading.wasPaused ? activeTasks(context, where) : [];
+  const { warning } = reading;
   const services = new Set(writers.map(({ service }) => service));
-  yield { step: "done", ...common, bytes, services: [...services] };
+  yield { step: "done", ...common, bytes, services: [...services], ...(warning && { warning }) };
 }
 
 async function* importVolume(

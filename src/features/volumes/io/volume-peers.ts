@@ -1,10 +1,7 @@
 // The peer RPCs that list, remove, read and fill the volumes of another node.
 
 import { z } from "zod";
-import {
-  fingerprintTar,
-  verifyTarComplete,
-} from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
+import { fingerprintTar } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
 import { blobRefSchema } from "../../../lib/blob-ref.ts";
@@ -44,6 +41,15 @@ const progressSchema = z.object({
   warning: z.string().optional(),
 });
 
+/** How a volume's node has dealt with its database. 0.5 sends neither field. */
+const readingSchema = z.object({
+  wasPaused: z.boolean().optional(),
+  warning: z.string().optional(),
+});
+
+export type Reading = z.infer<typeof readingSchema>;
+type ReadOptions = Abortable & { readonly onOpen?: (reading: Reading) => void };
+
 export const volumeProtocols = {
   list: {
     id: "/skein/volume-list/1",
@@ -52,7 +58,11 @@ export const volumeProtocols = {
   },
   remove: { id: "/skein/volume-remove/1", request: named, response: named },
   path: { id: "/skein/volume-path/1", request: named, response: z.boolean() },
-  send: { id: "/skein/volume-send/1", request: named, response: seriesBlobSchema },
+  send: {
+    id: "/skein/volume-send/1",
+    request: named,
+    response: seriesBlobSchema.extend(readingSchema.shape),
+  },
   fingerprint: { id: "/skein/volume-fingerprint/1", request: named, response: z.string() },
   fill: { id: "/skein/volume-fill/1", request: fillSchema, response: progressSchema },
 };
@@ -79,13 +89,46 @@ export function serveVolumes(deps: VolumeDeps, local: LocalVolumes) {
   };
 }
 
+function serveReading(deps: VolumeDeps, local: LocalVolumes) {
+  const { content, self } = deps;
+
+  const send = serveVolumeRpc(deps, volumeProtocols.send, async function* ({ name }, options) {
+    await using source = await open(name, options);
+    const { wasPaused, warning } = source;
+    const chunks = readAhead(batchChunks(source.read(options), blobBytes));
+    for await (const blob of storeSeries(content, chunks, options))
+      yield { ...blob, wasPaused, warning };
+  });
+
+  /** Prepares a volume of this node for reading. */
+  async function open(name: string, options: Abortable) {
+    const { openExport } = await import("./databases/open-export.ts");
+    return await openExport(deps, local, name, options);
+  }
+
+  /** Reads a volume on any node as an archive. */
+  async function* read(node: NodeId, name: string, { onOpen, signal }: ReadOptions) {
+    if (node === self) {
+      await using source = await open(name, { signal });
+      onOpen?.(source);
+      return yield* source.read({ signal });
+    }
+    async function* blobs() {
+      for await (const { wasPaused, warning, ...blob } of send(node, { name }, { signal })) {
+        onOpen?.({ wasPaused, warning });
+        yield blob;
+      }
+    }
+    yield* fetchSeries(content, blobs(), { signal, from: node });
+  }
+
+  return { open, read };
+}
+
 function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
   const { content, self } = deps;
+  const { open, read } = serveReading(deps, local);
   const filling = new Set<string>();
-
-  const send = serveVolumeRpc(deps, volumeProtocols.send, ({ name }, options) =>
-    storeSeries(content, readAhead(batchChunks(read(self, name, options), blobBytes)), options),
-  );
 
   const fingerprint = serveVolumeRpc(
     deps,
@@ -94,12 +137,6 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
       yield await fingerprintTar(local.store.read(name, options));
     },
   );
-
-  /** Reads a volume on any node as an archive. */
-  function read(node: NodeId, name: string, options: Abortable): AsyncIterable<Uint8Array> {
-    if (node === self) return verifyTarComplete(local.store.read(name, options));
-    return fetchSeries(content, send(node, { name }, options), { ...options, from: node });
-  }
 
   /** Both are read again, which also detects a change of the original. */
   async function compare(from: NodeId, name: string, options: Abortable): Promise<void> {
@@ -159,5 +196,5 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
     },
   );
 
-  return { read, fill };
+  return { open, read, fill };
 }

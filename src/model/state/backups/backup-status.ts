@@ -3,7 +3,7 @@
 import { z } from "zod";
 
 export const maxBackupErrorLength = 600;
-export const maxDatabaseFileLength = 256;
+const maxDatabaseFileLength = 256;
 
 const id = z.string().regex(/^[\w-]{1,64}$/);
 const error = z.string().max(maxBackupErrorLength);
@@ -34,11 +34,13 @@ export const backupStatusSchema = z.object({
       bytes: z.number(),
       /** A task could write to the data while it was read. */
       isLive: z.literal(true).optional(),
-      /** The volume's command ran before it was read. */
+      /** It was copied while its writers were paused. */
+      wasPaused: z.literal(true).optional(),
+      /** A command wrote a dump before it was read. */
       hasDump: z.literal(true).optional(),
       /** The size of the dump that the command wrote. */
       dumpBytes: z.number().optional(),
-      /** A database that was read while it could write, without such a command. */
+      /** A database that 0.5 or earlier has read while it could write, without such a command. */
       liveDatabase: databaseSchema.optional(),
     })
     .optional(),

@@ -2,6 +2,7 @@
 
 import { splitServiceKey } from "../../../lib/index.ts";
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
+import { isDatabase } from "../../spec/database.ts";
 import { isJobMode, keepsAnonymousVolumes } from "../../spec/index.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { type Observations, statusOf } from "../observations.ts";
@@ -10,7 +11,7 @@ import { tasksOf } from "../task-indexes.ts";
 import { locationNodeName } from "../volumes/storage.ts";
 import type { DataCoverage, VolumeBackup } from "./coverage.ts";
 import type { CoverageRow } from "./coverage-row.ts";
-import { databaseNames, describeDatabaseRemedy, findUnsafeDatabase } from "./live-database.ts";
+import { databaseNames, describeStopRemedy, findUnsafeDatabase } from "./live-database.ts";
 import { findUnloadedDump } from "./restored-dump.ts";
 import { recentDrop } from "./size-drop.ts";
 import { dataCoverage, isOverdue, volumeBackups } from "./volume-backups.ts";
@@ -137,7 +138,8 @@ function judgeBackup(state: ClusterState, backup: VolumeBackup, nowMs: number): 
   if (problem) return { ...verdict, state: "failing", remedy: "For the cause: skein status" };
   if (unloaded) return { ...verdict, remedy: unloaded };
   if (database === undefined) return verdict;
-  return { ...verdict, state: "unsafe", remedy: describeDatabaseRemedy(state, backup, database) };
+  const remedy = `For a consistent one: skein volume backup ${shellQuoteIfNeeded(backup.volume)}`;
+  return { ...verdict, state: "unsafe", remedy };
 }
 
 function findProblem(
@@ -160,21 +162,21 @@ function findMethod(
   // New settings do not make the last backup consistent.
   if (status?.success?.isLive) return status.success.hasDump ? "dump" : "live";
   if (groupOfVolume(state, volume)) return "snapshot";
+  if (status?.success?.wasPaused) return "paused";
   const isUnused = !location.users.some((user) => state.services.has(user));
   // A backup in the volume's own repository may be from version 0.3, which never sets `isLive`.
   const wasIdle = origin === "cluster" && status?.success !== undefined;
   if (spec.stops || isUnused || wasIdle) return "stopped";
-  return spec.before ? "dump" : "live";
+  if (spec.before) return "dump";
+  const templates = location.users.map((user) => state.services.get(user)?.spec.template);
+  const hasDatabase = templates.some((template) => template && isDatabase(template));
+  return hasDatabase && !spec.acceptsLive ? "paused" : "live";
 }
 
-function describeLiveRemedy({ name, kind, origin }: VolumeBackup): string {
+function describeLiveRemedy(backup: VolumeBackup): string {
   const snapshots =
-    kind === "volume"
+    backup.kind === "volume"
       ? "give it a dump (`x-backup.before`, or `skein/backupBefore`) or snapshots (`x-copies: 1`, or `skein/copies=1` on its PersistentVolume), or "
       : "";
-  const stop =
-    origin === "own"
-      ? "`stop: true`, or `skein/backupStop=true`"
-      : `skein backup --include ${shellQuoteIfNeeded(name)} --stop`;
-  return `If it holds a database, ${snapshots}stop its tasks for each backup: ${stop}`;
+  return `If it holds a database that Skein does not recognize, ${snapshots}${describeStopRemedy(backup)}`;
 }

@@ -13,14 +13,14 @@ export const coverageRowSchema = z.object({
   /** Null for shared storage and scratch space. */
   node: z.string().nullable(),
   /**
-   * With backups: `backed_up`, `pending` before the first, `failing`, `paused`, or `unsafe` if a
-   * running database was read. Without: `excluded` by choice or as scratch space, or `uncovered`.
+   * With backups: `backed_up`, `pending` before the first, `failing`, `paused`, or `unsafe` if an
+   * earlier version read a running database. Without: `excluded` by choice or as scratch space, or `uncovered`.
    */
   state: z.string(),
   repository: z.string().nullable(),
   lastBackup: z.object({ id: z.string(), atMs: z.number(), bytes: z.number() }).nullable(),
   /**
-   * How it is read: from a `snapshot`, with its tasks `stopped`, after a command has written a
+   * How it is read: from a `snapshot`, with its tasks `stopped` or `paused`, after a command has written a
    * `dump`, or `live` while they write.
    */
   method: z.string().nullable(),

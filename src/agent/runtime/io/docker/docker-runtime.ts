@@ -34,6 +34,7 @@ import type {
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
 import type { FileOwner } from "../../user-remap.ts";
+import { CgroupPauses } from "../cgroup-pauses.ts";
 import { claimDataDirectory, openLivenessSocket } from "../data-location.ts";
 import { TaskAddresses } from "./address/task-addresses.ts";
 import { parseEngineDevices } from "./containers/docker-devices.ts";
@@ -108,6 +109,7 @@ class DockerRuntime implements ContainerRuntime {
   readonly volumes: DockerVolumeStore;
   readonly foreign: DockerForeignContainers;
   readonly files: DockerFiles;
+  readonly pauses: CgroupPauses | undefined;
   readonly images: DockerImageStore;
   readonly dns: Cell<EngineDns>;
   readonly isBridgeIsolated = new Cell(false);
@@ -145,6 +147,8 @@ class DockerRuntime implements ContainerRuntime {
     );
     this.#containers = new OwnedDockerContainers(engine, { nodeId, clusterId });
     this.files = new DockerFiles(engine, this.#containers);
+    if (dataDir !== undefined)
+      this.pauses = new CgroupPauses({ record: join(dataDir, "paused-cgroups"), clock, logger });
     this.#livenessSocket = options.livenessSocket;
     const owner = { nodeId, clusterId };
     this.volumes = new DockerVolumeStore(engine, owner);
@@ -180,6 +184,7 @@ class DockerRuntime implements ContainerRuntime {
       containers: this.#containers,
       inspections: this.#inspections,
       restartDetector: this.#restartDetector,
+      pauses: this.pauses,
       clock,
     });
     this.#following = this.#follow(labels, this.#watchNetwork(network, options), options);
@@ -297,6 +302,7 @@ class DockerRuntime implements ContainerRuntime {
   ): Promise<ContainerSession> {
     const launcher = await this.#containers.assertOwned(containerId, { signal });
     const argv = [...launcher, ...request.argv];
+    await this.pauses?.waitUntilResumed({ signal });
     return await openDockerExec(this.#engine, containerId, { ...request, argv }, { signal });
   }
 

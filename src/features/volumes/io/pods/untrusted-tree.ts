@@ -17,9 +17,9 @@ import { type Abortable, codeOf } from "../../../../lib/index.ts";
 import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
 
 /** O_PATH: pins a file without opening it, which could block on a pipe or affect a device. */
-const pinFlags = 0o10000000 | constants.O_NOFOLLOW;
+export const pinFlags = 0o10000000 | constants.O_NOFOLLOW;
 /** Each level of a walk holds a descriptor. */
-const maxDepth = 512;
+export const maxDepth = 512;
 
 /** A path to exactly the pinned file, also for a child process. */
 export function pathOfHandle({ fd }: FileHandle): string {

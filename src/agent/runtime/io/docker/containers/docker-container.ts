@@ -7,7 +7,12 @@ import { containerLabels, withRestartsFromName } from "../../../container-labels
 import type { Container } from "../../../container-runtime.ts";
 import { isSandboxed } from "../../../sandbox.ts";
 
-const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() });
+const checkSchema = z.object({
+  ExitCode: z.number().int(),
+  Output: z.string(),
+  Start: z.string().default(""),
+  End: z.string().default(""),
+});
 
 /** The fields that Skein reads. Podman omits some of them. */
 const inspectionSchema = z.object({
@@ -67,6 +72,8 @@ export type InspectedContainer = {
   readonly stopSignal: string | undefined;
   readonly tty: boolean;
   readonly mounts: readonly ContainerMount[];
+  /** When the engine last ran the image's health check. */
+  readonly lastCheck: { readonly startMs: number; readonly endMs: number } | undefined;
 };
 
 export type ContainerMount = {
@@ -110,6 +117,7 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
   const hostsPath = inspection.HostsPath;
   // The engine keeps the error of a failed start until the next start succeeds.
   const isRestartable = inspection.State.Error === "" && !lacksNetwork;
+  const check = inspection.State.Health?.Log?.at(-1);
   return {
     container,
     name,
@@ -120,6 +128,7 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
     stopSignal,
     tty,
     mounts,
+    lastCheck: check && { startMs: parseTimestamp(check.Start), endMs: parseTimestamp(check.End) },
   };
 }
 

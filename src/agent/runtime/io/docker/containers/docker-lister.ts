@@ -2,6 +2,7 @@
 
 import type { ContainerInfo } from "dockerode";
 import type { Abortable, Clock } from "../../../../../lib/index.ts";
+import type { ContainerPauses } from "../../../container-pauses.ts";
 import type { Container } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import type { EngineRestartDetector } from "../engine-restart-detector.ts";
@@ -29,6 +30,7 @@ type DockerListerOptions = {
   readonly containers: OwnedDockerContainers;
   readonly inspections: InspectionCache;
   readonly restartDetector: EngineRestartDetector;
+  readonly pauses?: Pick<ContainerPauses, "overlaps"> | undefined;
   readonly clock: Clock;
 };
 
@@ -91,13 +93,19 @@ export class DockerLister {
   }
 
   async #inspect(summary: ContainerInfo, { signal }: Abortable): Promise<Container | undefined> {
-    const { containers, inspections } = this.#options;
+    const { containers, inspections, pauses } = this.#options;
     const cached = inspections.find(summary) ?? parseCreatedContainer(summary);
     if (cached !== undefined) return cached;
     const sinceSequence = inspections.sequence;
     const inspected = await containers.inspect(summary.Id, { signal });
     if (inspected === undefined) return undefined; // Removed since the listing.
     const container = await withVerifiedPid(inspected);
+    const { imageHealth } = container;
+    const { lastCheck } = inspected;
+    const wasPaused = lastCheck && pauses?.overlaps(lastCheck.startMs, lastCheck.endMs);
+    // Not cached, since the engine sends no event if the next check fails too.
+    if (wasPaused && imageHealth?.status === "unhealthy")
+      return { ...container, imageHealth: { ...imageHealth, isInconclusive: true } };
     inspections.store(summary, container, { sinceSequence });
     return container;
   }

@@ -17,6 +17,7 @@ import { containerLabels } from "../../../container-labels.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type {
   ProbeOptions,
+  ReadOptions,
   StorageState,
   Volume,
   VolumeDefinition,
@@ -248,12 +249,9 @@ export class DockerVolumeStore implements VolumeStore {
     }
   }
 
-  async *read(
-    name: string,
-    { path, signal }: Abortable & { readonly path?: string },
-  ): AsyncGenerator<Uint8Array> {
+  async *read(name: string, { path, copy, signal }: ReadOptions): AsyncGenerator<Uint8Array> {
     const errorPrefix = `Cannot read volume ${name}`;
-    await using helper = await this.#open(errorPrefix, name, { signal });
+    await using helper = await this.#open(errorPrefix, name, { copy, signal });
     const isNative =
       path === undefined && !helper.isMoved && (await this.#engine.isPodman({ signal }));
     const native = isNative
@@ -319,10 +317,11 @@ export class DockerVolumeStore implements VolumeStore {
     await flush((isBound && helper.options["device"]) || helper.mountpoint, callOptions);
   }
 
-  async #open(errorPrefix: string, source: string, callOptions: Abortable) {
-    const volume = await this.#require(source, callOptions); // Otherwise the engine would create it.
-    const { options, mountpoint } = volume;
-    const isMoved = isMovedAside(volume);
+  async #open(errorPrefix: string, source: string, { copy, signal }: ReadOptions) {
+    const volume = await this.#require(source, { signal }); // Otherwise the engine would create it.
+    const { options } = volume;
+    const mountpoint = copy ?? volume.mountpoint;
+    const isMoved = copy !== undefined || isMovedAside(volume);
     const target = `/${mountDir}`;
     const mount: MountSpec = isMoved
       ? { kind: "bind", source: mountpoint, target, readOnly: true }

@@ -1,36 +1,46 @@
 // Runs the command that precedes a volume's backup, and checks the dump that it writes.
 
-import { runHook } from "../../../agent/hooks.ts";
-import { containerLabels } from "../../../agent/runtime/index.ts";
-import { isSandbox } from "../../../agent/runtime/sandbox.ts";
-import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
-import { TimeoutError } from "../../../lib/async.ts";
-import { type Abortable, messageOf } from "../../../lib/index.ts";
-import { durationLiteral } from "../../../lib/units.ts";
-import { defaultCommandTimeoutMs } from "../../../model/spec/storage/protection-defaults.ts";
-import type { BackupCommand } from "../../../model/spec/storage/protection-spec.ts";
+import { runHook } from "../../../../agent/hooks.ts";
+import { containerLabels } from "../../../../agent/runtime/index.ts";
+import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
+import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
+import { TimeoutError } from "../../../../lib/async.ts";
+import { type Abortable, messageOf } from "../../../../lib/index.ts";
+import { durationLiteral } from "../../../../lib/units.ts";
+import { defaultCommandTimeoutMs } from "../../../../model/spec/storage/protection-defaults.ts";
+import type { BackupCommand } from "../../../../model/spec/storage/protection-spec.ts";
 import {
   findCommandSite,
   findPrivilegeProblem,
   type MountingContainer,
-} from "../../../model/state/backups/backup-command.ts";
-import type { VolumeBackup } from "../../../model/state/backups/coverage.ts";
-import { findDumpLimit } from "../../../model/state/backups/database-tools/commands.ts";
-import { tasksWithVolumes, templateOf } from "../../../model/state/index.ts";
-import { slotCount } from "../../../model/state/volumes/storage-mounts.ts";
-import { isEmptyDump, toCheckedArgv } from "../pipefail.ts";
-import type { BackupDeps } from "./backup-deps.ts";
+} from "../../../../model/state/backups/backup-command.ts";
+import { findDumpLimit } from "../../../../model/state/backups/database-tools/commands.ts";
+import { tasksWithVolumes, templateOf } from "../../../../model/state/index.ts";
+import { slotCount } from "../../../../model/state/volumes/storage-mounts.ts";
+import { isEmptyDump, toCheckedArgv } from "../../pipefail.ts";
+import type { VolumeDeps } from "../volume-deps.ts";
+import type { DataName } from "./live-data.ts";
 
 /** @throws Error unless the command has succeeded, and has written its dump anew. */
 export async function runBackupCommand(
-  deps: BackupDeps,
-  member: VolumeBackup,
+  deps: VolumeDeps,
+  member: DataName,
   command: BackupCommand,
   options: Abortable,
 ): Promise<NonNullable<BackupView["command"]>> {
   const { container, problem } = findCommandSite(deps.state.get(), member.name, command);
   if (container === undefined) throw new Error(`Its command cannot run. ${problem}`);
-  const { id, slot } = await findRunning(deps, { member, container, command }, options);
+  return await runCommandAt(deps, { member, container, command }, options);
+}
+
+/** Like {@link runBackupCommand}, in a container that the caller has chosen. */
+export async function runCommandAt(
+  deps: VolumeDeps,
+  site: Site,
+  options: Abortable,
+): Promise<NonNullable<BackupView["command"]>> {
+  const { container, command } = site;
+  const { id, slot } = await findRunning(deps, site, options);
   const { service, spec, name, isMain } = container;
   const task = slotCount(spec) > 1 ? `${service}.${slot}` : service;
   const { dump } = command;
@@ -53,15 +63,17 @@ export async function runBackupCommand(
 }
 
 type Site = {
-  readonly member: VolumeBackup;
+  readonly member: DataName;
   readonly container: MountingContainer;
   readonly command: BackupCommand;
+  /** Skein has written the command, so it may run in a container with access to its host. */
+  readonly isOwn?: boolean;
 };
 
 /** Finds the container on this node, of a task that uses this replica of the data. */
 async function findRunning(
-  deps: BackupDeps,
-  { member, container, command }: Site,
+  deps: VolumeDeps,
+  { member, container, command, isOwn }: Site,
   options: Abortable,
 ) {
   const all = await deps.runtime.list(options);
@@ -79,7 +91,7 @@ async function findRunning(
       return isMeant && !isSandbox(candidate) && candidate.state.kind === "running";
     });
     if (template === undefined || running === undefined) continue;
-    const problem = findPrivilegeProblem(container, template, command);
+    const problem = isOwn ? undefined : findPrivilegeProblem(container, template, command);
     if (problem !== undefined) throw new Error(`Its command cannot run. ${problem}`);
     return { id: running.id, slot: task.slot };
   }
@@ -90,7 +102,7 @@ async function findRunning(
 }
 
 async function execute(
-  deps: BackupDeps,
+  deps: VolumeDeps,
   { id, task, command }: { id: string; task: string; command: BackupCommand },
   { signal }: Abortable,
 ): Promise<string> {

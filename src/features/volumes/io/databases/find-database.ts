@@ -7,12 +7,9 @@ import {
   normalizeTarPath,
   type TarEntry,
   verifyTarComplete,
-} from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
-import type { Abortable } from "../../../lib/index.ts";
-import {
-  type Database,
-  maxDatabaseFileLength,
-} from "../../../model/state/backups/backup-status.ts";
+} from "../../../../agent/runtime/io/docker/volumes/tar-entries.ts";
+import type { Abortable } from "../../../../lib/index.ts";
+import type { Database } from "../../../../model/state/backups/backup-status.ts";
 
 const typesByFileName: ReadonlyMap<string, Database["type"]> = new Map([
   ["PG_VERSION", "postgres"],
@@ -21,39 +18,51 @@ const typesByFileName: ReadonlyMap<string, Database["type"]> = new Map([
 ]);
 const sqliteHeader = Buffer.from("SQLite format 3\0");
 /** SQLite files have any name, but these are worth opening even among many others. */
-const likelySqliteName = /\.(?:db|sqlite)3?$/i;
+export const likelySqliteName = /\.(?:db|sqlite)3?$/i;
 
 /** A volume may have millions of files, and a database is near its root. */
 const maxDirectories = 1_000;
 const maxEntriesPerDirectory = 2_000;
 const maxOtherFilesOpened = 2_000;
 
-/** Searches breadth first, and follows no link. Files that vanish meanwhile are skipped. */
-export async function findDatabase(
+/**
+ * Searches breadth first, and follows no link. Files that vanish meanwhile are skipped. Servers
+ * come first in the result.
+ */
+export async function findDatabases(
   root: string,
   { signal }: Abortable,
-): Promise<Database | undefined> {
+): Promise<readonly Database[]> {
   const directories = [root];
+  const servers: Database[] = [];
+  const sqliteFiles: Database[] = [];
   let otherFilesOpened = 0;
   for (const directory of directories) {
     signal.throwIfAborted();
     const entries = await listEntries(directory);
     // The root is a file if a single one is mounted.
     if (entries === undefined && (await hasSqliteHeader(directory)))
-      return toDatabase("sqlite", basename(directory));
+      return [{ type: "sqlite", file: basename(directory) }];
     const files = (entries ?? []).filter((entry) => entry.isFile()).map(({ name }) => name);
     const pathOf = (name: string) => relative(root, join(directory, name));
-    for (const [name, type] of typesByFileName)
-      if (files.includes(name)) return toDatabase(type, pathOf(name));
+    const [name, type] = typesByFileName.entries().find(([name]) => files.includes(name)) ?? [];
+    if (name && type) {
+      servers.push({ type, file: pathOf(name) });
+      continue;
+    }
     for (const name of files.sort()) {
-      if (!likelySqliteName.test(name) && ++otherFilesOpened > maxOtherFilesOpened) continue;
-      if (await hasSqliteHeader(join(directory, name))) return toDatabase("sqlite", pathOf(name));
+      if (!likelySqliteName.test(name)) {
+        if (otherFilesOpened >= maxOtherFilesOpened) continue;
+        otherFilesOpened += 1;
+      }
+      if (await hasSqliteHeader(join(directory, name)))
+        sqliteFiles.push({ type: "sqlite", file: pathOf(name) });
     }
     for (const entry of entries ?? [])
       if (entry.isDirectory() && directories.length < maxDirectories)
         directories.push(join(directory, entry.name));
   }
-  return undefined;
+  return [...servers, ...sqliteFiles];
 }
 
 /** Passes an archive on unchanged, and reports the databases in it. */
@@ -69,12 +78,8 @@ export function watchForDatabases(
       yield chunk;
     }
     const type = start.equals(sqliteHeader) ? "sqlite" : typesByFileName.get(basename(path));
-    if (type) onFound(toDatabase(type, normalizeTarPath(path)));
+    if (type) onFound({ type, file: normalizeTarPath(path) });
   });
-}
-
-function toDatabase(type: Database["type"], file: string): Database {
-  return { type, file: file.slice(0, maxDatabaseFileLength) };
 }
 
 async function listEntries(directory: string): Promise<readonly Dirent[] | undefined> {
@@ -88,7 +93,7 @@ async function listEntries(directory: string): Promise<readonly Dirent[] | undef
   }
 }
 
-async function hasSqliteHeader(path: string): Promise<boolean> {
+export async function hasSqliteHeader(path: string | Buffer): Promise<boolean> {
   try {
     // A task could have replaced the file with a link or a pipe.
     await using file = await open(

@@ -3,7 +3,7 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
-import { isEmptyDump, toCheckedArgv } from "../../../src/features/backups/pipefail.ts";
+import { isEmptyDump, toCheckedArgv } from "../../../src/features/volumes/pipefail.ts";
 
 const hasOldDash =
   spawnSync("dash", ["-c", "true"]).status === 0 &&

@@ -1,0 +1,101 @@
+// Dumps a database with its own tool, into its volume.
+
+import { posix } from "node:path";
+import { type Abortable, abortOnDispose, messageOf } from "../../../../lib/index.ts";
+import { containersOf } from "../../../../model/spec/index.ts";
+import {
+  listMountingContainers,
+  type MountingContainer,
+} from "../../../../model/state/backups/backup-command.ts";
+import type { Database } from "../../../../model/state/backups/backup-status.ts";
+import { dumpCommand } from "../../../../model/state/backups/database-tools/commands.ts";
+import type { VolumeDeps } from "../volume-deps.ts";
+import type { DatabaseGroup, InspectedData } from "./group-databases.ts";
+import type { DataPart } from "./live-data.ts";
+import { runCommandAt } from "./run-backup-command.ts";
+import { watchFreeSpace } from "./staging.ts";
+
+type Options = Abortable & {
+  /** Takes what deletes the dump. */
+  readonly held: AsyncDisposableStack;
+  readonly onStart: (volume: string) => void;
+};
+
+const dumpName = "skein-backup.dump";
+const removalTimeoutMs = 60_000;
+
+/** Matches the name of an image or of a variable. */
+const serverPatterns = [
+  ["postgres", /postgres|postgis|pgvecto|timescale/i],
+  ["mysql", /mysql|mariadb|percona(?!.*mongo)/i],
+  ["mongodb", /mongo/i],
+] as const;
+
+/** @throws Error unless one dump has all databases of the group. */
+export async function dumpDatabase(deps: VolumeDeps, group: DatabaseGroup, options: Options) {
+  const [site, other] = listSites(deps, group);
+  if (site === undefined) throw new Error("Skein knows no tool for it.");
+  if (other) throw new Error("It has several databases, and a backup has one dump.");
+  const { member, container, directory, path, type, file } = site;
+  const dump = posix.join(directory, dumpName);
+  const at = { member, container, isOwn: true };
+  options.onStart(member.volume);
+  options.held.defer(async () => {
+    const command = { command: ["rm", "-f", dump], timeoutMs: removalTimeoutMs };
+    await runCommandAt(deps, { ...at, command }, deps).catch((error: unknown) =>
+      deps.logger.warn({ dump, error: messageOf(error) }, "cannot delete a dump"),
+    );
+  });
+  using dumping = new DisposableStack();
+  const lowSpace = path ? [watchFreeSpace(deps, path, { signal: abortOnDispose(dumping) })] : [];
+  const signal = AbortSignal.any([options.signal, ...lowSpace]);
+  const command = { command: dumpCommand({ type, file }, dump), dump };
+  const written = await runCommandAt(deps, { ...at, command }, { signal });
+  return { volume: member.volume, type, command: written };
+}
+
+/** The databases that the files show or, if the daemon cannot read those, the images. */
+function listSites(deps: VolumeDeps, { members, hasServer }: DatabaseGroup) {
+  const byFiles = members.flatMap((member) =>
+    member.found
+      .filter(({ type }) => !hasServer || type !== "sqlite")
+      .map((database) => {
+        const mounts = listMounts(deps, member, database.part);
+        const mount = mounts.find(({ server }) => server === database.type) ?? mounts[0];
+        if (mount === undefined) throw new Error("No service runs it.");
+        const file = posix.join(mount.directory, posix.relative(mount.subpath, database.file));
+        return { ...mount, type: database.type, file };
+      }),
+  );
+  if (byFiles.length > 0) return byFiles;
+  const byImages = members.flatMap((member) =>
+    member.parts.flatMap((part) => (part.path ? [] : listMounts(deps, member, part))),
+  );
+  const mount = byImages.find(({ server }) => server !== undefined);
+  return mount?.server ? [{ ...mount, type: mount.server, file: undefined }] : [];
+}
+
+/** Where the containers of its writers have a part of some data. */
+function listMounts({ state }: VolumeDeps, member: InspectedData, part: DataPart) {
+  const mounts = [];
+  for (const container of listMountingContainers(state.get(), member.name)) {
+    const { spec } = container.storage.find(({ isWritten }) => isWritten) ?? {};
+    const isOwner = part.container ? part.container === container.name : container.isMain;
+    const directory = spec?.target ?? (isOwner ? part.target : undefined);
+    if (!directory || !member.writers.some(({ service }) => service === container.service))
+      continue;
+    const [subpath, server] = [spec?.subpath ?? "", findServerType(container)];
+    mounts.push({ member, container, directory, subpath, server, path: part.path });
+  }
+  return mounts;
+}
+
+function findServerType({ spec, name }: MountingContainer): Database["type"] | undefined {
+  const own = containersOf(spec.template).find((each) => (each.name || spec.name) === name);
+  const { image, environment } = own?.template ?? spec.template;
+  for (const text of [image, ...Object.keys(environment)]) {
+    const match = serverPatterns.find(([, pattern]) => pattern.test(text));
+    if (match) return match[0];
+  }
+  return undefined;
+}

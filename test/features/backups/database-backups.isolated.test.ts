@@ -1,0 +1,183 @@
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import t, { type Test } from "tap";
+import type { Container } from "../../../src/agent/runtime/index.ts";
+import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
+import { assert } from "../../../src/lib/index.ts";
+import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
+import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
+import { stagedCopiesPath } from "../../../src/node/paths.ts";
+import { update } from "../../automation/cluster-backup/fixtures.ts";
+import { until } from "../../until.ts";
+import { FakePauses } from "../volumes/fake-pauses.ts";
+import { archiveOf } from "../volumes/volume-fixture.ts";
+import { createBackedUpNode, options } from "./backed-up-node.ts";
+import { printSummary } from "./scripted-restic.ts";
+
+/**
+ * The volume `data` holds PostgreSQL, whose log is in a host path. Their `rows` say when they were
+ * last written, and a backup notes what it has read there.
+ */
+async function arrange(t: Test) {
+  const node = await createBackedUpNode(t);
+  const { world, settle, deps, mountpoint, hostPath, restic, time } = node;
+  writeFileSync(`${mountpoint}/PG_VERSION`, "15");
+  world.submit(update({ kind: "cover", rules: [{ name: hostPath }] }));
+  settle();
+  const deploy = (changes: { coverage?: CoverageSpec; image?: string; isStopped?: true }) => {
+    const [service] = world.state.services.values();
+    assert(service, "the service is deployed");
+    const { coverage, image = service.spec.template.image, isStopped } = changes;
+    const template = { ...service.spec.template, image };
+    world.put({
+      ...service.spec,
+      template,
+      isStopped,
+      ...(coverage && { volumes: { data: { coverage } } }),
+    });
+    settle();
+  };
+  const write = (text: string) => {
+    for (const directory of [mountpoint, hostPath]) writeFileSync(`${directory}/rows`, `${text}\n`);
+  };
+  const pauses = new FakePauses();
+  pauses.onPause = () => write("in the pause");
+  pauses.onResume = () => write("later");
+  write("earlier");
+  restic.on(
+    "backup",
+    `for last; do :; done; cat "$last/rows" >>${restic.address}/read; ${printSummary}`,
+  );
+  const engine = { commands: [] as string[], exitCode: 0 };
+  const program = (command: MemoryCommand) => command.exit(engine.exitCode);
+  const toContainer = (taskId: Container["taskId"]): Container => {
+    const state = { kind: "running", startedAtMs: 0 } as const;
+    return { id: taskId, taskId, labels: {}, state, endpoints: [], hostPorts: [] };
+  };
+  Object.assign(deps.runtime, {
+    pauses,
+    list: async () => [...world.state.tasks.keys()].map(toContainer),
+    files: { stat: async () => ({ kind: "file", bytes: 999 }) },
+    openExec: async (...[, request, { signal }]: Parameters<typeof deps.runtime.openExec>) => {
+      engine.commands.push(request.argv.join(" "));
+      return new MemorySession(request, program, signal);
+    },
+  });
+  // The delays between attempts are skipped.
+  const { sleep } = deps.clock;
+  deps.clock.sleep = (ms, waiting) => sleep(ms === 1_500 || ms === 3_000 ? 0 : ms, waiting);
+  const listRead = () => readFileSync(`${restic.address}/read`, "utf8").trim().split("\n");
+  const listMethods = () => restic.callsOf("backup").map((call) => /method=(\w+)/.exec(call)?.[1]);
+  const row = () =>
+    reportCoverage(world.state, world.observations, time.nowMs).find(({ name }) => name === "data");
+  const backUp = () => node.backups.backUp("data", options);
+  return { ...node, pauses, engine, deploy, listRead, listMethods, row, backUp };
+}
+
+t.test("all volumes of a database are copied in one pause, and uploaded after it", async (t) => {
+  const { backups, pauses, listRead, listMethods, row, deps, engine } = await arrange(t);
+  const report = ({ step }: { step: string }) => {
+    if (step === "uploading") t.notOk(pauses.isActive, "the pause has ended");
+  };
+  await backups.backUp("data", { ...options, report });
+  t.strictSame(listRead(), ["in the pause", "in the pause"]);
+  t.strictSame(listMethods(), ["paused", "paused"]);
+  t.strictSame([pauses.count, pauses.pausedIds.length, engine.commands], [1, 1, []]);
+  t.has(row(), { state: "backed_up", method: "paused", note: undefined, remedy: undefined });
+  t.strictSame(readdirSync(stagedCopiesPath(deps.dataDirectory)), []);
+});
+
+t.test("a database is also recognized by its image, and other data is not paused", async (t) => {
+  const { backUp, deploy, mountpoint, listMethods } = await arrange(t);
+  rmSync(`${mountpoint}/PG_VERSION`);
+  await backUp();
+  deploy({ image: "redis:8" });
+  await backUp();
+  t.strictSame(listMethods(), ["live", "live", "paused", "paused"]);
+});
+
+t.test("of an application with SQLite, only that volume is copied", async (t) => {
+  const { backUp, mountpoint, listRead } = await arrange(t);
+  rmSync(`${mountpoint}/PG_VERSION`);
+  writeFileSync(`${mountpoint}/app.db`, "SQLite format 3\0");
+  await backUp();
+  t.strictSame(listRead().sort(), ["in the pause", "later"]);
+});
+
+t.test("`live` declines the pause, also for the database's other volumes", async (t) => {
+  const { backUp, deploy, pauses, row } = await arrange(t);
+  deploy({ image: "postgres:17", coverage: { acceptsLive: true } });
+  await backUp();
+  t.equal(pauses.count, 0);
+  t.has(row(), { state: "backed_up", method: "live", remedy: undefined });
+});
+
+t.test("a volume with a command gets the copy too, but does not need it", async (t) => {
+  const { backUp, deploy, pauses, listMethods, engine, row } = await arrange(t);
+  deploy({ coverage: { before: { command: ["make-dump"], dump: "/data/dump.sql" } } });
+  await backUp();
+  pauses.isPossible = false;
+  await backUp();
+  t.strictSame(listMethods(), ["paused", "paused", "live", "live"]);
+  t.strictSame(engine.commands, ["make-dump", "make-dump"]);
+  t.has(row(), { state: "backed_up", method: "dump" });
+});
+
+t.test("if no pause is long enough, the database's own tool writes a dump", async (t) => {
+  const { backUp, pauses, restic, engine, row } = await arrange(t);
+  pauses.holds = false;
+  await backUp();
+  const call = restic.callsOf("backup").find((line) => line.includes("--host=data "));
+  t.match(call, /method=live.*database=postgres.*dump=%2Fdata%2Fskein-backup.dump/);
+  t.match(engine.commands[0], /pg_dumpall/);
+  t.strictSame(engine.commands.slice(1), ["rm -f /data/skein-backup.dump"]);
+  t.has(row(), { state: "backed_up", method: "dump" });
+});
+
+t.test(
+  "if neither works, nothing is uploaded, and the failure has causes and remedy",
+  async (t) => {
+    const { backUp, pauses, restic, engine, row, statusOf } = await arrange(t);
+    pauses.isPossible = false;
+    engine.exitCode = 127;
+    await t.rejects(backUp(), /The backup of data on a failed/);
+    t.match(statusOf("data")?.failure?.error, /cannot pause.*status 127.*--include data --stop$/);
+    t.equal(row()?.state, "failing");
+    t.strictSame(restic.callsOf("backup"), []);
+  },
+);
+
+t.test("a backup is discarded if its database starts while it is read", async (t) => {
+  const { backups, restic, deploy } = await arrange(t);
+  deploy({ isStopped: true });
+  const report = ({ step }: { step: string }) => {
+    if (step === "uploading") deploy({});
+  };
+  await t.rejects(backups.backUp("data", { ...options, report }), /database was not paused/);
+  t.ok(restic.callsOf("forget").length > 0);
+});
+
+t.test("an export follows the same rule, also for another node", async (t) => {
+  const { a, b, pauses, engine } = await arrange(t);
+  const { read } = a.store;
+  let directory = "";
+  a.store.read = async function* (name, reading) {
+    if (reading.copy === undefined) return yield* read(name, reading);
+    directory = reading.copy;
+    yield await archiveOf(readFileSync(`${directory}/rows`, "utf8"));
+  };
+  const exportVolume = async () => {
+    let reading = {};
+    const onOpen = (opened: object) => {
+      reading = opened;
+    };
+    const archive = await buffer(b.context.peers.read(a.id, "data", { ...options, onOpen }));
+    return { ...reading, text: String(archive) };
+  };
+  t.match(await exportVolume(), { wasPaused: true, text: /in the pause/ });
+  await until("the copy is deleted", () => !existsSync(directory));
+  pauses.isPossible = false;
+  t.match(await exportVolume(), { wasPaused: false, warning: /Load the dump .*skein-backup.dump/ });
+  engine.exitCode = 1;
+  await t.rejects(exportVolume(), /Nor can it be dumped.*add --stop/);
+});
