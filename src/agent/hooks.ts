@@ -5,7 +5,7 @@ import { type Clock, messageOf, raceAbort, withTimeout } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails, TaskFailure } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
-import type { ContainerRuntime } from "./runtime/index.ts";
+import type { ContainerRuntime, ContainerSession } from "./runtime/index.ts";
 
 const maxKeptLength = 32_768;
 const maxQuotedLength = 300;
@@ -32,22 +32,29 @@ export async function runHook(
   { runtime, clock }: HookDependencies,
   containerId: string,
   { command, ...options }: HookSpec,
-  limits: Limits,
+  { input, ...limits }: Limits & { readonly input?: AsyncIterable<Uint8Array> },
 ): Promise<string> {
   const run = async (signal: AbortSignal) => {
-    const request = { ...options, argv: command, tty: false, stdin: false };
+    const request = { ...options, argv: command, tty: false, stdin: input !== undefined };
     await using session = await runtime.openExec(containerId, request, { signal });
     const decoder = new TextDecoder();
     let output = "";
-    for await (const { bytes } of session.output()) {
-      output = (output + decoder.decode(bytes, { stream: true })).slice(-maxKeptLength);
-    }
+    const read = async () => {
+      for await (const { bytes } of session.output())
+        output = (output + decoder.decode(bytes, { stream: true })).slice(-maxKeptLength);
+    };
+    await Promise.all([read(), input && writeInput(session, input)]);
     const outcome = await session.outcome();
     if (outcome.kind !== "exited" || outcome.exitCode === 0) return output;
     throw new HookExitError(outcome.exitCode, quoteErrorLines(output.split("\n"), maxQuotedLength));
   };
   // Killing a cancelled hook takes time, and a stop must not wait for that.
   return await withTimeout(clock, limits, (signal) => raceAbort(run(signal), signal));
+}
+
+async function writeInput(session: ContainerSession, input: AsyncIterable<Uint8Array>) {
+  for await (const chunk of input) await session.write(chunk);
+  session.endInput();
 }
 
 /** Identifies a hook without its arguments, which may contain a password. */

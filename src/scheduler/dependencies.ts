@@ -1,6 +1,7 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
+import { findRestoreOfService } from "../model/state/backups/restores.ts";
 import {
   isScaledToZero,
   type JobRun,
@@ -190,6 +191,9 @@ function checkDependency(
     return dependency.isRequired ? unmet(", but that service does not exist") : undefined;
   }
   if (isSwitchedOff(other.spec)) return undefined;
+  // It is healthy before its dump is loaded.
+  const isLoading = findRestoreOfService(draft.view.stateFor(key), key)?.phase === "starting";
+  if (isLoading && isJobMode(service.spec.mode)) return unmet(": it is being restored");
   const { release, member } = draft.view.membership(key) ?? {};
   // `depends_on` is no part of a template, so it still names what only the newer side has.
   if (member?.isStopped && isHalted(other.spec) && isRedeployed(service)) return undefined;

@@ -34,6 +34,7 @@ import type { routes as notifications } from "./observability/notifications.ts";
 import type { routes as prometheus } from "./observability/prometheus.ts";
 import type { routes as watch } from "./observability/watch.ts";
 import type { routes as blobs } from "./storage/blobs.ts";
+import type { routes as databaseRestores } from "./storage/database-restores.ts";
 import type { routes as fileSync } from "./storage/file-sync.ts";
 import type { routes as images } from "./storage/images.ts";
 import type { routes as storage } from "./storage/records.ts";
@@ -112,6 +113,7 @@ type Resources = {
   upgrade: typeof upgrade;
   storage: typeof storage;
   volumeBackups: typeof volumeBackups;
+  databaseRestores: typeof databaseRestores;
   volumes: typeof volumes;
   watch: typeof watch;
 };

@@ -14,7 +14,7 @@ import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import { type Session, show } from "../session/session.ts";
-import { describeDump } from "./format-dump.ts";
+import { restoreInRebuild } from "./database/restore-database.ts";
 import {
   describeLeft,
   describeOccupied,
@@ -188,9 +188,11 @@ export async function runRestore(session: Session, plan: Plan) {
   const stillMissing = await restoreMissingData(session, plan.volumes);
   refuseEmptyStart(stillMissing);
   const changes = await plan.state.store({ loadsData: true });
-  const left = [...stillMissing, ...(await restoreVolumes(session, plan.volumes))];
+  const left = [
+    ...stillMissing,
+    ...(await restoreVolumes(session, plan.volumes, restoreInRebuild(session))),
+  ];
   for (const data of left) session.note(describeLeft(data));
-  noteDumps(session, plan, left);
   const { sharedBackups } = plan.volumes;
   for (const backup of sharedBackups) session.note(describeSharedLeft(backup));
   const services = new Set<string>(allServices(content).map(serviceKeyOf));
@@ -211,14 +213,4 @@ export async function runRestore(session: Session, plan: Plan) {
   ].filter(Boolean);
   if (failures.length > 0) throw new CliError("failed", failures.join("\n"));
   return changes;
-}
-
-/** Names the dumps in the data that this run has restored. A rebuilt cluster is paused. */
-function noteDumps({ note }: Session, { volumes, namespace }: Plan, left: readonly PlannedData[]) {
-  for (const { name, location, backup, target } of volumes.data) {
-    const wasNeeded = target === "vacant" || target === "missing";
-    const isRestored = wasNeeded && !left.some((data) => data.backup === backup);
-    if (backup?.command && isRestored)
-      note(describeDump(backup, location.source ?? name, { isPaused: namespace === undefined }));
-  }
 }

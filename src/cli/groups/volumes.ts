@@ -192,17 +192,18 @@ function addSnapshotCommands(volume: Command): void {
   clientAction(
     volume
       .command("restore")
-      .description("return a volume to an earlier state, or copy that into a new volume")
+      .description("return a volume to an earlier state, or copy that into another volume")
       .argument("<VOLUME>")
       .option("--at <TIME>", `the last state until then: ${timeForms}`)
       .option("--snapshot <SNAPSHOT>", "an id from volume snapshots, or diverged")
-      .option("--as <NAME>", "fill this new volume, and leave the original as it is")
+      .option("--as <NAME>", "fill this other volume, and leave the original as it is")
       .option(...from)
       .option(...secret)
       .option(...secretFile)
       .option("--node <NODE>", "with --from: restore on this node")
       .option("--replica <SLOT>", "with --from: the replica whose backup to use")
       .option("--replace", "with --from: delete the present data, if no snapshot can keep it")
+      .option("--abort", "undo the unfinished restore of a database")
       .option(...yesFlag)
       .option(...detach),
     async (session, [name], options) =>

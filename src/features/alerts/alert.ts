@@ -49,6 +49,7 @@ export const alertReasons = {
   backup_missing: "The cluster's backup leaves out data that nobody has excluded.",
   backup_unsafe:
     "The last backup of a database is from Skein 0.5 or earlier, which read its files while they changed.",
+  restore_unfinished: "The restore of a database has not finished.",
   dump_not_loaded: "A database was restored with a dump, which has yet to be loaded.",
   backup_shrank:
     "A volume's backups or dumps lost more than half of their size in the last three days.",

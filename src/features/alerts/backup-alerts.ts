@@ -9,7 +9,13 @@ import {
   namespaceOfData,
 } from "../../model/state/backups/coverage-report.ts";
 import { databaseNames, findUnsafeDatabase } from "../../model/state/backups/live-database.ts";
+import type { Restore } from "../../model/state/backups/restore-record.ts";
 import { hasUnloadedDump } from "../../model/state/backups/restored-dump.ts";
+import {
+  continueRestoreCommand,
+  listHeldServices,
+  volumeOfRestore,
+} from "../../model/state/backups/restores.ts";
 import { recentDrop, sizeAfterDrop } from "../../model/state/backups/size-drop.ts";
 import {
   isDatedAhead,
@@ -27,11 +33,14 @@ type Problem = Pick<AlertCandidate, "cause" | "remedy" | "actions"> & { reason: 
 
 /** The time to include or exclude new data. */
 const gapGraceMs = 120_000;
+/** The time in which a small database is restored. */
+const restoreGraceMs = 60_000;
 
 export function detectBackupAlerts(context: AlertContext): readonly AlertCandidate[] {
   const { state } = context;
+  const restores = (state.restores ?? []).map(toRestoreAlert);
   // Paused backups and lost data have their own alerts.
-  if (state.clusterBackup?.isPaused) return [];
+  if (state.clusterBackup?.isPaused) return restores;
   const failures = volumeBackups(state).flatMap((backup) => {
     if (backup.location.lost) return [];
     const subject = { name: backup.name, namespace: namespaceOfData(backup) };
@@ -41,7 +50,27 @@ export function detectBackupAlerts(context: AlertContext): readonly AlertCandida
       ...problem,
     }));
   });
-  return [...detectBackupGap(context), ...detectUncoveredData(context), ...failures];
+  return [...detectBackupGap(context), ...detectUncoveredData(context), ...failures, ...restores];
+}
+
+/** A stopped service raises no alert, and nothing says whether the command is still running. */
+function toRestoreAlert(restore: Restore): AlertCandidate {
+  const name = volumeOfRestore(restore);
+  const command = continueRestoreCommand(restore);
+  const [namespace] = restore.data[0]?.service.split("/") ?? [];
+  const held = listHeldServices(restore)
+    .map(({ key }) => key)
+    .filter((key) => key.startsWith(`${namespace}/`));
+  return {
+    ...volumeWarning({ name, namespace }, "restore_unfinished"),
+    delayMs: restoreGraceMs,
+    cause: `The restore of ${name} has not finished, so its backups wait${held.length > 0 ? `, and these services are stopped: ${held.join(", ")}` : ""}.`,
+    remedy: "If its command was interrupted, continue the restore, or undo it.",
+    actions: [
+      commandAction("Continue", command, name),
+      commandAction("Undo", `${command} --abort`, name),
+    ],
+  };
 }
 
 function detectUncoveredData({ state }: AlertContext): AlertCandidate[] {
@@ -128,8 +157,16 @@ function* findProblems(
     yield {
       reason: "dump_not_loaded",
       cause: `${volume} on ${node} was restored from files that were in use, so its database may be corrupt.`,
-      remedy: "Stop the database's clients and load the restored dump. Then take a backup.",
-      actions: [{ ...retry, label: "Once the dump is loaded" }],
+      remedy:
+        "Restore it again while its service is deployed, which loads the dump. Or load the dump yourself, and then take a backup.",
+      actions: [
+        commandAction(
+          "Restore",
+          `skein volume restore ${shellQuoteIfNeeded(volume)} --from backup`,
+          volume,
+        ),
+        { ...retry, label: "Once the dump is loaded" },
+      ],
     };
   }
   const drop = recentDrop(status, context.nowMs);

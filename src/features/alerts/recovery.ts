@@ -72,6 +72,7 @@ const evidenceByReason: Readonly<Record<AlertReason, Evidence>> = {
   backup_overdue: durable,
   backup_missing: durable,
   backup_unsafe: durable,
+  restore_unfinished: durable,
   dump_not_loaded: durable,
   backup_shrank: durable,
   backup_check_failed: durable,

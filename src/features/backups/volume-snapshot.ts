@@ -112,3 +112,8 @@ export function hasSiblings(
     all.some((each) => each.volume === volume && each.atMs === atMs && each.cluster === cluster),
   );
 }
+
+/** Whether a backup's files may be inconsistent, and a command has saved the data another way. */
+export function needsDump({ method, command }: BackupView): boolean {
+  return method === "live" && command !== undefined;
+}

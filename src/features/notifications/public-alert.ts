@@ -31,6 +31,7 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "backup_overdue",
   "backup_missing",
   "backup_unsafe",
+  "restore_unfinished",
   "dump_not_loaded",
   "backup_shrank",
   "no_backend",

@@ -12,6 +12,7 @@ import type { Owners } from "./admission/resource.ts";
 import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
+import type { Restore } from "./backups/restore-record.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { KeyHolder, Keyring } from "./keys/keyring.ts";
@@ -229,6 +230,8 @@ export type ClusterState = {
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
   /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
+  /** The unfinished restores of databases. Absent if there are none. */
+  readonly restores?: readonly Restore[];
   /** By id. Absent if there are none. */
   readonly volumeGroups?: VolumeGroups;
   /** Absent until an off-site backup of this state is configured or restored. */

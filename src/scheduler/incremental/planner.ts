@@ -132,6 +132,11 @@ export class IncrementalPlanner {
       this.#staleUsages.add(key);
     for (const change of diffMaps(last.releases ?? noReleases, state.releases ?? noReleases))
       this.#onReleasesChange(change.key, change.before, change.after);
+    if (state.restores !== last.restores) {
+      const restores = [...(last.restores ?? []), ...(state.restores ?? [])];
+      for (const { key } of restores.flatMap(({ databases }) => databases))
+        this.#onServiceChange(key);
+    }
     for (const { key, before, after } of diffMaps(last.services, state.services)) {
       this.#onServiceChange(key);
       for (const { revision, nodeId } of tasksOf(state, key)) {

@@ -169,10 +169,11 @@ t.test("data counts as restored only after its last step, and is loaded once", a
   } as unknown as PlannedData;
   const restore = async (lost: string | undefined, restoreVolumeBackup: unknown) => {
     const backup = { storage: [{ ...record, locations: [{ ...location, lost }] }] };
-    const left = await restoreVolumes(scriptApi({ backup, restoreVolumeBackup }), {
-      data: [data],
-      sources: new Map(),
-    });
+    const left = await restoreVolumes(
+      scriptApi({ backup, restoreVolumeBackup }),
+      { data: [data], sources: new Map() },
+      async () => false,
+    );
     return left.map(({ problem }) => problem).join();
   };
   t.equal(await restore("restored", { step: "done" }), "");

@@ -225,6 +225,18 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: {} }),
   },
+  beginRestore: { role: "deploy", scoped: (fixture) => ({ ...noVolume(fixture), body: {} }) },
+  advanceRestore: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { attempt: 1 } }),
+  },
+  runRestoreStep: {
+    role: "deploy",
+    scoped: (fixture) => ({
+      ...noVolume(fixture),
+      body: { attempt: 1, step: "probe", position: 0 },
+    }),
+  },
   importVolume: {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9", pieces: [] } }),

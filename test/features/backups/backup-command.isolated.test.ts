@@ -9,7 +9,6 @@ import { assert, Cell } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { limitPrefix } from "../../../src/model/state/backups/database-tools/shell.ts";
-import { hasUnloadedDump } from "../../../src/model/state/backups/restored-dump.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
 import { parseValid } from "../../compose/parse.ts";
@@ -187,17 +186,6 @@ t.test("after a restore, only a requested backup replaces the dump within a day"
   t.equal(statusOf("data")?.dumpRestoredAtMs, undefined, "a request ends the wait");
   await restore();
   t.equal(await countCommandsAfter(dayMs), 1, "so does a day");
-});
-
-t.test("a restored dump holds no backup of a volume that has no command", async (t) => {
-  const { world, time } = await arrange(t, { before });
-  const member = volumeBackups(world.state).find(({ name }) => name === "data");
-  assert(member, "the volume is backed up");
-  const restored = { ...member, status: { dumpRestoredAtMs: time.nowMs } } as typeof member;
-  t.ok(hasUnloadedDump(restored, time.nowMs));
-  t.notOk(
-    hasUnloadedDump({ ...restored, spec: { ...member.spec, before: undefined } }, time.nowMs),
-  );
 });
 
 t.test("a scheduled backup waits two minutes for the pool that its volume asks for", async (t) => {

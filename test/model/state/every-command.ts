@@ -466,6 +466,22 @@ const script: Script = {
     },
   ],
   unlock_volumes: () => [{ id: "l1", home: second }],
+  record_restore: () => {
+    const restore = {
+      id: "r1",
+      attempt: 1,
+      data: [{ volume, node: "spare2", service: db, slot: 1, source: volume, id: "1-1", atMs: 0 }],
+      databases: [{ key: db }],
+      clients: [{ key: scaled }, { key: job }],
+      migrations: [],
+    };
+    return [
+      { restore: { ...restore, phase: "downloading" }, nowMs },
+      { restore: { ...restore, phase: "replacing" }, nowMs },
+      { restore: { ...restore, phase: "ending" }, nowMs },
+      { restore: { ...restore, phase: "ending" }, hasEnded: true, nowMs },
+    ];
+  },
   create_volume_group: () => [
     { namespace, volumes: [volume], policy: defaultReplication, primary: second },
   ],

@@ -68,7 +68,7 @@ export const backupViewSchema = z.object({
   siblings: z.array(z.string()),
 });
 
-/** Adds the steps `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
+/** Adds the steps `dumping`, `staging`, `uploading`, `stored`, `chosen`, `downloading`, `replacing`, `loading` and `working`. */
 export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
   repository: z.string().optional(),
   /** For `stored` and `chosen`. */
@@ -88,13 +88,29 @@ const flag = z.boolean().optional();
 const params = z.object({ volume: dataName });
 
 /** Overrides the volume's `x-backup`. Only for admins. */
-const backupSourceSchema = z.strictObject({
+export const backupSourceSchema = z.strictObject({
   /** The address of a repository. */
   from: z.string().min(1).max(2_048).optional(),
   /** The name of a stored secret. */
   secret: name,
   /** The content of a secret that the cluster does not have. */
   credentials: z.string().max(65_536).optional(),
+});
+
+export const restoreBodySchema = backupSourceSchema.extend({
+  /** Default: the newest backup of the volume's own data. */
+  id: name,
+  /** Ignores later backups. */
+  atMs: z.number().optional(),
+  replica: name,
+  /** Selects among the unrelated data that several nodes have at one host path. */
+  lineage: name,
+  /** Fills this new volume instead. */
+  as: volumeName.optional(),
+  node: name,
+  replace: flag,
+  /** Ends after the step `chosen`. */
+  dryRun: flag,
 });
 
 export type BackupView = z.infer<typeof backupViewSchema>;
@@ -147,21 +163,7 @@ export const routes = {
     path: "/v1/volumes/:volume/backups/restore",
     summary: "Restore a volume from a backup",
     params,
-    body: backupSourceSchema.extend({
-      /** Default: the newest backup of the volume's own data. */
-      id: name,
-      /** Ignores later backups. */
-      atMs: z.number().optional(),
-      replica: name,
-      /** Selects among the unrelated data that several nodes have at one host path. */
-      lineage: name,
-      /** Fills this new volume instead. */
-      as: volumeName.optional(),
-      node: name,
-      replace: flag,
-      /** Ends after the step `chosen`. */
-      dryRun: flag,
-    }),
+    body: restoreBodySchema,
     response: backupStepSchema,
     stream: true,
   },

@@ -2,9 +2,15 @@ import { serviceKey, type TaskId } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../../model/spec/index.ts";
 import { originalSuffix, poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
 import type { StoredValueName } from "../../../model/spec/storage/stored-value-spec.ts";
-import { admit, checkOwner, checkValueChange } from "../../../model/state/admission/admit.ts";
+import {
+  admit,
+  checkOwner,
+  checkRestore,
+  checkValueChange,
+} from "../../../model/state/admission/admit.ts";
 import { checkPrivileges, type Denial } from "../../../model/state/admission/policies.ts";
 import type { Ownable } from "../../../model/state/admission/tenant.ts";
+import type { Restore } from "../../../model/state/backups/restore-record.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { planRollback } from "../../../model/state/releases/plan-rollback.ts";
 import { rejectionError } from "../../contract/problem.ts";
@@ -68,6 +74,10 @@ export function checkExecAccess(scope: TokenScope, taskId: TaskId): void {
   enforce(
     checkPrivileges(`exec into ${task.service}`, findPrivilegedSettings(service.spec, template)),
   );
+}
+
+export function checkRestoreAccess(scope: TokenScope, restore: Restore): void {
+  enforce(checkRestore(scope, restore));
 }
 
 export function checkStoredValue(scope: TokenScope, value: StoredValueName): void {

@@ -5,14 +5,14 @@ import { escapeControls } from "../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { describeDump, summarizeLiveRead } from "../../backup/format-dump.ts";
+import { restoreDatabase } from "../../backup/database/restore-database.ts";
+import { describeUnloadedDump, summarizeLiveRead } from "../../backup/format-restore.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { qualifyDataName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
-import { confirmClientsStopped } from "./database-clients.ts";
 import { listKnownVolumes } from "./volume.ts";
 import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
 
@@ -31,6 +31,7 @@ export type RestoreFlags = YesFlag &
     readonly node?: string;
     readonly replica?: string;
     readonly replace?: boolean;
+    readonly abort?: boolean;
     readonly detach?: boolean;
   };
 
@@ -87,7 +88,9 @@ export async function restoreFromBackup(
   if (at !== undefined && id !== undefined)
     throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
   const atMs = at === undefined ? undefined : parseAtFlag(at, session.now());
-  const body = { ...(await readBackupSource(session, flags)), id, atMs, as, node, replica };
+  const repository = await readBackupSource(session, flags);
+  const body = { ...repository, id, atMs, as, node, replica };
+  if (await restoreDatabase(session, { volume, source: repository, body }, flags)) return;
   const request = { params: { volume }, signal };
   const [plan] = await Array.fromAsync(
     client.stream("restoreVolumeBackup", { ...request, body: { ...body, dryRun: true } }),
@@ -98,7 +101,6 @@ export async function restoreFromBackup(
   if (plan.warning) session.note(`warning: ${plan.warning}\n`);
   const liveRead = summarizeLiveRead(backup);
   if (liveRead) session.note(`warning: ${source} was ${liveRead}\n`);
-  await confirmClientsStopped(session, backup, plan.volume, flags);
   if (plan.presentData) await confirmReplacement(session, plan, source, flags);
   const decided = { id: backup.id, node: plan.node, replace: flags.replace || !!plan.presentData };
   const stream = client.stream("restoreVolumeBackup", {
@@ -113,7 +115,7 @@ export async function restoreFromBackup(
     () => `restored ${plan.volume} on ${plan.node} from ${source}, and verified its files\n`,
   );
   if (warning) session.note(`warning: ${warning}\n`);
-  if (backup.command) session.note(describeDump(backup, plan.volume));
+  session.note(describeUnloadedDump(backup, plan.volume));
   if (!flags.detach) await waitUntilRunning(session, services);
 }
 

@@ -225,6 +225,7 @@ export async function* withProgress<Step extends VolumeStep>(
           `${step} ${volume}`,
           each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
         );
+      if (step === "loading") report(`loading the dump of ${volume}`);
       if (["checking", "staging", "dumping", "downloading", "replacing"].includes(step))
         report(`${step} ${volume}`);
       yield each;

@@ -2,6 +2,7 @@
 
 import type { ApiClient } from "../../../api/client/client.ts";
 import type { RouteInput } from "../../../api/contract/routes.ts";
+import { needsDump } from "../../../features/backups/volume-snapshot.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { perNodeSlot } from "../../../model/state/index.ts";
@@ -15,6 +16,16 @@ type Plan = {
   readonly sources: ReadonlyMap<string, Source>;
 };
 type Report = (text: string) => void;
+type Request = Pick<RouteInput<"restoreVolumeBackup">, "params" | "body">;
+
+/**
+ * Restores a database and loads its dump, or with `onlyContinue` ends an interrupted attempt at that.
+ * Returns false if it has done nothing.
+ */
+export type RestoreDatabase = (
+  request: Request,
+  options: { readonly onlyContinue: boolean },
+) => Promise<boolean>;
 
 const progressIntervalMs = 30_000;
 
@@ -37,6 +48,7 @@ export async function restoreMissingData(
 export async function restoreVolumes(
   context: Context,
   plan: Plan,
+  restoreDatabase: RestoreDatabase,
 ): Promise<readonly PlannedData[]> {
   const locationsOf = await fetchLocations(context);
   const { load = [], left = [] } = Object.groupBy(plan.data, (data) => {
@@ -47,7 +59,43 @@ export async function restoreVolumes(
     const isThere = target === "vacant" && locationsOf(name).length > 0;
     return !isThere && (backup || hadBackup) ? "left" : "done";
   });
-  return [...left, ...(await loadAll(context, plan, load))];
+  // A database starts to load its dump, so it needs all other data first.
+  const dumps = plan.data.filter((data) => hasDump(data) && !left.includes(data));
+  const failed = await loadAll(
+    context,
+    plan,
+    load.filter((data) => !dumps.includes(data)),
+  );
+  for (const data of dumps) {
+    try {
+      await loadDump(context, plan, { data, isAwaited: load.includes(data), restoreDatabase });
+    } catch (error) {
+      context.signal.throwIfAborted();
+      failed.push({ ...data, problem: messageOf(error) });
+    }
+  }
+  return [...left, ...failed];
+}
+
+function hasDump({ backup, within }: PlannedData): boolean {
+  return backup !== undefined && within === undefined && needsDump(backup);
+}
+
+type Dump = {
+  readonly data: PlannedData;
+  /** Its files are not restored yet. */
+  readonly isAwaited: boolean;
+  readonly restoreDatabase: RestoreDatabase;
+};
+
+/** Data that was present keeps its later writes, unless an earlier run has left it half restored. */
+async function loadDump(context: Context, plan: Plan, { data, isAwaited, restoreDatabase }: Dump) {
+  const report = (text: string) => context.note(`${data.name}: ${text}\n`);
+  const isNeeded = isAwaited || data.target === "missing";
+  const request = isAwaited ? await locate(context, plan, data) : toRequest(plan, data);
+  if (await restoreDatabase(request, { onlyContinue: !isNeeded })) return report("restored");
+  if (isAwaited) await download(context, request, report);
+  if (isNeeded) report("warning: its dump was not loaded, so a database in it may be corrupt");
 }
 
 /** One at a time, so that each volume can go beside those that it is tied to. Returns the failures. */
@@ -88,32 +136,42 @@ async function findNodeOf(context: Context, candidates: readonly PlannedData[]) 
 
 async function restoreData(context: Context, plan: Plan, data: PlannedData, report: Report) {
   const { client, signal } = context;
-  const { name, location, backup, within } = data;
-  const params = { volume: location.source ?? name };
-  const lineage = name.startsWith("/") ? backup?.lineage : undefined;
-  const body = { ...plan.sources.get(name), id: backup?.id, replica: backup?.replica, lineage };
-  const outer = findEnclosing(data, plan.data);
-  if (outer === undefined) {
-    const fixedNode = location.slot === perNodeSlot ? location.nodeName : data.targetNode;
-    const node = fixedNode ?? (await findNodeOf(context, findTiedData(data, plan.data)));
-    return await download(context, { params, body: { ...body, node } }, report);
-  }
-  const node = await findNodeOf(context, [outer]);
-  if (node === undefined) throw new Error(`It is inside ${outer.name}, which is not restored.`);
-  if (within === undefined) {
-    // It replaces only files that this run has put there.
-    const replace = outer.target === "vacant" || outer.target === "missing";
-    return await download(context, { params, body: { ...body, node, replace } }, report);
-  }
+  const { name, location, within } = data;
+  const request = await locate(context, plan, data);
+  const { node } = request.body;
+  if (within === undefined || node === undefined) return await download(context, request, report);
   const locationsOf = await fetchLocations(context);
   if (awaitsRestore(locationsOf(name), location)) {
     await client.call("adoptStorage", { body: { name, node, from: location.nodeId }, signal });
   }
 }
 
+function toRequest(plan: Plan, { name, location, backup }: PlannedData): Request {
+  const lineage = name.startsWith("/") ? backup?.lineage : undefined;
+  const body = { ...plan.sources.get(name), id: backup?.id, replica: backup?.replica, lineage };
+  return { params: { volume: location.source ?? name }, body };
+}
+
+/** The request, with the node that the data has to be on. */
+async function locate(context: Context, plan: Plan, data: PlannedData): Promise<Request> {
+  const { params, body } = toRequest(plan, data);
+  const { location } = data;
+  const outer = findEnclosing(data, plan.data);
+  if (outer === undefined) {
+    const fixedNode = location.slot === perNodeSlot ? location.nodeName : data.targetNode;
+    const node = fixedNode ?? (await findNodeOf(context, findTiedData(data, plan.data)));
+    return { params, body: { ...body, node } };
+  }
+  const node = await findNodeOf(context, [outer]);
+  if (node === undefined) throw new Error(`It is inside ${outer.name}, which is not restored.`);
+  // It replaces only files that this run has put there.
+  const replace = outer.target === "vacant" || outer.target === "missing";
+  return { params, body: { ...body, node, replace } };
+}
+
 async function download(
   { client, signal, now }: Context,
-  request: Pick<RouteInput<"restoreVolumeBackup">, "params" | "body">,
+  request: Request,
   report: Report,
 ): Promise<void> {
   const startMs = now();

@@ -1,6 +1,7 @@
 // The peer RPCs that list, make and restore backups on another node.
 
 import { z } from "zod";
+import { restoreStepSchema } from "../../../api/contract/storage/database-restores.ts";
 import {
   type BackupStep,
   backupStepSchema,
@@ -24,6 +25,8 @@ const access = z.union([
   z.object({ repository: z.string(), credentials: z.string() }),
 ]);
 
+const backup = backupViewSchema.extend({ id: z.hex() });
+
 const protocols = {
   list: {
     id: "/skein/backup-list/1",
@@ -39,8 +42,20 @@ const protocols = {
     id: "/skein/backup-restore/1",
     request: named.extend({
       access,
-      backup: backupViewSchema.extend({ id: z.hex() }),
+      backup,
       replace: z.boolean(),
+      author: z.string(),
+    }),
+    response: backupStepSchema,
+  },
+  runStep: {
+    id: "/skein/restore-step/1",
+    request: z.object({
+      id: z.string(),
+      attempt: z.int(),
+      position: z.int(),
+      step: restoreStepSchema,
+      source: z.object({ access, backup }).optional(),
       author: z.string(),
     }),
     response: backupStepSchema,
@@ -74,6 +89,11 @@ export function serveBackups(deps: BackupDeps, load: () => Promise<NodeBackups>)
     restore: serveVolumeRpc(deps, protocols.restore, (request, options) =>
       streamSteps(deps, request.volume, options, async (reporting) =>
         (await load()).restore(request, reporting),
+      ),
+    ),
+    runStep: serveVolumeRpc(deps, protocols.runStep, (request, options) =>
+      streamSteps(deps, "", options, async (reporting) =>
+        (await load()).runStep(request, reporting),
       ),
     ),
   };

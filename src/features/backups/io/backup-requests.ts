@@ -11,6 +11,10 @@ import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { pausedMessage } from "../../../model/state/backups/cluster-backup.ts";
 import { locationsOfData } from "../../../model/state/backups/data-locations.ts";
 import {
+  describeUnfinishedRestore,
+  findRestoreOfData,
+} from "../../../model/state/backups/restores.ts";
+import {
   backupSpecOf,
   restoreSpecOf,
   volumeBackups,
@@ -89,10 +93,13 @@ export async function* backUpVolume(
 
 export async function* restoreBackup(
   context: BackupContext,
-  { params, body, author, within, signal }: RouteRequest<"restoreVolumeBackup">,
+  request: RouteRequest<"restoreVolumeBackup">,
 ): AsyncGenerator<BackupStep> {
+  const { params, body, author, signal } = request;
   await context.catchUp({ signal });
   const { as: volume = params.volume } = body;
+  const unfinished = findRestoreOfData(context.state.get(), volume);
+  if (unfinished) throw new ApiError("conflict", describeUnfinishedRestore(unfinished));
   const access = resolveAccess(context, params.volume, body);
   const { repository } = access;
   const { node, location } = chooseRestoreTarget(
@@ -110,20 +117,9 @@ export async function* restoreBackup(
       "conflict",
       `The volume ${volume} on ${node.name} has data. Confirm its replacement, or restore under another name.`,
     );
-  // With nothing else to go by, an unreadable backup may be the one that is meant.
-  const mustBeComplete = (body.id ?? body.atMs ?? location?.backup?.success) === undefined;
-  const all = await fetchBackups(
-    context,
-    { ...params, access, node, mustBeComplete, within },
-    { signal },
-  );
-  const subject = toBackupSubject(context.state.get(), params.volume);
-  const request = { ...body, ...subject, repository, location };
-  const choice = chooseBackup(all, request);
-  requireRecordedBackup(all, choice.backup, { ...request, nowMs: context.clock.now() });
-  yield { step: "chosen", volume, node: node.name, repository, presentData, ...choice };
+  const { backup, warning } = await chooseSource(context, request, { node, location });
+  yield { step: "chosen", volume, node: node.name, repository, presentData, backup, warning };
   if (body.dryRun) return;
-  const { backup } = choice;
   const replace = mayExist && body.replace === true;
   try {
     yield* context.backups.restore(
@@ -138,7 +134,29 @@ export async function* restoreBackup(
   }
 }
 
-async function inspectTarget(
+/** `location` is the data whose backup is wanted, and `node` is the first to ask for the list. */
+export async function chooseSource(
+  context: BackupContext,
+  { params, body, within, signal }: RouteRequest<"restoreVolumeBackup">,
+  { node, location }: ReturnType<typeof chooseRestoreTarget>,
+) {
+  const access = resolveAccess(context, params.volume, body);
+  const { repository } = access;
+  // With nothing else to go by, an unreadable backup may be the one that is meant.
+  const mustBeComplete = (body.id ?? body.atMs ?? location?.backup?.success) === undefined;
+  const all = await fetchBackups(
+    context,
+    { ...params, access, node, mustBeComplete, within },
+    { signal },
+  );
+  const subject = toBackupSubject(context.state.get(), params.volume);
+  const request = { ...body, ...subject, repository, location };
+  const choice = chooseBackup(all, request);
+  requireRecordedBackup(all, choice.backup, { ...request, nowMs: context.clock.now() });
+  return { ...choice, all, repository };
+}
+
+export async function inspectTarget(
   context: BackupContext,
   name: string,
   node: ClusterNode,
@@ -169,7 +187,7 @@ function describeReplacement(
   return groupOfVolume(context.state.get(), name)?.primary === node.id ? "kept" : "deleted";
 }
 
-function resolveAccess(
+export function resolveAccess(
   { state }: BackupContext,
   volume: string,
   source: BackupSource,
@@ -200,7 +218,7 @@ type FetchRequest = ListRequest & {
 };
 
 /** Asks the next node only if one lacks the secret, restic or the directory. */
-async function fetchBackups(
+export async function fetchBackups(
   context: BackupContext,
   { volume, access, node, mustBeComplete, within }: FetchRequest,
   options: Abortable,

@@ -1,7 +1,9 @@
-import { mkdtempDisposable } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtempDisposable, rename } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import type { Abortable } from "../../../lib/index.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
 import { readLayout } from "./snapshot-layout.ts";
@@ -14,19 +16,49 @@ export type RestoreRequest = {
   /** The volume has data, which the operator has agreed to replace. */
   readonly replace: boolean;
   readonly author: string;
+  /** Where {@link downloadAhead} puts the backup. Only the restore of a database has one. */
+  readonly downloaded?: string;
 };
+
+/** Marks a directory that is still being filled. */
+export const partialSuffix = ".partial";
 
 /** Restores a backup to a temporary directory in `parent`. Disposal deletes that. */
 export async function download(
   deps: BackupDeps,
-  { access, backup }: RestoreRequest,
+  request: RestoreRequest,
   parent: string,
   options: Abortable,
 ) {
-  const repository = await openRepository(deps, access, options);
+  const { backup, downloaded } = request;
   await using cleanup = new AsyncDisposableStack();
   const { path: root } = cleanup.use(await mkdtempDisposable(join(parent, ".restore-")));
-  await repository.restore(backup.id, root, options);
+  if (downloaded !== undefined && existsSync(downloaded)) {
+    // A move between file systems can be interrupted, and its rest must not count as the backup.
+    await rename(downloaded, downloaded + partialSuffix);
+    await runProgram(["mv", "--no-target-directory", downloaded + partialSuffix, root], options);
+  } else {
+    await (await openRepository(deps, request.access, options)).restore(backup.id, root, options);
+  }
   const layout = await readLayout(backup, root);
   return Object.assign(cleanup.move(), layout, { root });
+}
+
+/** Fetches a backup for the next {@link download}, so that its tasks need not stop for that. */
+export async function downloadAhead(
+  deps: BackupDeps,
+  { access, backup, downloaded }: Required<RestoreRequest>,
+  options: Abortable,
+): Promise<void> {
+  if (existsSync(downloaded)) return;
+  const partial = downloaded + partialSuffix;
+  await removeTree(partial, options);
+  await mkdir(partial, { mode: 0o700 });
+  await (await openRepository(deps, access, options)).restore(backup.id, partial, options);
+  await runProgram(["sync", "-f", partial], options);
+  await rename(partial, downloaded);
+}
+
+export async function removeTree(path: string, { signal }: Abortable): Promise<void> {
+  await runProgram(["rm", "-rf", "--one-file-system", "--", path], { signal });
 }

@@ -16,6 +16,7 @@ import { describeUnreadable } from "../repository-snapshot.ts";
 import { parseVolumeBackups } from "../volume-snapshot.ts";
 import { type BackupOptions, backUpBatch, reportFailure } from "./back-up.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
+import type { StepRequest } from "./databases/run-step.ts";
 import type { RestoreRequest } from "./download.ts";
 import { maintainRepository } from "./maintain.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
@@ -42,6 +43,8 @@ export class NodeBackups {
   readonly #writers = new Semaphore(1);
   readonly #listings = new Semaphore(2);
   readonly #restoring = new Set<string>();
+  /** By the id of a restore. */
+  readonly #stepTurns = new Map<string, Semaphore>();
   readonly #cleaned: Promise<void>;
   /** The volumes that ask for a pool and are in none, with the monotonic time since when. */
   #awaitingPool: ReadonlyMap<string, number> = new Map();
@@ -115,6 +118,17 @@ export class NodeBackups {
       );
     this.#restoring.add(volume);
     await restoreVolume(this.#deps, request, options).finally(() => this.#restoring.delete(volume));
+  }
+
+  /** The step of an interrupted command may still be ending, so the steps of a restore take turns. */
+  async runStep(request: StepRequest, options: Reporting): Promise<void> {
+    await this.#cleaned;
+    const { runStep } = await import("./databases/run-step.ts");
+    const { id, step } = request;
+    const turns = this.#stepTurns.getOrInsertComputed(id, () => new Semaphore(1));
+    using _permit = await turns.acquire(options);
+    await runStep(this.#deps, request, options);
+    if (step === "discard") this.#stepTurns.delete(id);
   }
 
   #batches(): readonly Batch[] {

@@ -15,7 +15,7 @@ import { activeTasks, nodesSharing } from "../../volumes/io/volume-locks.ts";
 import { BackupError } from "../errors.ts";
 import { findFilledLocation } from "../restore-target.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
-import { download, type RestoreRequest } from "./download.ts";
+import { download, type RestoreRequest, removeTree } from "./download.ts";
 import { enclosingPaths, resolveHostPath } from "./host-paths.ts";
 
 /** A fixed name, so that the next attempt removes what a crash has left. */
@@ -136,8 +136,4 @@ function renameAll(moves: readonly Move[]): void {
     undo.defer(() => renameSync(to, from));
   }
   undo.move();
-}
-
-async function removeTree(path: string, { signal }: Abortable): Promise<void> {
-  await runProgram(["rm", "-rf", "--one-file-system", "--", path], { signal });
 }

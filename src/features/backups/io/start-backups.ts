@@ -9,6 +9,7 @@ import type { ClusterState } from "../../../model/state/index.ts";
 import type { StorageRecords } from "../../../model/state/volumes/storage-record.ts";
 import type { BackupDeps } from "./backup-deps.ts";
 import { serveBackups } from "./backup-peers.ts";
+import { databaseRestoreHandlers } from "./databases/restore-handlers.ts";
 import { volumeBackupHandlers } from "./volume-backup-handlers.ts";
 
 /** A backup may start up to this late. */
@@ -52,8 +53,12 @@ export function startBackups(deps: BackupDeps) {
       logger,
     }),
   );
+  const context = { ...deps, backups: serveBackups(deps, load) };
   return {
-    handlers: bindHandlers(volumeBackupHandlers, { ...deps, backups: serveBackups(deps, load) }),
+    handlers: {
+      ...bindHandlers(volumeBackupHandlers, context),
+      ...bindHandlers(databaseRestoreHandlers, context),
+    },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

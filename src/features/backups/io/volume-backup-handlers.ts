@@ -14,12 +14,12 @@ const load = () => import("./backup-requests.ts");
 
 export const volumeBackupHandlers: Handlers<"volumeBackups", BackupContext> = {
   listVolumeBackups: {
-    permission: { role: "deploy", authorize, filter: unfiltered },
+    permission: { role: "deploy", authorize: authorizeBackupAccess, filter: unfiltered },
     audit: "none",
     handle: async (request, context) => await (await load()).listBackups(context, request),
   },
   backupVolume: {
-    permission: { role: "deploy", authorize, filter },
+    permission: { role: "deploy", authorize: authorizeBackupAccess, filter: filterStep },
     audit: ({ params, body }) =>
       auditEntry("backup", { kind: "volume", name: params.volume }, !!body.init && "init"),
     async *handle(request, context) {
@@ -40,7 +40,7 @@ export const volumeBackupHandlers: Handlers<"volumeBackups", BackupContext> = {
       await (await import("./inspect-data.ts")).inspectData(context, request),
   },
   restoreVolumeBackup: {
-    permission: { role: "deploy", authorize, filter },
+    permission: { role: "deploy", authorize: authorizeBackupAccess, filter: filterStep },
     audit: ({ params, body }, { volume, node, backup, presentData }) =>
       !body.dryRun &&
       auditEntry(
@@ -63,7 +63,10 @@ type Request = {
   };
 };
 
-function authorize({ params: { volume }, body }: Request, scope: TokenScope): void {
+export function authorizeBackupAccess(
+  { params: { volume }, body }: Request,
+  scope: TokenScope,
+): void {
   for (const name of [volume, body.as ?? volume]) checkDataOwnership(scope, name);
   if ((body.from ?? body.secret ?? body.credentials) === undefined && !body.init) return;
   throw new ForbiddenError(
@@ -76,6 +79,6 @@ function checkDataOwnership(scope: TokenScope, name: string): void {
   else checkVolumeOwnership(scope, name);
 }
 
-function filter(step: BackupStep, scope: TokenScope): BackupStep {
+export function filterStep(step: BackupStep, scope: TokenScope): BackupStep {
   return { ...step, ...(step.services && { services: filterServiceKeys(step.services, scope) }) };
 }

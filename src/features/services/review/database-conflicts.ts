@@ -8,6 +8,7 @@ import {
   upgradeRemedy,
 } from "../../../model/spec/database-server.ts";
 import { type ServiceSpec, withoutPin } from "../../../model/spec/index.ts";
+import { findRestoreOfService } from "../../../model/state/backups/restores.ts";
 import {
   type DatabaseData,
   findDatabaseData,
@@ -75,6 +76,8 @@ function reviewService(change: Change, spec: ServiceSpec): string | undefined {
   const { before, after } = change;
   const server = findServer(after, spec);
   if (server === undefined || isImageForced(spec, server.image)) return undefined;
+  // A restore changes the image together with the data.
+  if (findRestoreOfService(before, serviceKeyOf(spec))) return undefined;
   const deployed = before.services.get(serviceKeyOf(spec))?.spec;
   const slots = new Set(Array.from({ length: slotCount(spec) }, (_, at) => at + 1));
   for (const slot of slots.union(new Set(slotsWithData(after, spec)))) {

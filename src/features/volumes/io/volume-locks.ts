@@ -7,6 +7,10 @@ import { type Abortable, Cell, type NodeId, Wakeup, whenCell } from "../../../li
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { isSharedVolume } from "../../../model/spec/index.ts";
 import {
+  describeUnfinishedRestore,
+  findRestoreOfData,
+} from "../../../model/state/backups/restores.ts";
+import {
   type Command,
   definitionsOfVolume,
   fullTaskName,
@@ -203,6 +207,8 @@ export function findReadBlocker(
     .get()
     .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));
   if (lock !== undefined) return `It is being ${lock.purpose}.`;
+  const restore = findRestoreOfData(deps.state.get(), volume);
+  if (restore !== undefined) return describeUnfinishedRestore(restore);
   const where = { volumes: [volume], nodes: nodesSharing(deps, volume, node) };
   return stops ? jobRefusal(activeTasks(deps, where)) : undefined;
 }

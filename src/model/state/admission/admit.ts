@@ -16,6 +16,7 @@ import {
   parseSourceAuthor,
 } from "../authority.ts";
 import { findSourceGrant } from "../automation/source-grant.ts";
+import type { Restore } from "../backups/restore-record.ts";
 import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
@@ -107,6 +108,8 @@ export function admit(
       return firstDenial(command.services, (key) => checkService(tenant, key));
     case "remove_namespace":
       return checkNamespace(tenant, command.namespace) ?? checkQuotaKept(state, command.namespace);
+    case "record_restore":
+      return checkRestore(tenant, command.restore);
     case "lock_volumes":
       return firstDenial(command.lock.volumes, (name) => checkStorage(tenant, name));
     case "update_volume_group":
@@ -275,6 +278,22 @@ function checkService(tenant: Tenant, key: ServiceKey) {
 
 export function checkOwner(tenant: Tenant, resource: Ownable) {
   return tenant.owns(resource) ? undefined : forbidden(tenant.describeForeign(resource));
+}
+
+/** A dump can hold commands, so loading one needs the right to exec into its database. */
+export function checkRestore(tenant: Tenant, { data, databases, clients, migrations }: Restore) {
+  return (
+    firstDenial([...databases, ...clients, ...migrations], ({ key }) =>
+      checkService(tenant, key),
+    ) ??
+    firstDenial(data, ({ volume, service, dump }) => {
+      const spec = dump && tenant.state.services.get(service)?.spec;
+      return (
+        checkStorage(tenant, volume) ??
+        (spec && checkPrivileges(`load a dump into ${service}`, findPrivilegedSettings(spec)))
+      );
+    })
+  );
 }
 
 /** `name` is a volume, a host path, or the key of a service for its anonymous volumes. */

@@ -9,8 +9,10 @@ const id = z.string().regex(/^[\w-]{1,64}$/);
 const error = z.string().max(maxBackupErrorLength);
 const resultSchema = z.object({ atMs: z.number(), error: error.optional() });
 
+export const databaseTypes = ["postgres", "mysql", "sqlite", "mongodb"] as const;
+
 const databaseSchema = z.object({
-  type: z.enum(["postgres", "mysql", "sqlite", "mongodb"]),
+  type: z.enum(databaseTypes),
   /** The file that shows it, relative to the root of the data. */
   file: z.string().max(maxDatabaseFileLength),
 });

@@ -1,4 +1,5 @@
-// Holds the backups of a volume while its restored dump has yet to be loaded.
+// Holds the backups of a volume whose files were restored without loading their dump. That happens if
+// no service ran the database at the time, or if only its own tools can load the dump.
 
 import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
 import type { VolumeBackup } from "./coverage.ts";
@@ -7,9 +8,9 @@ import type { VolumeBackup } from "./coverage.ts";
 const dumpLoadMs = 86_400_000;
 
 /** Whether a restore has brought back a dump, and no backup since has said that it is loaded. */
-export function hasUnloadedDump({ spec, status }: VolumeBackup, nowMs: number): boolean {
+export function hasUnloadedDump({ status }: VolumeBackup, nowMs: number): boolean {
   const restoredAtMs = status?.dumpRestoredAtMs;
-  if (spec.before === undefined || restoredAtMs === undefined) return false;
+  if (restoredAtMs === undefined) return false;
   return Math.abs(nowMs - restoredAtMs) < dumpLoadMs;
 }
 

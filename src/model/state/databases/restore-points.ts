@@ -3,6 +3,7 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { isSwitchedOff } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { findRestoreOfService } from "../backups/restores.ts";
 import { volumeBackups } from "../backups/volume-backups.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { findMembership } from "../releases/release.ts";
@@ -27,6 +28,8 @@ export type DueRestorePoint = LocatedData &
   };
 
 export function listDueRestorePoints(state: ClusterState, service: Service): DueRestorePoint[] {
+  // Its backups wait for the restore, which keeps what it replaces.
+  if (findRestoreOfService(state, serviceKeyOf(service.spec))) return [];
   const next = findServer(state, service.spec)?.image;
   const due: DueRestorePoint[] = [];
   for (const data of listDatabaseLocations(state, service)) {

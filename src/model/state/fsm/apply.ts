@@ -35,6 +35,7 @@ import {
 import { deleteObject, putObject, recordInspections } from "./apply-objects.ts";
 import { releaseOwner, setOwners } from "./apply-owners.ts";
 import { editPod } from "./apply-pod-edits.ts";
+import { recordRestore } from "./apply-restores.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
 import { autoscaleService } from "./apply-scaling.ts";
@@ -112,6 +113,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return removeNode(state, command);
     case "recover":
       return recover(state, command);
+    case "record_restore":
+      return recordRestore(state, command);
     case "lock_volumes":
       return lockVolumes(state, command);
     case "unlock_volumes":

@@ -11,6 +11,7 @@ import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts"
 import type { Authority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
+import { restoreCommandSchema } from "../backups/restore-record.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { keyCommandSchemas } from "../keys/key-commands.ts";
 import { limitsSchema } from "../limits/limits-schema.ts";
@@ -171,6 +172,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
     labels: z.record(labelName, labelValue.nullable()),
   }),
   z.object({ kind: z.literal("recover"), lost: z.array(nodeIdSchema).max(10_000) }),
+  restoreCommandSchema,
   z.object({
     kind: z.literal("lock_volumes"),
     lock: z.object({

@@ -6,6 +6,7 @@ import type { RecordAlertsCommand } from "../alert-record.ts";
 import type { AuditCommand } from "../audit-record.ts";
 import type { AutomationCommand } from "../automation/automation.ts";
 import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
+import type { RestoreCommand } from "../backups/restore-record.ts";
 import type {
   ClusterNode,
   ListeningPorts,
@@ -85,6 +86,7 @@ export type Command =
     }
   /** Removes these nodes after a permanent loss of quorum. */
   | { readonly kind: "recover"; readonly lost: readonly NodeId[] }
+  | RestoreCommand
   | { readonly kind: "lock_volumes"; readonly lock: VolumeLock }
   /** Releases a lock. With `home`, the data on the locked nodes is now located on that node. */
   | {

@@ -15,6 +15,7 @@ import { reconcileObjects, toServiceCommand } from "./apply-objects.ts";
 import { reconcileOwners } from "./apply-owners.ts";
 import { reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
+import { reconcileRestores } from "./apply-restores.ts";
 import { reconcileStorage } from "./apply-storage.ts";
 import { reconcileStoredValues } from "./apply-stored-values.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
@@ -37,6 +38,8 @@ const passes: readonly Pass[] = [
   (applied, { before, command }) => reconcileGroups(before, command, applied),
   // Collecting deleted objects removes their services, which all later passes must see.
   (applied, { before }) => reconcileObjects(before, applied),
+  // After objects, and before releases, which record whether a service is stopped.
+  (applied, { before, cause }) => reconcileRestores(before, cause, applied),
   // After objects: a service that is removed with its object loses its alerts too.
   (applied, { before, command }) => reconcileAlerts(before, command, applied),
   // Before stored values: a version is kept for as long as a template refers to it.

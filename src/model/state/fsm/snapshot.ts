@@ -50,6 +50,7 @@ type StoredState = {
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
+  readonly restores?: ClusterState["restores"];
   readonly volumeGroups?: readonly VolumeGroup[];
   readonly alerts?: ClusterState["alerts"];
   readonly expiredJobs?: ClusterState["expiredJobs"];
@@ -124,6 +125,7 @@ function toStoredState(state: ClusterState, digest: StoredDigest | undefined): S
     volumeHomes: [...state.volumeHomes],
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
+    ...(state.restores && { restores: state.restores }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
     ...(state.alerts && { alerts: state.alerts }),
     ...(state.expiredJobs && { expiredJobs: state.expiredJobs }),
@@ -181,6 +183,7 @@ export function decodeState(bytes: Uint8Array): {
     volumeHomes: new Map(stored.volumeHomes ?? []),
     ...(stored.storage && { storage: persistentMap(stored.storage) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
+    ...(stored.restores && { restores: stored.restores }),
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),

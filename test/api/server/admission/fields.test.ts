@@ -212,7 +212,10 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
 /** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.namespace$|^promote(?:Service|Project) body\.to$/, ({ namespace }) => namespace],
-  [/\.volume$|Backup body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
+  [
+    /\.volume$|(?:Backup|Restore) body\.as$|(?:Owner|Storage) body\.name$/,
+    (names) => names.volume,
+  ],
   [/Value params\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],
   [/^(?:logs|accessLogs) query\.object$/, ({ service }) => service],
@@ -227,8 +230,9 @@ const otherFields = {
     /^(?:list\w+|watch\w*|whyThen|whyUrl) query\.(?:service|object|action|by|reason|of|topics|after|url)$/,
   "describes the client's own project": /^planTakeover body\.(?:only|directory|paths)\b/,
   "is only for admins":
-    /^whatIf body\.takeover\.adoptions\.|VolumeBackups? body\.(?:from|secret|credentials)$/,
-  "selects among the backups of a checked volume": /VolumeBackup body\.(?:id|replica|lineage)$/,
+    /^whatIf body\.takeover\.adoptions\.|(?:VolumeBackups?|Restore(?:Step)?) body\.(?:from|secret|credentials)$/,
+  "selects among the backups of a checked volume":
+    /(?:VolumeBackup|Restore) body\.(?:id|replica|lineage|snapshots\.id|kept\.group)$/,
   "names a node": /\.(?:node|kill|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
   "is content, or its digest": /\.(?:digests?|diffId|commit|commit\.id|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,

@@ -4,11 +4,16 @@ import type {
   ProtectedVolumeView,
   SnapshotView,
 } from "../../../../api/contract/storage/replication.ts";
+import {
+  abortRestore,
+  requestPlan,
+  restoreDatabase,
+} from "../../../backup/database/restore-database.ts";
 import { parseAtFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
-import { type RestoreFlags, restoreFromBackup } from "../volume-backup.ts";
+import { type RestoreFlags, readBackupSource, restoreFromBackup } from "../volume-backup.ts";
 import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
 import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";
 import { resolveVolume } from "./find-protected.ts";
@@ -23,10 +28,21 @@ export async function restoreVolume(
   flags: RestoreFlags,
 ): Promise<void> {
   const { volume, view, hasOnlyBackups } = await resolveVolume(session, text);
-  if (flags.from !== undefined) return await restoreFromBackup(session, volume, flags);
   const { secret, secretFile, node, replica, replace, snapshot: id = "" } = flags;
-  const meansBackup = /^[\da-f]{8,}$/.test(id) || hasOnlyBackups;
-  if (secret ?? secretFile ?? node ?? replica ?? replace ?? meansBackup)
+  if (flags.abort) return await abortRestore(session, flags.as ?? volume);
+  const isBackupId = /^[\da-f]{8,}$/.test(id);
+  if (flags.from !== undefined || isBackupId)
+    return await restoreFromBackup(session, volume, flags);
+  const source = await readBackupSource(session, flags);
+  const atMs = flags.at === undefined ? undefined : parseAtFlag(flags.at, session.now());
+  const body = {
+    onlyContinue: true,
+    as: flags.as,
+    id: id === "" || id === "diverged" ? undefined : id,
+    atMs,
+  };
+  if (await restoreDatabase(session, { volume, source, body }, flags)) return;
+  if (secret ?? secretFile ?? node ?? replica ?? replace ?? hasOnlyBackups)
     throw new CliError("usage", `To restore ${volume} from an off-site backup, add --from backup.`);
   if ((flags.at === undefined) === (flags.snapshot === undefined)) {
     throw new CliError(
@@ -37,12 +53,38 @@ export async function restoreVolume(
   const nowMs = session.now();
   const choices = { volume, snapshots: await fetchSnapshots(session, volume), nowMs };
   const snapshot =
-    flags.at === undefined
-      ? chooseSnapshotById(choices, flags.snapshot ?? "")
-      : chooseSnapshotByTime(choices, parseAtFlag(flags.at, nowMs));
+    atMs === undefined ? chooseSnapshotById(choices, id) : chooseSnapshotByTime(choices, atMs);
   if (flags.as !== undefined) return await copySnapshot(session, volume, snapshot, flags.as);
   if (view === undefined) throw new CliError("conflict", `${volume} has just changed. Try again.`);
+  const snapshots = await chooseForMembers(session, volume, snapshot);
+  if (snapshots && (await restoreDatabase(session, { volume, source, body: { snapshots } }, flags)))
+    return await noteUndo(session, volume, choices.snapshots);
   await restoreInPlace(session, view, { snapshot, known: choices.snapshots }, flags);
+}
+
+/** Each other member of a store gets its snapshot that is closest in time. Undefined for plain files. */
+async function chooseForMembers(session: Session, volume: string, snapshot: SnapshotView) {
+  const atMs = Date.parse(snapshot.at);
+  const snapshots = [{ volume, id: snapshot.id, atMs }];
+  const { restore } = await requestPlan(session, volume, { snapshots, dryRun: true });
+  for (const { volume: peer } of restore?.data.slice(1) ?? []) {
+    const distanceOf = ({ at }: SnapshotView) => Math.abs(Date.parse(at) - atMs);
+    const [closest] = (await fetchSnapshots(session, peer))
+      .filter(({ isAbandoned }) => snapshot.isAbandoned || !isAbandoned)
+      .sort((a, b) => distanceOf(a) - distanceOf(b));
+    if (closest) snapshots.push({ volume: peer, id: closest.id, atMs: Date.parse(closest.at) });
+  }
+  return restore === null ? undefined : snapshots;
+}
+
+async function noteUndo(session: Session, volume: string, known: readonly SnapshotView[]) {
+  session.note(describeUndo(volume, await findUndoSnapshot(session, volume, known)));
+}
+
+function describeUndo(volume: string, id: string | undefined): string {
+  return id === undefined
+    ? `if the data had changed since, a diverged snapshot undoes this. See: skein volume snapshots ${volume}\n`
+    : `to undo this: skein volume restore ${volume} --snapshot ${id}\n`;
 }
 
 async function restoreInPlace(
@@ -77,11 +119,7 @@ async function restoreInPlace(
     { volumes: [volume, ...groupedWith], node: view.primary, services, snapshot, undo: id ?? null },
     () => `restored ${formatGroup(view)} to snapshot ${snapshot.id} on ${view.primary}\n`,
   );
-  session.note(
-    id === undefined
-      ? `if the data had changed since, a diverged snapshot undoes this. See: skein volume snapshots ${volume}\n`
-      : `to undo this: skein volume restore ${volume} --snapshot ${id}\n`,
-  );
+  session.note(describeUndo(volume, id));
   if (!detach) await waitUntilRunning(session, services);
 }
 

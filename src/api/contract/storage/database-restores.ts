@@ -1,0 +1,97 @@
+// API contract for the restore of a database, which a client takes through its recorded phases.
+
+import { z } from "zod";
+import { restorePhaseSchema, restoreSchema } from "../../../model/state/backups/restore-record.ts";
+import type { RouteContracts } from "../route-contract.ts";
+import {
+  backupSourceSchema,
+  backupStepSchema,
+  dataName,
+  restoreBodySchema,
+} from "./volume-backups.ts";
+
+/**
+ * - `download` fetches a backup while the database still runs.
+ * - `replace` keeps the present files, and restores the backup.
+ * - `prepare` moves the dump out of the restored files, and deletes the inconsistent database.
+ * - `probe` waits until the database accepts connections.
+ * - `load` loads the dump.
+ * - `revert` puts the kept files back, and `discard` deletes them.
+ */
+export const restoreStepSchema = z.enum([
+  "download",
+  "replace",
+  "prepare",
+  "probe",
+  "load",
+  "revert",
+  "discard",
+]);
+
+const params = z.object({ volume: dataName });
+const flag = z.boolean().optional();
+const attempt = z.int().positive();
+const snapshotId = z.string().min(1).max(64);
+
+const planSchema = z.object({
+  /** Null if the volume has no database that a service runs, so that only its files are restored. */
+  restore: restoreSchema.nullable(),
+  /** An earlier command has begun it. */
+  isContinued: z.boolean(),
+  warnings: z.array(z.string()),
+});
+
+export type RestorePlan = z.infer<typeof planSchema>;
+export type RestoreStep = z.infer<typeof restoreStepSchema>;
+
+export const routes = {
+  beginRestore: {
+    method: "POST",
+    path: "/v1/volumes/:volume/restores",
+    summary: "Plan the restore of a database and record it, or take over an unfinished one",
+    params,
+    body: restoreBodySchema.extend({
+      /** Fills this existing volume instead. */
+      as: dataName.optional(),
+      /** Restores snapshots of pools. In a dry run, the data of any other pool has an empty `id`. */
+      snapshots: z
+        .array(z.strictObject({ volume: dataName, id: snapshotId, atMs: z.number() }))
+        .max(1_000)
+        .optional(),
+      /** Like `replace`, but spares files that the cluster does not count as the data. */
+      replaceRecorded: flag,
+      /** Begins no new restore. */
+      onlyContinue: flag,
+      dryRun: flag,
+    }),
+    response: planSchema,
+  },
+  advanceRestore: {
+    method: "POST",
+    path: "/v1/volumes/:volume/restores/phase",
+    summary: "Record the phase of a restore, which stops and starts its services",
+    params,
+    body: z.strictObject({
+      attempt,
+      /** Absent: the restore ends. */
+      phase: restorePhaseSchema.optional(),
+      /** The snapshot that keeps the replaced data of a pool. */
+      kept: z.strictObject({ group: z.string().max(256), snapshot: snapshotId }).optional(),
+    }),
+    response: restoreSchema,
+  },
+  runRestoreStep: {
+    method: "POST",
+    path: "/v1/volumes/:volume/restores/steps",
+    summary: "Run one step of a restore on the node of one of its volumes",
+    params,
+    body: backupSourceSchema.extend({
+      attempt,
+      step: restoreStepSchema,
+      /** The position of the volume in the restore's `data`. */
+      position: z.int().nonnegative(),
+    }),
+    response: backupStepSchema,
+    stream: true,
+  },
+} as const satisfies RouteContracts;

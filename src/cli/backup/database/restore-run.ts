@@ -1,0 +1,250 @@
+// Takes a database's restore through its phases. See docs/design/storage.md#restoring-a-database.
+
+import { hasReason } from "../../../api/contract/problem.ts";
+import type { RestoreStep } from "../../../api/contract/storage/database-restores.ts";
+import type { BackupSource } from "../../../api/contract/storage/volume-backups.ts";
+import { waitForRollout } from "../../../client/rollout/wait.ts";
+import { codeOf, messageOf, splitServiceKey } from "../../../lib/index.ts";
+import type {
+  Restore,
+  RestoredData,
+  RestorePhase,
+} from "../../../model/state/backups/restore-record.ts";
+import {
+  describeUnfinishedRestore,
+  volumeOfRestore,
+} from "../../../model/state/backups/restores.ts";
+import { waitUntilStopped } from "../../commands/deploy/wait-until-gone.ts";
+import { fetchProtectedVolumes } from "../../commands/storage/replication/find-protected.ts";
+import { followOperation } from "../../commands/storage/replication/follow-operation.ts";
+import { withProgress } from "../../commands/storage/volume-transfer.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { Session } from "../../session/session.ts";
+
+type Options = {
+  readonly source: BackupSource;
+  /** Does not wait for the database, unless a dump or a migration needs it. */
+  readonly detach?: boolean | undefined;
+};
+
+/** Errors that say nothing about the data, so that the same command can continue. */
+const inconclusiveCodes = ["unreachable", "no_quorum", "timed_out", "stale", "busy"] as const;
+
+/** The cluster records only the phase. Whatever happens within one can be repeated. */
+export class RestoreRun {
+  readonly #session: Session;
+  readonly #options: Options;
+  #restore: Restore;
+
+  constructor(session: Session, restore: Restore, options: Options) {
+    this.#session = session;
+    this.#restore = restore;
+    this.#options = options;
+  }
+
+  /** @throws CliError if it has failed and was undone, or if it is unfinished. */
+  async finish(): Promise<void> {
+    const undone = `The restore of ${volumeOfRestore(this.#restore)} was undone, and the data is as it was before.`;
+    if (this.#restore.isReverted) {
+      await this.abort();
+      throw new CliError("failed", `${undone} To restore it, repeat the command.`);
+    }
+    try {
+      await this.#goForward();
+    } catch (error) {
+      // Nothing has changed yet, and an unfinished restore would hold the volume's backups.
+      const isUntouched = this.#restore.phase === "downloading" && !this.#session.signal.aborted;
+      if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
+      if (!isUntouched) this.#session.note("the restore has failed, and is being undone\n");
+      await this.abort().catch((cause: unknown) => {
+        const isSame = messageOf(cause).startsWith(messageOf(error));
+        throw isSame ? cause : new CliError("failed", `${messageOf(error)}\n${messageOf(cause)}`);
+      });
+      if (isUntouched) throw error;
+      const remedy = "Choose another backup, or get this one's files with --as NAME.";
+      throw new CliError("failed", `${messageOf(error)}\n${undone} ${remedy}`, { cause: error });
+    }
+    await this.#end().catch((error: unknown) => {
+      throw this.#toUnfinished(error);
+    });
+  }
+
+  /** Returns to the data and the revisions with which the restore began. */
+  async abort(): Promise<void> {
+    const { phase, isReverted } = this.#restore;
+    if (phase === "ending" && !isReverted) {
+      const problem = `The restore of ${volumeOfRestore(this.#restore)} has succeeded, and can no longer be undone.`;
+      throw new CliError("conflict", `${problem} To start its clients, leave out --abort.`);
+    }
+    try {
+      if (phase !== "downloading" && phase !== "ending") await this.#revert();
+      await this.#end();
+    } catch (error) {
+      throw this.#toUnfinished(error);
+    }
+  }
+
+  async #goForward(): Promise<void> {
+    const { phase, data, migrations } = this.#restore;
+    const hasDump = data.some(({ dump }) => dump);
+    if (phase === "ending") return;
+    if (phase === "downloading")
+      await this.#runStep("download", ({ repository, hadData }) => !!repository && !!hadData);
+    // Half of a dump or of a migration may be in the data, whereas a recovery just goes on.
+    if (phase !== "starting" || hasDump) await this.#replace();
+    await this.#advance("starting");
+    const later = migrations.filter(({ isEarly }) => !isEarly);
+    if (this.#options.detach && !hasDump && later.length === 0) return;
+    await this.#runStep("probe", ({ dump }) => dump !== undefined);
+    await this.#runStep("load", ({ dump }) => dump !== undefined);
+    await this.#awaitDatabases();
+    if (later.length === 0) return;
+    await this.#advance("migrating");
+    await this.#migrate(later);
+  }
+
+  async #replace(): Promise<void> {
+    await this.#stop("replacing");
+    for (const { volume, group, keptSnapshot, repository, id } of this.#listPools()) {
+      if (group !== undefined && keptSnapshot === undefined) await this.#keepPool(volume, group);
+      if (repository === undefined) await this.#restorePool(volume, id);
+    }
+    await this.#runStep("replace", ({ repository }) => repository !== undefined);
+    await this.#runStep("prepare", ({ dump }) => dump !== undefined);
+    await this.#setRevisions("to");
+    await this.#migrate(this.#restore.migrations.filter(({ isEarly }) => isEarly));
+  }
+
+  async #revert(): Promise<void> {
+    await this.#stop("reverting");
+    for (const { volume, keptSnapshot } of this.#listPools())
+      if (keptSnapshot !== undefined) await this.#restorePool(volume, keptSnapshot);
+    await this.#runStep("revert");
+    await this.#setRevisions("from");
+  }
+
+  /** What cannot be deleted must not keep the clients stopped. */
+  async #end(): Promise<void> {
+    const { client, signal, note } = this.#session;
+    const warn = (error: unknown) => {
+      if (signal.aborted) throw error;
+      note(`warning: the files that the restore has kept were not deleted: ${messageOf(error)}\n`);
+    };
+    if (this.#restore.phase !== "downloading") await this.#advance("ending");
+    await this.#runStep("discard").catch(warn);
+    for (const { volume, keptSnapshot: snapshot } of this.#listPools()) {
+      if (snapshot === undefined) continue;
+      await client.call("removeSnapshot", { params: { volume, snapshot }, signal }).catch(warn);
+    }
+    await this.#advance(undefined);
+  }
+
+  async #stop(phase: "replacing" | "reverting"): Promise<void> {
+    const { databases, clients } = await this.#advance(phase);
+    const keys = [...clients, ...databases].map(({ key }) => key);
+    this.#session.note(`stopping ${keys.join(", ")}\n`);
+    const quiet = { ...this.#session, note: () => undefined };
+    for (const { namespace, name } of keys.map(splitServiceKey))
+      await waitUntilStopped(quiet, { namespace, service: name });
+  }
+
+  async #awaitDatabases(): Promise<void> {
+    const keys = this.#restore.databases.map(({ key }) => splitServiceKey(key));
+    for (const [namespace, own] of Map.groupBy(keys, (key) => key.namespace)) {
+      const names = new Set(own.map(({ name }) => name));
+      await waitForRollout(this.#session, names, { namespace, isUpdate: false, changes: [] });
+    }
+    await this.#runStep("probe", ({ dump }) => dump === undefined);
+  }
+
+  async #migrate(jobs: Restore["migrations"]): Promise<void> {
+    const { client, signal, note } = this.#session;
+    for (const { key } of jobs) {
+      const params = splitServiceKey(key);
+      const { namespace, name } = params;
+      const { job } = await client.call("getService", { params, signal });
+      const active = job?.runs.find(({ state }) => state === "active");
+      note(`running ${key} again\n`);
+      const number =
+        active?.number ?? (await client.call("triggerJob", { params, body: {}, signal })).run;
+      const options = { namespace, isUpdate: false, run: { name, number } };
+      await waitForRollout(this.#session, new Set([name]), options);
+    }
+  }
+
+  /** The services are stopped, so no image starts on the files of another. */
+  async #setRevisions(side: "from" | "to"): Promise<void> {
+    const { client, signal } = this.#session;
+    for (const { key, revision } of this.#restore.databases) {
+      if (revision === undefined) continue;
+      const request = { params: splitServiceKey(key), query: { queue: "false" }, signal } as const;
+      await client
+        .call("rollBackService", { ...request, body: { revision: revision[side] } })
+        .catch((error: unknown) => {
+          if (!hasReason(error, "revision_current")) throw error;
+        });
+    }
+  }
+
+  /** One volume of each pool. */
+  #listPools(): readonly RestoredData[] {
+    const pooled = this.#restore.data.filter(({ group }) => group !== undefined);
+    return [...new Map(pooled.map((data) => [data.group, data])).values()];
+  }
+
+  async #keepPool(volume: string, group: string): Promise<void> {
+    const { client, signal } = this.#session;
+    const { id } = await client.call("takeSnapshot", { params: { volume }, signal });
+    await this.#advance("replacing", { group, snapshot: id });
+  }
+
+  /** The operation of an interrupted command continues by itself, and has to end first. */
+  async #restorePool(volume: string, snapshot: string): Promise<void> {
+    const session = this.#session;
+    const { client, signal } = session;
+    const earlier = (await fetchProtectedVolumes(session)).find(
+      ({ name }) => name === volume,
+    )?.operation;
+    if (earlier)
+      await followOperation(session, { volume, kind: earlier.kind, operation: earlier.id });
+    const request = { params: { volume }, body: { snapshot }, signal };
+    const { operation = 0 } = await client.call("restoreVolume", request);
+    await followOperation(session, { volume, kind: "restore", operation });
+  }
+
+  async #runStep(step: RestoreStep, applies = (_data: RestoredData) => true): Promise<void> {
+    const { client, signal, note } = this.#session;
+    const { attempt, data: all } = this.#restore;
+    const params = { volume: volumeOfRestore(this.#restore) };
+    for (const [position, data] of all.entries()) {
+      if (!applies(data)) continue;
+      const body = { ...this.#options.source, attempt, step, position };
+      const stream = client.stream("runRestoreStep", { params, body, signal });
+      for await (const { warning } of withProgress(this.#session, stream))
+        if (warning) note(`warning: ${warning}\n`);
+    }
+  }
+
+  async #advance(phase: RestorePhase | undefined, kept?: { group: string; snapshot: string }) {
+    const { client, signal } = this.#session;
+    const params = { volume: volumeOfRestore(this.#restore) };
+    const body = { attempt: this.#restore.attempt, phase, kept };
+    this.#restore = await client.call("advanceRestore", { params, body, signal });
+    return this.#restore;
+  }
+
+  #mayContinueAfter(error: unknown): boolean {
+    const lacksRepository = codeOf(error) === "invalid" && hasReason(error, "no_backup");
+    const isInconclusive = inconclusiveCodes.some((code) => code === codeOf(error));
+    return this.#session.signal.aborted || isInconclusive || lacksRepository;
+  }
+
+  #toUnfinished(error: unknown): CliError {
+    const remedy = describeUnfinishedRestore(this.#restore);
+    if (this.#session.signal.aborted) return new CliError("interrupted", remedy, { cause: error });
+    const code = (["unreachable", "no_quorum", "timed_out"] as const).find(
+      (known) => known === codeOf(error),
+    );
+    return new CliError(code ?? "failed", `${messageOf(error)}\n${remedy}`, { cause: error });
+  }
+}

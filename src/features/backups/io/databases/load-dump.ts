@@ -1,0 +1,192 @@
+// Replaces the inconsistent files of a restored database with its dump.
+
+import { createReadStream } from "node:fs";
+import { chmod, chown, lstat, realpath, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { runHook } from "../../../../agent/hooks.ts";
+import { containerLabels } from "../../../../agent/runtime/index.ts";
+import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
+import { ApiError } from "../../../../api/contract/index.ts";
+import { type Abortable, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
+import { runProgram } from "../../../../lib/io/run-program.ts";
+import type { Database } from "../../../../model/state/backups/backup-status.ts";
+import {
+  loadCommand,
+  probeCommand,
+} from "../../../../model/state/backups/database-tools/commands.ts";
+import { perNodeSlot, statusOf, tasksOf } from "../../../../model/state/index.ts";
+import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
+import { BackupError } from "../../errors.ts";
+import type { BackupDeps, Reporting } from "../backup-deps.ts";
+import { emptyDirectory, findScratchPath, listRoots, type Subject } from "./restore-files.ts";
+
+/** The files that mark a server's data directory, or the directory of its log. */
+const markers: Readonly<Record<Exclude<Database["type"], "sqlite">, readonly string[]>> = {
+  postgres: ["PG_VERSION", "archive_status"],
+  mysql: ["ibdata1", "ib_logfile0", "#innodb_redo"],
+  mongodb: ["WiredTiger", "WiredTigerLog.*"],
+};
+
+const probeBackoff = { initialMs: 250, maxMs: 2_000 };
+const probeTimeoutMs = 30_000;
+const startTimeoutMs = 600_000;
+const loadTimeoutMs = 7 * 86_400_000;
+/** A task with this many restarts is not expected to come up. */
+const maxRestarts = 3;
+
+/** The image's entrypoint then creates an empty database, as at the first start. */
+export async function prepareDump(deps: BackupDeps, subject: Subject, options: Abortable) {
+  const { restore, data } = subject;
+  const { dump } = data;
+  if (dump === undefined) return;
+  const roots = await listRoots(deps, data, options);
+  const root = roots.find(({ target }) => target === dump.target)?.path;
+  const path = root && (await findRegularFile(root, dump.file));
+  if (!root || !path)
+    throw new BackupError(
+      "invalid",
+      `Backup ${data.id} lacks its dump ${dump.file}. Choose another.`,
+    );
+  const saved = await findScratchPath(deps, subject, "dump", options);
+  await runProgram(["mv", "--no-target-directory", path, saved], options);
+  if (dump.type === "sqlite") return await replaceSqliteFile(root, saved, options);
+  const own = restore.data.filter(
+    ({ service, slot }) => service === data.service && slot === data.slot,
+  );
+  const tests = markers[dump.type].flatMap((name) => ["-o", "-name", name]).slice(1);
+  for (const sibling of own) {
+    for (const { path: top } of await listRoots(deps, sibling, options)) {
+      const search = ["find", "-H", top, "-maxdepth", "4", "(", ...tests, ")", "-printf", "%h\\0"];
+      const found = (await runProgram(search, options)).split("\0").filter(Boolean);
+      const outermost = found.filter(
+        (inner) => !found.some((outer) => inner.startsWith(`${outer}/`)),
+      );
+      for (const directory of new Set(outermost)) await emptyDirectory(directory, options);
+      await runProgram(["sync", "-f", top], options);
+    }
+  }
+}
+
+/** Follows no link, because a task has written these files. */
+async function findRegularFile(root: string, file: string): Promise<string | undefined> {
+  const top = await realpath(root);
+  const path = join(top, file);
+  try {
+    const isInside = path.startsWith(`${top}/`) && (await realpath(path)) === path;
+    return isInside && (await lstat(path)).isFile() ? path : undefined;
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+/** The dump is a consistent copy of the file, so the log of the inconsistent one must go. */
+async function replaceSqliteFile(root: string, dump: string, options: Abortable): Promise<void> {
+  const [database, ...others] = await findDatabases(root, options);
+  const [copy] = await findDatabases(dump, options);
+  if (database?.type !== "sqlite" || copy?.type !== "sqlite")
+    throw new BackupError("invalid", "The dump is no copy of a SQLite database in the volume.");
+  if (others.length > 0)
+    throw new BackupError("invalid", "The volume has several SQLite files, and only one dump.");
+  const path = join(root, database.file);
+  const { uid, gid, mode } = await stat(path);
+  for (const suffix of ["-wal", "-shm", "-journal"]) await rm(path + suffix, { force: true });
+  await runProgram(["mv", "--no-target-directory", dump, path], options);
+  await chown(path, uid, gid);
+  await chmod(path, mode);
+  await runProgram(["sync", "-f", path], options);
+}
+
+/** A container without a health check counts as healthy while its server is still recovering. */
+export async function awaitConnections(deps: BackupDeps, subject: Subject, options: Reporting) {
+  const { data } = subject;
+  const type = data.dump?.type ?? (await findServerType(deps, subject, options));
+  if (type === undefined || type === "sqlite") return;
+  // Nothing of it runs if it is scaled to zero.
+  if (data.dump === undefined && findTask(deps, subject).task === undefined) return;
+  const hook = { command: probeCommand({ type }), environment: {} };
+  const { signal } = options;
+  const untilMs = deps.clock.monotonic() + startTimeoutMs;
+  let problem = "Its container is not running.";
+  for (let retry = 0; deps.clock.monotonic() < untilMs; retry += 1) {
+    const id = await findContainer(deps, subject, options);
+    try {
+      if (id !== undefined) {
+        await runHook(deps, id, hook, { timeoutMs: probeTimeoutMs, signal });
+        return;
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      problem = messageOf(error);
+      if (data.dump === undefined && isUpAnyway(deps, subject, problem)) return;
+      if (problem.includes("lacks the program")) throw new BackupError("conflict", problem);
+    }
+    await deps.clock.sleep(backoffMs(retry, probeBackoff), { signal });
+  }
+  throw new ApiError("timed_out", `${data.service} accepts no connection yet. ${problem}`);
+}
+
+/** The probe may lack its program, the port or the password. Only PostgreSQL listens while it recovers. */
+function isUpAnyway(deps: BackupDeps, subject: Subject, problem: string): boolean {
+  if (/starting up|not yet accepting/.test(problem)) return false;
+  const ports = findTask(deps, subject).status?.network?.tcp ?? [];
+  return (
+    ports.length > 0 || /lacks the program|denied|authentication|does not exist/i.test(problem)
+  );
+}
+
+async function findServerType(deps: BackupDeps, { data }: Subject, options: Abortable) {
+  for (const { path } of await listRoots(deps, data, options)) {
+    const [found] = await findDatabases(path, options);
+    if (found !== undefined) return found.type;
+  }
+  return undefined;
+}
+
+export async function loadDump(deps: BackupDeps, subject: Subject, { signal, report }: Reporting) {
+  const { volume, service, dump } = subject.data;
+  if (dump === undefined || dump.type === "sqlite") return;
+  const id = await findContainer(deps, subject, { signal });
+  if (id === undefined) throw new BackupError("conflict", `${service} is not running.`);
+  report({ step: "loading", volume });
+  const path = await findScratchPath(deps, subject, "dump", { signal });
+  await using input = createReadStream(path);
+  const hook = { command: loadCommand(dump), environment: {} };
+  await runHook(deps, id, hook, { timeoutMs: loadTimeoutMs, signal, input }).catch(
+    (error: unknown) => {
+      signal.throwIfAborted();
+      throw new BackupError(
+        "conflict",
+        `The dump was not loaded into ${service}. ${messageOf(error)}`,
+      );
+    },
+  );
+}
+
+function findTask({ state, observations, self }: BackupDeps, { data }: Subject) {
+  const task = tasksOf(state.get(), data.service).findLast(
+    ({ nodeId, slot, desired }) =>
+      nodeId === self && desired === "running" && [perNodeSlot, slot].includes(data.slot),
+  );
+  return { task, status: task && statusOf(observations.get(), task) };
+}
+
+/** @throws BackupError if the task keeps failing. */
+async function findContainer(deps: BackupDeps, subject: Subject, options: Abortable) {
+  const { service, dump } = subject.data;
+  const state = deps.state.get();
+  const { task, status } = findTask(deps, subject);
+  if (status && (status.phase === "failed" || status.restarts >= maxRestarts))
+    throw new BackupError(
+      "conflict",
+      `${service} does not start on the restored data: ${status.message}. See: skein logs ${service}`,
+    );
+  const name = dump?.container ?? state.services.get(service)?.spec.template.pod?.main;
+  return (await deps.runtime.list(options)).find(
+    (container) =>
+      container.taskId === task?.id &&
+      (container.labels[containerLabels.container] ?? name) === name &&
+      !isSandbox(container) &&
+      container.state.kind === "running",
+  )?.id;
+}

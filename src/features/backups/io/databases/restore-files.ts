@@ -1,0 +1,67 @@
+// Where a database's restore finds the files of a volume on this node, and where it puts its own.
+
+import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import type { Abortable } from "../../../../lib/index.ts";
+import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
+import { runProgram } from "../../../../lib/io/run-program.ts";
+import { locationsOfData } from "../../../../model/state/backups/data-locations.ts";
+import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import type { BackupDeps } from "../backup-deps.ts";
+import { resolveHostPath } from "../host-paths.ts";
+import { stagingPath } from "../snapshot-layout.ts";
+
+export type Subject = { readonly restore: Restore; readonly data: RestoredData };
+
+/** `volume` is the engine's name, and `target` is where an anonymous volume is mounted. */
+type Root = {
+  readonly path: string;
+  readonly volume?: string;
+  readonly target?: string | undefined;
+};
+
+/** The directories of some data. A host path may also be a file, or be missing. */
+export async function listRoots(
+  deps: BackupDeps,
+  { volume, repository = "" }: RestoredData,
+  options: Abortable,
+): Promise<readonly Root[]> {
+  if (volume.startsWith("/"))
+    return [{ path: await resolveHostPath(deps, { path: volume, repository }, options) }];
+  const location = locationsOfData(deps.state.get(), volume).find(
+    ({ nodeId }) => nodeId === deps.self,
+  );
+  const parts: readonly { readonly name: string; readonly target?: string }[] = volume.includes("/")
+    ? (location?.imageVolumes ?? [])
+    : [{ name: volume }];
+  const local = await deps.local.forFilling(volume, options);
+  const roots: Root[] = [];
+  for (const { name, target } of parts) {
+    const path = (await local.store.find(name, options))?.mountpoint;
+    if (path && existsSync(path)) roots.push({ path, volume: name, target });
+  }
+  return roots;
+}
+
+/** A name on the same file system, which no task mounts. The engine deletes it with its volume. */
+export function besideRoot(path: string, { id }: Restore, purpose: string): string {
+  return join(dirname(path), `.skein-${purpose}-${id}-${basename(path)}`);
+}
+
+/** A place for files that a repeated step can make again. */
+export async function findScratchPath(
+  deps: BackupDeps,
+  { restore, data }: Subject,
+  purpose: "download" | "dump",
+  options: Abortable,
+): Promise<string> {
+  const [root] = data.volume.startsWith("/") ? await listRoots(deps, data, options) : [];
+  if (root !== undefined) return besideRoot(root.path, restore, purpose);
+  createDirectorySync(stagingPath(deps));
+  return join(stagingPath(deps), `${purpose}-${restore.id}-${hash("sha256", data.volume)}`);
+}
+
+export async function emptyDirectory(path: string, { signal }: Abortable): Promise<void> {
+  await runProgram(["find", "-H", path, "-mindepth", "1", "-delete"], { signal });
+}

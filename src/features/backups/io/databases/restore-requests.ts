@@ -1,0 +1,158 @@
+// Carries out the API's requests that begin a database's restore, advance it and run its steps.
+
+import { ApiError } from "../../../../api/contract/index.ts";
+import { rejectionError } from "../../../../api/contract/problem.ts";
+import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
+import type { BackupStep } from "../../../../api/contract/storage/volume-backups.ts";
+import type { CallerContext, RouteRequest } from "../../../../api/server/handler.ts";
+import { whenCell } from "../../../../lib/index.ts";
+import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import {
+  continueRestoreCommand,
+  describeUnfinishedRestore,
+  findRestoreOfData,
+} from "../../../../model/state/backups/restores.ts";
+import {
+  clusterVersionOf,
+  restoresMinVersion,
+} from "../../../../model/state/fsm/cluster-version.ts";
+import type { ClusterState } from "../../../../model/state/index.ts";
+import type { BackupContext } from "../backup-peers.ts";
+import { fetchBackups, resolveAccess } from "../backup-requests.ts";
+import { noRestore, planRestore } from "./plan-restore.ts";
+
+type BeginRequest = RouteRequest<"beginRestore">;
+type StepRequest = RouteRequest<"runRestoreStep">;
+
+export async function beginRestore(
+  context: BackupContext,
+  request: BeginRequest,
+): Promise<RestorePlan> {
+  const { params, body, signal } = request;
+  await context.catchUp({ signal });
+  const state = context.state.get();
+  if (clusterVersionOf(state) < restoresMinVersion) return noRestore;
+  const unfinished = findRestoreOfData(state, body.as ?? params.volume);
+  if (unfinished === undefined && body.onlyContinue) return noRestore;
+  const plan = unfinished ? takeOver(unfinished, request) : await planRestore(context, request);
+  if (plan.restore === null || body.dryRun) return plan;
+  const lost = plan.restore.data.find(({ hadData, group }) => hadData && group === undefined);
+  if (lost !== undefined && !(plan.isContinued || body.replace || body.replaceRecorded))
+    throw new ApiError(
+      "conflict",
+      `The volume ${lost.volume} on ${lost.node} has data. Confirm its replacement, or restore under another name.`,
+    );
+  await record(context, { restore: plan.restore }, request);
+  return plan;
+}
+
+/** A request that names other data must not be taken for a repetition. */
+function takeOver(restore: Restore, { params, body }: BeginRequest): RestorePlan {
+  const { as: volume = params.volume, id, atMs } = body;
+  const isMeant = (data: RestoredData) =>
+    data.volume === volume &&
+    (body.as === undefined || data.source === params.volume) &&
+    (id === undefined || id.startsWith(data.id)) &&
+    // A time on the command line counts in whole seconds.
+    (atMs === undefined || data.atMs < atMs + 1_000);
+  if (!restore.data.some(isMeant))
+    throw new ApiError("conflict", describeUnfinishedRestore(restore));
+  return { restore: { ...restore, attempt: restore.attempt + 1 }, isContinued: true, warnings: [] };
+}
+
+export async function advanceRestore(
+  context: BackupContext,
+  request: RouteRequest<"advanceRestore">,
+): Promise<Restore> {
+  const { phase, kept } = request.body;
+  const before = await findOwnRestore(context, request);
+  const restore: Restore = {
+    ...before,
+    phase: phase ?? before.phase,
+    ...(phase === "reverting" && { isReverted: true }),
+    data: before.data.map((data) =>
+      kept && data.group === kept.group ? { ...data, keptSnapshot: kept.snapshot } : data,
+    ),
+  };
+  await record(context, { restore, ...(phase === undefined && { hasEnded: true }) }, request);
+  return restore;
+}
+
+export async function* runRestoreStep(
+  context: BackupContext,
+  request: StepRequest,
+): AsyncGenerator<BackupStep> {
+  const { body, author, signal } = request;
+  const { step, position } = body;
+  const restore = await findOwnRestore(context, request);
+  const data = restore.data[position];
+  if (data === undefined)
+    throw new ApiError("invalid", `The restore has no volume at position ${position}.`);
+  const { volume } = data;
+  const node = findNodeOf(context.state.get(), data);
+  if (node === undefined) {
+    // Its files have gone with it.
+    if (step === "revert" || step === "discard")
+      return yield { step: "done", volume, node: data.node };
+    throw new ApiError("conflict", `${data.node} was removed during the restore of ${volume}.`);
+  }
+  const needsBackup = step === "download" || step === "replace";
+  const source = needsBackup ? await findSource(context, request, { restore, data }) : undefined;
+  const { id, attempt } = restore;
+  yield* context.backups.runStep(
+    node.id,
+    { id, attempt, position, step, source, author },
+    { signal },
+  );
+}
+
+/** The restore of a snapshot makes the node that has it the primary. */
+function findNodeOf(state: ClusterState, { node, group }: RestoredData) {
+  const primary = group === undefined ? undefined : state.volumeGroups?.get(group)?.primary;
+  return state.nodes.values().find(({ id, name }) => (primary ? id === primary : name === node));
+}
+
+async function findSource(
+  context: BackupContext,
+  { body, within, signal }: StepRequest,
+  { restore, data }: { readonly restore: Restore; readonly data: RestoredData },
+) {
+  const { source: volume, repository, id } = data;
+  const access = resolveAccess(context, volume, body);
+  if (access.repository !== repository)
+    throw new ApiError(
+      "invalid",
+      `This restore reads ${repository}. Add its --from and its secret to: ${continueRestoreCommand(restore)}`,
+      { reason: "no_backup" },
+    );
+  const node = findNodeOf(context.state.get(), data);
+  const all = await fetchBackups(
+    context,
+    { volume, access, within, ...(node && { node }) },
+    { signal },
+  );
+  const backup = all.find((candidate) => candidate.id === id && candidate.volume === volume);
+  if (backup !== undefined) return { access, backup };
+  throw new ApiError("not_found", `${repository} no longer has backup ${id} of ${volume}.`);
+}
+
+async function findOwnRestore(
+  context: BackupContext,
+  { params, body, signal }: RouteRequest<"advanceRestore"> | StepRequest,
+): Promise<Restore> {
+  await context.catchUp({ signal });
+  const restore = findRestoreOfData(context.state.get(), params.volume);
+  if (restore?.attempt === body.attempt) return restore;
+  throw new ApiError("conflict", `Another command has taken over the restore of ${params.volume}.`);
+}
+
+async function record(
+  { submit, state, clock }: BackupContext,
+  change: { readonly restore: Restore; readonly hasEnded?: true },
+  { author, signal }: CallerContext,
+): Promise<void> {
+  const command = { kind: "record_restore", ...change, nowMs: clock.now() } as const;
+  const outcome = await submit(command, { author, signal });
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  await whenCell(state, ({ index }) => index >= outcome.index, { signal });
+}

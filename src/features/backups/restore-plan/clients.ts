@@ -1,0 +1,113 @@
+// Finds the services that a restore has to stop, and the migrations that it has to repeat.
+
+import { serviceKey } from "../../../lib/index.ts";
+import { isDatabase } from "../../../model/spec/database.ts";
+import { refersTo } from "../../../model/spec/host-references.ts";
+import { isJobMode, type ServiceSpec } from "../../../model/spec/index.ts";
+import { networksOf, podAttachments } from "../../../model/spec/network/network-names.ts";
+import { isSwitchedOff, runsOncePerRevision } from "../../../model/spec/service-queries.ts";
+import {
+  allStorageMounts,
+  type ClusterState,
+  type Service,
+  serviceKeyOf,
+} from "../../../model/state/index.ts";
+import { isMigration, isWithheld } from "../../../model/state/migrations.ts";
+import type { Store } from "./members.ts";
+
+/** All services and jobs that may write to the database, or to its files. */
+export function listUsers(state: ClusterState, store: Store): readonly Service[] {
+  const { services, members, isServer } = store;
+  const names = members.flatMap(({ main, others }) => [main, ...others]).map(({ name }) => name);
+  const mounting = allStorageMounts(state).filter(({ name }) => names.includes(name));
+  const needed = listDependencies(state, services);
+  return [...state.services.values()].filter((other) => {
+    if (services.includes(other) || isSwitchedOff(other.spec)) return false;
+    if (mounting.some(({ service }) => service === serviceKeyOf(other.spec))) return true;
+    if (!isServer || needed.includes(other)) return false;
+    return services.some(({ spec }) => mayConnect(state, other.spec, spec));
+  });
+}
+
+/**
+ * A host name is often in a secret, a file or the image. So within the namespace, every service that
+ * can reach the database counts, except for other databases.
+ */
+function mayConnect(state: ClusterState, client: ServiceSpec, database: ServiceSpec): boolean {
+  const shared = networksOf(client).intersection(networksOf(database));
+  if (client.namespace === database.namespace) {
+    const isDependent = client.dependsOn?.some(({ service }) => service === database.name) ?? false;
+    const isBystander = shared.size === 0 || isDatabase(client.template);
+    return isDependent || refersTo(client, database) || !isBystander;
+  }
+  const { environment, command = [] } = client.template;
+  const hosts = [...command, ...Object.values(environment)].flatMap((text) =>
+    text.split(/[^\w.-]+/),
+  );
+  const isQualified = hosts.some((host) => {
+    const [name = "", namespace] = host.split(".");
+    return name.startsWith(database.name) && namespace === database.namespace;
+  });
+  // All pods have one network in common, on which short names do not resolve.
+  const hasNetwork = [...shared].some((network) => network !== podAttachments[0]?.name);
+  const hasOwn = state.services.has(serviceKey(client.namespace, database.name));
+  return isQualified || (hasNetwork && !hasOwn && refersTo(client, database));
+}
+
+/** What some services depend on, directly or not. Each comes after its own dependencies. */
+export function listDependencies(state: ClusterState, services: readonly Service[]): Service[] {
+  const seen = new Set<Service>();
+  const ordered: Service[] = [];
+  const visit = ({ spec }: Service) => {
+    for (const { service: name } of spec.dependsOn ?? []) {
+      const other = state.services.get(serviceKey(spec.namespace, name));
+      if (other === undefined || seen.has(other)) continue;
+      seen.add(other);
+      visit(other);
+      ordered.push(other);
+    }
+  };
+  for (const service of services) visit(service);
+  return ordered;
+}
+
+/** A job without a schedule cannot be stopped, only removed. */
+export function canBeHeld({ spec }: Service): boolean {
+  return !isJobMode(spec.mode) || spec.schedule !== undefined;
+}
+
+type Period = {
+  /** The time of the restored data. What jobs have done since then is undone. */
+  readonly sinceMs: number;
+  readonly users: readonly Service[];
+};
+
+/**
+ * `repeated` has the migrations whose work the deployed services rely on, in order. `skipped` has
+ * the other jobs whose work is undone.
+ */
+export function planMigrations(state: ClusterState, store: Store, { sinceMs, users }: Period) {
+  const own = listDependencies(state, store.services);
+  // What a server waits for prepares its files, and may convert them.
+  const candidates = store.isServer
+    ? users.filter((job) => !own.includes(job))
+    : [...new Set([...users, ...own])];
+  const undone = candidates.filter(
+    (job) =>
+      !canBeHeld(job) &&
+      job.runs?.some((run) => run.state === "succeeded" && (run.endedAtMs ?? 0) > sinceMs),
+  );
+  const repeated = listDependencies(state, [...store.services, ...users]).filter((job) => {
+    const last = job.runs?.at(-1);
+    const isCurrent = last?.state === "succeeded" && last.revision === job.revision;
+    const isRepeatable = runsOncePerRevision(job.spec) && isMigration(job.spec, state);
+    return undone.includes(job) && isRepeatable && isCurrent && !isWithheld(job);
+  });
+  return {
+    repeated: repeated.map((job) => ({
+      key: serviceKeyOf(job.spec),
+      ...(own.includes(job) && { isEarly: true as const }),
+    })),
+    skipped: undone.filter((job) => !repeated.includes(job)),
+  };
+}

@@ -1,0 +1,40 @@
+// Decides whether a database returns to an earlier revision together with its data.
+
+import { ApiError } from "../../../api/contract/index.ts";
+import { withoutPin } from "../../../model/spec/index.ts";
+import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
+import { findServer } from "../../../model/state/databases/database-data.ts";
+import { listRestorePoints } from "../../../model/state/databases/format-restore.ts";
+import { templatesBefore } from "../../../model/state/fsm/apply-rollback.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
+
+/**
+ * The copy that an update has saved undoes that update. Any other data from before a failed update
+ * does too, because the new image would convert it again. Otherwise the service keeps its image.
+ */
+export function planRevision(state: ClusterState, service: Service, data: RestoredData) {
+  const { spec, revision: from, pauseCause } = service;
+  const points = listRestorePoints(state, service);
+  const beforeFailure = pauseCause === "failed" ? findLastUpdate(state, service) : undefined;
+  const point =
+    points.find(({ id }) => id === data.id) ??
+    (beforeFailure && data.atMs <= beforeFailure.atMs ? beforeFailure : undefined);
+  if (point === undefined || point.image === findServer(state, spec)?.image) return undefined;
+  const { image, revision: to } = point;
+  if (to !== undefined) return { from, to, image };
+  const key = serviceKeyOf(spec);
+  throw new ApiError(
+    "conflict",
+    `${withoutPin(image)} has written this data, but ${key} has no revision with that image any more. Get the files with --as NAME, and deploy that image on the new volume.`,
+  );
+}
+
+/** The last image that worked, and the time until which it had the data to itself. */
+function findLastUpdate(state: ClusterState, service: Service) {
+  const [[revision, template] = []] = templatesBefore(service);
+  const image = template && findServer(state, service.spec, template)?.image;
+  if (revision === undefined || image === undefined) return undefined;
+  const saved = listRestorePoints(state, service).findLast((point) => point.image === image);
+  const deployed = service.revisions?.find((record) => record.revision > revision);
+  return { image, revision, atMs: Math.max(saved?.atMs ?? 0, deployed?.atMs ?? 0) };
+}

@@ -1,0 +1,98 @@
+// The replicated progress of a database's restore. See docs/design/storage.md#restoring-a-database.
+
+import { z } from "zod";
+import { serviceKeySchema } from "../fsm/id-schemas.ts";
+import { databaseTypes } from "./backup-status.ts";
+
+const name = z.string().min(1).max(4_096);
+const flag = z.literal(true).optional();
+const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(1_000).readonly();
+
+/**
+ * - `downloading`: nothing is stopped or changed yet.
+ * - `replacing`, `reverting`: the database and its clients are stopped, and its files change.
+ * - `starting`: the database starts, and loads its dump.
+ * - `migrating`: the migrations run again.
+ * - `ending`: the result is decided, and the replaced files are deleted.
+ */
+export const restorePhaseSchema = z.enum([
+  "downloading",
+  "replacing",
+  "starting",
+  "migrating",
+  "reverting",
+  "ending",
+]);
+
+const restoredDataSchema = z.object({
+  volume: name,
+  node: name,
+  /** The service that keeps its database in it, and the slot of that replica. */
+  service: serviceKeySchema,
+  slot: z.int().nonnegative(),
+  /** The volume of which the backup or snapshot was made. */
+  source: name,
+  /** Absent for a snapshot of a pool. */
+  repository: name.optional(),
+  id: z.string().max(64),
+  atMs: z.number(),
+  /** It had data when the restore began. */
+  hadData: flag,
+  /** The lineage of that data. */
+  lineage: name.optional(),
+  /** Its pool, in which a snapshot keeps the replaced data. */
+  group: name.optional(),
+  keptSnapshot: name.optional(),
+  /** The backup's files are inconsistent, and this dump among them takes their place. */
+  dump: z
+    .object({
+      type: z.enum(databaseTypes),
+      /** Relative to the root of the volume. */
+      file: name,
+      /** For anonymous volumes, where the one with the dump is mounted. */
+      target: name.optional(),
+      container: name.optional(),
+    })
+    .optional(),
+});
+
+const heldServiceSchema = z.object({
+  key: serviceKeySchema,
+  /** It was stopped or suspended by someone else, so the restore does not start it. */
+  staysStopped: flag,
+});
+
+export const restoreSchema = z.object({
+  id: z.string().regex(/^\w{1,32}$/),
+  /** Counts the commands that have worked on it. Only the last of them may go on. */
+  attempt: z.int().positive(),
+  phase: restorePhaseSchema,
+  /** It has failed or was aborted, and ends with the data that it began with. */
+  isReverted: flag,
+  /** The operator has agreed that files which the cluster does not count as data are replaced. */
+  mayReplace: flag,
+  /** The volume that the command has named comes first. */
+  data: list(restoredDataSchema),
+  databases: list(
+    heldServiceSchema.extend({
+      /** The revision that wrote the restored data, if the service returns to it. */
+      revision: z.object({ from: z.int(), to: z.int(), image: z.string() }).optional(),
+    }),
+  ),
+  clients: list(heldServiceSchema),
+  /** In the order of their runs. `isEarly` ones are awaited by a service of `databases`. */
+  migrations: list(z.object({ key: serviceKeySchema, isEarly: flag })),
+});
+
+export const restoreCommandSchema = z.object({
+  kind: z.literal("record_restore"),
+  restore: restoreSchema,
+  /** Removes the record, and starts the services that it holds. */
+  hasEnded: flag,
+  nowMs: z.number(),
+});
+
+export type Restore = Readonly<z.infer<typeof restoreSchema>>;
+export type RestoredData = Restore["data"][number];
+export type RestorePhase = Restore["phase"];
+export type RestoreCommand = Readonly<z.infer<typeof restoreCommandSchema>>;

@@ -1,0 +1,132 @@
+// Records the progress of restores, and keeps their services stopped whoever tries to start them.
+
+import type { ServiceKey } from "../../../lib/index.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import type { Restore } from "../backups/restore-record.ts";
+import {
+  describeUnfinishedRestore,
+  findRestoreOfService,
+  listHeldServices,
+} from "../backups/restores.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { withoutDatabaseUse } from "../databases/database-data.ts";
+import { isHalted } from "../releases/release.ts";
+import { recordNameOf } from "../volumes/engine-volumes.ts";
+import { withRecords } from "../volumes/storage-changes.ts";
+import { deleteRun, suspendSchedule } from "./apply-jobs.ts";
+import { controlService } from "./apply-service-control.ts";
+import type { Command } from "./command.ts";
+
+const maxRestores = 100;
+
+export function recordRestore(
+  state: ClusterState,
+  { restore, hasEnded, nowMs }: CommandOf<"record_restore">,
+): ApplyResult {
+  const { restores = [] } = state;
+  const before = restores.find(({ id }) => id === restore.id);
+  const others = restores.filter((other) => other !== before);
+  if (before ? before.attempt > restore.attempt : restore.phase !== "downloading")
+    return rejected(state, "stale", "Another command has taken over this restore.");
+  const rival = others.find((other) => overlaps(other, restore));
+  if (rival !== undefined) return rejected(state, "conflict", describeUnfinishedRestore(rival));
+  if (others.length >= maxRestores)
+    return rejected(state, "conflict", `${maxRestores} restores are unfinished. End one first.`);
+  const held = hasEnded ? [] : listHeldServices(restore).map(({ key }) => key);
+  let next = withRestores(state, hasEnded ? others : [...others, restore]);
+  for (const key of held) next = withoutActiveRuns(setHalted(next, key, true, nowMs), key, nowMs);
+  for (const { key, staysStopped } of before ? listHeldServices(before) : []) {
+    // A database that was stopped has to start, or nothing shows that the restore has worked.
+    const isChecked = !hasEnded && findRestoreOfService(next, key) !== undefined;
+    if (!held.includes(key) && (isChecked || !staysStopped))
+      next = setHalted(next, key, false, nowMs);
+  }
+  const isUndone =
+    hasEnded && restore.isReverted && restore.databases.some(({ revision }) => revision);
+  return accepted(isUndone ? withoutRecordedImages(next, restore) : next);
+}
+
+/** The image that has started on the restored files has not run on those that are back. */
+function withoutRecordedImages(state: ClusterState, { data }: Restore): ClusterState {
+  const records = data.map(({ volume }) => {
+    const name = recordNameOf(state, volume);
+    const record = state.storage?.get(name);
+    return [
+      name,
+      record && { ...record, locations: record.locations.map(withoutDatabaseUse) },
+    ] as const;
+  });
+  return withRecords(state, records);
+}
+
+/**
+ * A request to start a held service is refused, and so is a new version of the database. Any other
+ * deploy succeeds, and its services start when the restore ends.
+ */
+export function reconcileRestores(
+  before: ClusterState,
+  command: Command,
+  applied: ApplyResult,
+): ApplyResult {
+  const { restores } = applied.state;
+  if (restores === undefined || applied.outcome.kind === "rejected") return applied;
+  const refusing = restores.find((restore) => isRefused(restore, command, before, applied.state));
+  if (refusing !== undefined) {
+    const unchanged = { ...before, index: applied.state.index };
+    return rejected(unchanged, "conflict", describeUnfinishedRestore(refusing));
+  }
+  let { state } = applied;
+  for (const { key } of restores.flatMap(listHeldServices))
+    state = setHalted(state, key, true, state.services.get(key)?.updatedAtMs ?? 0);
+  return { ...applied, state };
+}
+
+function isRefused(restore: Restore, command: Command, before: ClusterState, after: ClusterState) {
+  if (command.kind === "put_services")
+    return restore.databases.some(({ key }) => {
+      const revision = before.services.get(key)?.revision;
+      return revision !== undefined && revision < (after.services.get(key)?.revision ?? 0);
+    });
+  const isStart =
+    (command.kind === "steer_service" && command.action === "start") ||
+    (command.kind === "suspend_schedule" && !command.isSuspended) ||
+    command.kind === "trigger_job";
+  return isStart && listHeldServices(restore).some(({ key }) => key === command.service);
+}
+
+function overlaps(a: Restore, b: Restore): boolean {
+  const namesOf = ({ data, databases, clients }: Restore) =>
+    new Set([
+      ...data.map(({ volume }) => volume),
+      ...[...databases, ...clients].map(({ key }) => key),
+    ]);
+  return !namesOf(a).isDisjointFrom(namesOf(b));
+}
+
+/** Leaves a service alone if it is gone, or has become a job without a schedule. */
+function setHalted(state: ClusterState, service: ServiceKey, shouldHalt: boolean, nowMs: number) {
+  const spec = state.services.get(service)?.spec;
+  if (spec === undefined || isHalted(spec) === shouldHalt) return state;
+  const common = { service, nowMs };
+  if (spec.schedule)
+    return suspendSchedule(state, { kind: "suspend_schedule", isSuspended: shouldHalt, ...common })
+      .state;
+  const action = shouldHalt ? "stop" : "start";
+  return controlService(state, { kind: "steer_service", action, ...common }).state;
+}
+
+function withoutActiveRuns(state: ClusterState, service: ServiceKey, nowMs: number): ClusterState {
+  let next = state;
+  for (const run of state.services.get(service)?.runs ?? []) {
+    if (run.state !== "active") continue;
+    next = deleteRun(next, { kind: "delete_run", service, run: run.number, nowMs }).state;
+  }
+  return next;
+}
+
+function withRestores(
+  { restores: _before, ...state }: ClusterState,
+  restores: readonly Restore[],
+): ClusterState {
+  return restores.length === 0 ? state : { ...state, restores };
+}

@@ -1,0 +1,141 @@
+// A database's restore whose command or daemon ends at any step.
+
+import { readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import t from "tap";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { serviceKey } from "../../../src/lib/index.ts";
+import { options } from "../../features/backups/backed-up-node.ts";
+import { project, startRestoredCluster, withDump } from "./restored-cluster.ts";
+
+type Cluster = Awaited<ReturnType<typeof startRestoredCluster>>;
+type Body = { readonly step?: string; readonly phase?: string };
+
+const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };
+const flags = { replace: true, detach: true };
+
+/** A session that is killed once the request for this step, phase or route has been carried out. */
+function killedAfter({ client }: Cluster, last: string): Partial<Session> {
+  const killed = new AbortController();
+  const finish = (route: string, { body = {} }: { readonly body?: Body }) => {
+    if ((body.step ?? body.phase ?? route) === last) killed.abort();
+    killed.signal.throwIfAborted();
+  };
+  const call = async (route: never, input: never) => {
+    const response = await client.call(route, input);
+    finish(route, input);
+    return response;
+  };
+  async function* stream(route: never, input: never) {
+    yield* client.stream(route, input) as AsyncIterable<unknown>;
+    finish(route, input);
+  }
+  return { signal: killed.signal, client: { call, stream } as unknown as Session["client"] };
+}
+
+const steps = [
+  "download",
+  "replacing",
+  "replace",
+  "prepare",
+  "starting",
+  "probe",
+  "load",
+  "migrating",
+  "triggerJob",
+];
+
+function expectEnded(
+  t: Parameters<typeof startRestoredCluster>[0],
+  cluster: Cluster,
+  rows: string,
+  step: string,
+) {
+  const left = readdirSync(dirname(cluster.directoryOf("shop_data")));
+  t.strictSame(
+    [cluster.rowsOf("shop_data"), cluster.listHalted(), left, cluster.world.state.restores],
+    [rows, ["shop/worker"], ["_data"], undefined],
+    step,
+  );
+}
+
+t.test("the same command continues with the same backup after any step", async (t) => {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  const { addBackup, restore, starts } = cluster;
+  cluster.steer("shop/worker", "stop");
+  for (const step of [...steps, "ending", "discard"]) {
+    addBackup("shop_data", { ...files, "dump.sql": step }, { ...withDump, atMs: 0 });
+    starts.length = 0;
+    const interrupted = {
+      code: "interrupted",
+      message: /continue it with `skein volume restore shop_data`/,
+    };
+    await t.rejects(restore("shop_data", flags, killedAfter(cluster, step)), interrupted);
+    cluster.restartDaemon();
+    addBackup("shop_data", { ...files, "dump.sql": "a later backup" }, { ...withDump, atMs: 0 });
+    await restore("shop_data", flags);
+    expectEnded(t, cluster, step, step);
+    t.strictSame(
+      starts.filter((start) => start.endsWith(" damaged") || start === "shop/web web:1 "),
+      [],
+    );
+  }
+});
+
+t.test(
+  "--abort returns to the replaced data after any step, also if it is interrupted",
+  async (t) => {
+    const cluster = await startRestoredCluster(t, project("shop"));
+    const { addBackup, restore } = cluster;
+    cluster.steer("shop/worker", "stop");
+    addBackup("shop_data", files, { ...withDump, atMs: 0 });
+    await t.rejects(restore("shop_data", { abort: true }), /has no unfinished restore/);
+    for (const step of steps) {
+      await t.rejects(restore("shop_data", flags, killedAfter(cluster, step)));
+      await restore("shop_data", { abort: true });
+      expectEnded(t, cluster, "present", step);
+    }
+    for (const step of ["reverting", "revert", "ending", "discard"]) {
+      await t.rejects(restore("shop_data", flags, killedAfter(cluster, "prepare")));
+      await t.rejects(restore("shop_data", { abort: true }, killedAfter(cluster, step)));
+      await t.rejects(restore("shop_data", flags), /was undone/);
+      expectEnded(t, cluster, "present", step);
+    }
+  },
+);
+
+t.test("an unfinished restore holds its clients, its backups and other restores", async (t) => {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  const { addBackup, restore, deploy, steer, listHalted, world, daemon, client, session } = cluster;
+  const other = addBackup("shop_data", files, withDump);
+  addBackup("shop_data", files, withDump);
+  await t.rejects(restore("shop_data", flags, killedAfter(cluster, "starting")));
+  const unfinished = /The restore of shop_data has not finished/;
+  deploy(project("shop").replace("worker:1", "worker:2"));
+  t.strictSame(listHalted(), ["shop/report", "shop/web", "shop/worker"], "a deploy starts nothing");
+  t.throws(() => deploy(project("shop").replace("postgres:17", "postgres:17.1")), unfinished);
+  t.throws(() => steer("shop/web", "start"), unfinished);
+  const service = serviceKey("shop", "report");
+  t.throws(() => world.submit({ kind: "trigger_job", service, nowMs: 0 }), unfinished);
+  await t.rejects(daemon.backups.backUp("shop_data", options), unfinished);
+  await t.rejects(restore("shop_data", { ...flags, snapshot: other }), unfinished);
+  const request = { params: { volume: "shop_data" }, signal: session().signal };
+  const onlyFiles = client.stream("restoreVolumeBackup", { ...request, body: { replace: true } });
+  await t.rejects(Array.fromAsync(onlyFiles), unfinished);
+  const revert = client.stream("runRestoreStep", {
+    ...request,
+    body: { attempt: 1, step: "revert", position: 0 },
+  });
+  await t.rejects(
+    Array.fromAsync(revert),
+    /not at the step revert/,
+    "no files change under a running database",
+  );
+  await client.call("beginRestore", { ...request, body: {} });
+  await t.rejects(
+    client.call("advanceRestore", { ...request, body: { attempt: 1 } }),
+    /taken over/,
+  );
+  await restore("shop_data", { from: undefined as never });
+  t.strictSame([cluster.rowsOf("shop_data"), listHalted()], ["dumped", []], "it needs no flag");
+});
