@@ -12,6 +12,12 @@ export const databasePrograms: Readonly<Record<string, readonly string[]>> = {
   "mongo-tools=100.13": ["mongodump", "mongoexport", "mongorestore"],
   "mysql-server=9.6": ["mysqld"],
   "mysql-client=9.6": ["mysql", "mysqladmin", "mysqlcheck", "mysqldump"],
+  "postgresql=18": ["postgres", "createdb", "initdb", "pg_ctl", "pg_dump", "pg_dumpall", "pg_isready", "psql"],
+};
+
+/** The other files of a package that its programs read. */
+export const databaseFiles: Readonly<Record<string, readonly string[]>> = {
+  "postgresql=18": ["lib/dict_snowball.so", "lib/plpgsql.so", "share"],
 };
 
 /** Each package has its own prefix, because their libraries conflict. */
@@ -25,8 +31,8 @@ export function findMissingDatabasePackages(): string[] {
     .map(([name]) => name);
 }
 
-/** Returns why the images of MongoDB and MySQL cannot be built here, or undefined if they can. */
+/** Returns why the images of these databases cannot be built here, or undefined if they can. */
 export function databasesUnavailable(): string | undefined {
   if (findMissingDatabasePackages().length === 0) return undefined;
-  return "needs MongoDB and MySQL: npm run setup:test -- --long --yes";
+  return "needs MongoDB, MySQL and PostgreSQL 18: npm run setup:test -- --long --yes";
 }

@@ -11,7 +11,7 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { databasePrefix, databasePrograms } from "../../../scripts/databases.ts";
+import { databaseFiles, databasePrefix, databasePrograms } from "../../../scripts/databases.ts";
 import { onHostNetwork } from "../../../scripts/engines/engines.ts";
 
 /**
@@ -82,6 +82,8 @@ export function buildImage(image: string, scratch: string): void {
 /** Copies a package's programs and the libraries that they load from its prefix, which is much larger. */
 function copyPrograms(name: string, target: string): void {
   const prefix = databasePrefix(name);
+  for (const path of databaseFiles[name] ?? [])
+    cpSync(join(prefix, path), join(target, path), { recursive: true, dereference: true });
   for (const program of databasePrograms[name] ?? []) {
     const path = join(prefix, "bin", program);
     cpSync(path, join(target, "bin", program));

@@ -7,6 +7,11 @@ const oneEngine = { engines: true, nodes: 1 } as const;
 export const pages: readonly PageSetup[] = [
   { page: "docs/how-to/update-a-service.md", ...oneEngine },
   { page: "docs/how-to/update-a-service.md", sections: ["Promote from staging to production"] },
+  {
+    page: "docs/how-to/update-a-service.md",
+    sections: ["Upgrade PostgreSQL", "Rotate a database's password"],
+    runBy: "test/e2e/storage/database-update.long.test.ts",
+  },
   { page: "docs/how-to/run-jobs.md", ...oneEngine },
   { page: "docs/how-to/secrets-and-files.md", ...oneEngine },
   { page: "docs/how-to/route-requests.md", ...oneEngine },

@@ -1,0 +1,109 @@
+// Updates a real PostgreSQL: a failing image and its undoing, and the runbooks of
+// docs/how-to/update-a-service.md.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { databasesUnavailable } from "../../../scripts/databases.ts";
+import { isInstalled } from "../../../scripts/test-tools.ts";
+import { findTranscriptRunBy } from "../../printed/transcripts/find.ts";
+import { checkTranscript } from "../../printed/transcripts/report.ts";
+import { runTranscript } from "../../printed/transcripts/run.ts";
+import { notLong } from "../../tier.ts";
+import { GuideHosts, postgresImage } from "../guide-hosts.ts";
+import { buildImage } from "../images/build.ts";
+import { testHostsUnavailable } from "../test-hosts.ts";
+
+const skip =
+  notLong ??
+  testHostsUnavailable() ??
+  databasesUnavailable() ??
+  (!isInstalled("restic") && "needs restic");
+const timeout = 1_200_000;
+t.setTimeout(timeout);
+
+const nextImage = "skein-test/postgres-next:1";
+
+const dockerfiles = {
+  // The application needs psql, but not the volume that the image of PostgreSQL declares.
+  "example/shop:1": `FROM scratch
+COPY --from=${postgresImage} / /
+STOPSIGNAL SIGKILL
+CMD ["sleep", "infinity"]`,
+  "postgres:17.9": `FROM ${postgresImage}
+ENTRYPOINT ["sh", "-c", "echo converted > $PGDATA/global/pg_control; exit 1"]`,
+};
+
+const compose = `name: shop
+services:
+  db:
+    image: postgres:\${TAG:-17}
+    environment: {POSTGRES_USER: shop, POSTGRES_PASSWORD_FILE: /run/secrets/db_password}
+    secrets: [db_password]
+    volumes: ["data:/var/lib/postgresql/data"]
+    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 5s, start_period: 2m}
+  web: {image: "example/shop:1", secrets: [db_password]}
+volumes: {data: {}}
+secrets: {db_password: {file: ./db-password.txt}}
+`;
+
+t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
+  const cluster = await GuideHosts.boot(t, 1);
+  const { folder } = cluster;
+  await Promise.all([cluster.startCluster(), cluster.loadPostgres()]);
+  buildImage(nextImage, folder);
+  execFileSync("docker", ["save", "--output", join(folder, "next.tar"), nextImage]);
+  await cluster.must(`docker load --input next.tar; docker tag ${nextImage} postgres:18`);
+  await cluster.must("docker tag postgres:18 postgres:latest");
+  for (const [image, dockerfile] of Object.entries(dockerfiles)) {
+    writeFileSync(join(folder, "Dockerfile"), dockerfile);
+    await cluster.must(`docker build -t ${image} - < Dockerfile`);
+  }
+  mkdirSync(join(folder, "repository"));
+  writeFileSync(join(folder, "compose.yaml"), compose);
+  writeFileSync(join(folder, "db-password.txt"), "first\n");
+  const sql = (text: string) => cluster.must(`skein exec shop/db psql -U shop -At -c "${text}"`);
+  const readOrders = async () => (await sql("select item from orders order by 1")).trim();
+  await cluster.must("skein up");
+  await sql("create table orders as select 'teapot' as item");
+
+  await t.test("a new major version is refused, also under a tag without one", async (t) => {
+    const tagged = await cluster.type("TAG=18 skein up", {});
+    t.match(tagged.output, /new major version of PostgreSQL .*\n.*"Upgrade PostgreSQL"/);
+    const latest = await cluster.type("TAG=latest skein up", {});
+    t.match(latest, { status: 1, output: /has PostgreSQL 18, but its data is of version 15/ });
+    await cluster.must("skein up");
+    t.equal(await readOrders(), "teapot");
+  });
+
+  await t.test("the command that a failed update names returns image and data", async (t) => {
+    await cluster.must("echo RESTIC_PASSWORD=secret | skein secret set backups");
+    await cluster.must(`skein backup --to ${folder}/repository --secret backups`);
+    await sql("insert into orders values ('kettle')");
+    const failed = await cluster.type("TAG=17.9 skein up", {});
+    t.comment(failed.output);
+    t.match(failed, { status: 1, output: /has taken a backup of shop_data/ });
+    const [command = "false"] = /skein volume restore .*/.exec(failed.output) ?? [];
+    await cluster.untilPrinted("skein status --json || true", new RegExp(command));
+    await cluster.must("skein volume backup shop_data");
+    t.comment(await cluster.must(`${command} --yes`));
+    t.equal(await readOrders(), "kettle\nteapot");
+    t.match(await cluster.must("skein ls"), /^db +postgres:17\b(?!\.)/m);
+  });
+
+  await t.test("the runbooks work as printed", async (t) => {
+    const logIn = (password: string) =>
+      `skein exec shop/web sh -c 'PGPASSWORD=${password} psql -h db -U shop -c "table orders"'`;
+    const transcript = findTranscriptRunBy(import.meta.filename, "docs/how-to/update-a-service.md");
+    const results = await runTranscript(transcript.blocks, {
+      type: cluster.type,
+      context: undefined,
+      repeatReadOnlyMs: 30_000,
+    });
+    checkTranscript(t, transcript, results);
+    t.match(await sql("show server_version"), /^18\./);
+    t.match(await cluster.must(logIn("$(cat /run/secrets/db_password)")), /teapot/);
+    t.match((await cluster.type(logIn("first"), {})).output, /authentication failed/);
+  });
+});
