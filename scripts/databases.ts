@@ -12,7 +12,16 @@ export const databasePrograms: Readonly<Record<string, readonly string[]>> = {
   "mongo-tools=100.13": ["mongodump", "mongoexport", "mongorestore"],
   "mysql-server=9.6": ["mysqld"],
   "mysql-client=9.6": ["mysql", "mysqladmin", "mysqlcheck", "mysqldump"],
-  "postgresql=18": ["postgres", "createdb", "initdb", "pg_ctl", "pg_dump", "pg_dumpall", "pg_isready", "psql"],
+  "postgresql=18": [
+    "postgres",
+    "createdb",
+    "initdb",
+    "pg_ctl",
+    "pg_dump",
+    "pg_dumpall",
+    "pg_isready",
+    "psql",
+  ],
 };
 
 /** The other files of a package that its programs read. */

@@ -68,6 +68,14 @@ export const plantedReleaseBugs: readonly PlantedStorageBug[] = [
     replace: "undefined",
   },
   {
+    name: "updates a database without waiting for its backup",
+    section: "restore point",
+    seeds: 40,
+    file: "scheduler/rollout/await-restore-point.ts",
+    find: "if (due === undefined) return undefined;",
+    replace: "if (due?.error === undefined) return undefined;",
+  },
+  {
     name: "overlooks a failed migration",
     section: "liveness",
     seeds: 40,

@@ -28,7 +28,7 @@ export function versionOf({ image, environment }: TaskTemplate): string {
   return `${image}/${environment["CONFIG"]}`;
 }
 
-export function tagOf({ image }: TaskTemplate): number {
+export function tagOf({ image }: Pick<TaskTemplate, "image">): number {
   return Number(image.split(":")[1]);
 }
 

@@ -1,5 +1,10 @@
 // The cluster, project and operator of one run of the release simulation.
 
+import {
+  spec as backupSpec,
+  secret,
+  update,
+} from "../../test/automation/cluster-backup/fixtures.ts";
 import { assert, type ServiceKey } from "../../src/lib/index.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
@@ -7,6 +12,7 @@ import { releasesOf } from "../../src/model/state/releases/release.ts";
 import type { Release } from "../../src/model/state/releases/release-record.ts";
 import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
+import { Backups } from "./backups.ts";
 import type { Deploy, Side } from "./deploy.ts";
 import { Programs, type Run } from "./programs.ts";
 import { namespace, Project, versionOf } from "./project.ts";
@@ -31,6 +37,7 @@ export class ReleaseScenario {
   /** When the last fault ends that can make a sound release fail. */
   harmEndsAtMs = -Infinity;
   readonly #outages: Outage[] = [];
+  readonly #backups: Backups | undefined;
 
   constructor(context: StorageContext, directory: string) {
     this.context = context;
@@ -38,6 +45,9 @@ export class ReleaseScenario {
     const programs = new Programs(context, this.project);
     this.programs = programs;
     programs.observers.push(new SafetyChecker(this));
+    this.#backups = context.chance(0.5) ? new Backups(this) : undefined;
+    const backups = this.#backups;
+    if (backups) programs.observers.push(backups);
     this.cluster = new StorageCluster(
       context,
       {
@@ -52,6 +62,7 @@ export class ReleaseScenario {
           const host = this.cluster.hosts.find((each) => each.name === name);
           if (host !== undefined) programs.start(host, process);
         },
+        ...(backups && { takeCopy: (...request) => backups.take(...request) }),
         passesHealthCheck: (request) => programs.isHealthy(request),
       },
       directory,
@@ -61,6 +72,17 @@ export class ReleaseScenario {
 
   get releases(): readonly Release[] {
     return releasesOf(this.cluster.state, namespace);
+  }
+
+  /** Forms the cluster. Half of the seeds back up its data. */
+  bootstrap(): void {
+    this.cluster.bootstrap();
+    if (this.#backups === undefined) return;
+    const body = { kind: "sealed", key: "", box: "" } as const;
+    const isOn =
+      this.cluster.commit({ kind: "put_value", value: secret, version: 1, body, nowMs: 0 }) &&
+      this.cluster.commit(update({ kind: "configure", spec: backupSpec, data: { isOn: true } }));
+    assert(isOn, "backups can be turned on");
   }
 
   tickEverySecond(): void {

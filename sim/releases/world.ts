@@ -20,7 +20,7 @@ export async function runReleaseWorld(options: StorageRunOptions): Promise<Recor
   const context = new StorageContext(options);
   const scenario = new ReleaseScenario(context, directory.path);
   const checker = new OutcomeChecker(scenario);
-  scenario.cluster.bootstrap();
+  scenario.bootstrap();
   scenario.tickEverySecond();
   scenario.up();
   await settle(scenario, checker);

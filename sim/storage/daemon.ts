@@ -1,5 +1,7 @@
 // A daemon in the storage simulation.
 
+import { type Copy, startRestorePoints } from "../../src/features/backups/restore-points.ts";
+import type { DueRestorePoint } from "../../src/model/state/databases/restore-points.ts";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
@@ -31,9 +33,16 @@ export type ReplicationParts = Pick<ReplicatorDeps, "store" | "peers"> & {
   readonly watchdog: WatchdogClient;
 };
 
+export type TakeCopy = (
+  process: SimProcess,
+  due: DueRestorePoint,
+  options: Abortable,
+) => Promise<Copy>;
+
 type Options = {
   readonly replication: ReplicationParts | undefined;
   readonly watchdog: WatchdogClient | undefined;
+  readonly takeCopy: TakeCopy | undefined;
   readonly process: SimProcess;
   readonly engine: StorageEngine;
   readonly network: PeerNetwork;
@@ -132,6 +141,13 @@ export class StorageDaemon {
       dataDirectory,
       hasPools: options.replication !== undefined,
     });
+    const { takeCopy } = options;
+    if (takeCopy)
+      startRestorePoints({
+        ...this.parts,
+        expiryClock: clock,
+        takeCopy: (...request) => takeCopy(process, ...request),
+      });
     this.content = this.#storage.content;
     this.volumes = this.#storage.volumes;
     this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));

@@ -58,6 +58,16 @@ t.test("a Git source gets the warnings, in a diff and in a sync", async (t) => {
   }
 });
 
+t.test("a Git revert does not put a database back on its old image", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const sync = (image: string) => shop.sync(toObjects("StatefulSet", { image, volume: "data" }));
+  for (const image of ["mongo:7.0", "mongo:8.0"]) {
+    await sync(image);
+    shop.kube.run();
+  }
+  await t.rejects(sync("mongo:7.0"), /cannot go back to mongo:7\.0/);
+});
+
 t.test("a StatefulSet that is recreated warns only if its claim template is renamed", async (t) => {
   await using api = await KubeHarness.start();
   await api.apply(statefulSet("data"));

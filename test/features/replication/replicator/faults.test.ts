@@ -4,8 +4,9 @@ import t from "tap";
 import { PoolError } from "../../../../src/features/replication/pool.ts";
 import { LocalCopy } from "../../../../src/features/replication/replicator/local-copy.ts";
 import { refOf } from "../../../../src/features/replication/replicator/rules.ts";
-import { assert, Cell } from "../../../../src/lib/index.ts";
+import { assert, Cell, serviceKey } from "../../../../src/lib/index.ts";
 import { snapshotName } from "../../../../src/model/state/replication/groups.ts";
+import { withRecords } from "../../../../src/model/state/volumes/storage-changes.ts";
 import { n1, n2, n3 } from "../planner/planned-cluster.ts";
 import { options, protectedCluster, TestCluster } from "./cluster.ts";
 
@@ -30,6 +31,24 @@ t.test("a retired pool that cannot be opened is not deleted", async (t) => {
   await cluster.setStandbys([]);
   t.equal(b.store.pools.size, 1);
   t.strictSame(cluster.group.retired, []);
+});
+
+t.test("every copy keeps the snapshot from before a database's update", async (t) => {
+  const { cluster, clock, id, a, b } = await protectedCluster(t);
+  await cluster.write("b");
+  const name = snapshotName(a.pool.snapshots().at(-1) ?? { epoch: 0, sequence: 0 });
+  const restorePoint = { kind: "snapshot", id: name, image: "db:1", index: 1, atMs: 0 } as const;
+  const database = { service: serviceKey("shop", "db"), restorePoint };
+  const record = cluster.state.storage?.get("data");
+  assert(record, "the volume has a record");
+  const locations = record.locations.map((location) => ({ ...location, database }));
+  cluster.setState(withRecords(cluster.state, [["data", { ...record, locations }]]));
+  for (let minute = 0; minute < 15; minute += 1) {
+    await cluster.write(`converted ${minute}`);
+    await clock.advance(60_000);
+  }
+  for (const { replicator } of [a, b])
+    t.ok((await replicator.listSnapshots(id, options)).map(snapshotName).includes(name));
 });
 
 t.test("a retired pool stays for as long as a backup reads it", async (t) => {
