@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import t from "tap";
+import t, { type Test } from "tap";
 import { databasesUnavailable } from "../../../scripts/databases.ts";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import { findTranscriptRunBy } from "../../printed/transcripts/find.ts";
@@ -13,6 +13,7 @@ import { runTranscript } from "../../printed/transcripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { GuideHosts, postgresImage } from "../guide-hosts.ts";
 import { buildImage } from "../images/build.ts";
+import { skip as poolsUnavailable } from "../replication/cluster.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
 
 const skip =
@@ -77,19 +78,31 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
     t.equal(await readOrders(), "teapot");
   });
 
-  await t.test("the command that a failed update names returns image and data", async (t) => {
-    await cluster.must("echo RESTIC_PASSWORD=secret | skein secret set backups");
-    await cluster.must(`skein backup --to ${folder}/repository --secret backups`);
-    await sql("insert into orders values ('kettle')");
+  /** Adds an order, lets an update damage the files, and runs the command that `up` names. */
+  async function failAndUndo(t: Test, kind: "backup" | "snapshot") {
+    await sql(`insert into orders values ('before the ${kind}')`);
     const failed = await cluster.type("TAG=17.9 skein up", {});
     t.comment(failed.output);
-    t.match(failed, { status: 1, output: /has taken a backup of shop_data/ });
+    t.match(failed, { status: 1, output: new RegExp(`with the ${kind} from before the update`) });
     const [command = "false"] = /skein volume restore .*/.exec(failed.output) ?? [];
     await cluster.untilPrinted("skein status --json || true", new RegExp(command));
     await cluster.must("skein volume backup shop_data");
     t.comment(await cluster.must(`${command} --yes`));
-    t.equal(await readOrders(), "kettle\nteapot");
+    t.match(await readOrders(), `before the ${kind}`);
     t.match(await cluster.must("skein ls"), /^db +postgres:17\b(?!\.)/m);
+  }
+
+  await t.test("one command undoes a failed update from its backup", async (t) => {
+    await cluster.must("echo RESTIC_PASSWORD=secret | skein secret set backups");
+    await cluster.must(`skein backup --to ${folder}/repository --secret backups`);
+    await failAndUndo(t, "backup");
+  });
+
+  await t.test("in a pool, it does so from a snapshot", { skip: poolsUnavailable }, async (t) => {
+    const pooled = compose.replace("{data: {}}", "{data: {x-snapshots: {hourly: 1}}}");
+    writeFileSync(join(folder, "compose.yaml"), pooled);
+    await cluster.must("skein up");
+    await failAndUndo(t, "snapshot");
   });
 
   await t.test("the runbooks work as printed", async (t) => {
