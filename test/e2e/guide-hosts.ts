@@ -81,9 +81,14 @@ export class GuideHosts {
 
   /** Gives every host a `postgres:17`, which is built from Debian's packages. */
   async loadPostgres(): Promise<void> {
-    buildImage(postgresImage, this.folder);
-    execFileSync("docker", ["save", "--output", join(this.folder, "postgres.tar"), postgresImage]);
-    const load = `docker load --input postgres.tar; docker tag ${postgresImage} postgres:17`;
+    await this.loadImage(postgresImage, "postgres:17");
+  }
+
+  /** Gives every host a test image, under the name that a guide uses. */
+  async loadImage(image: string, name: string): Promise<void> {
+    buildImage(image, this.folder);
+    execFileSync("docker", ["save", "--output", join(this.folder, "image.tar"), image]);
+    const load = `docker load --input image.tar; docker tag ${image} ${name}`;
     await Promise.all(this.#numbers.map((number) => this.must(load, `n${number}`)));
   }
 }

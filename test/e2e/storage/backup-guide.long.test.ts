@@ -1,4 +1,4 @@
-// Follows docs/how-to/backup-and-restore.md with a real PostgreSQL: migrations, dumps and a restore.
+// Follows docs/how-to/backup-and-restore.md with real databases: migrations, backups and restores.
 // A directory takes the place of the S3 bucket.
 
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -36,6 +36,7 @@ CMD ["sleep", "infinity"]
 const migrate = `#!/bin/sh
 PGPASSWORD=$(cat /run/secrets/db_password) exec psql -h db -U shop -c "$SQL"
 `;
+const notes = 'FROM sqlite\nSTOPSIGNAL SIGKILL\nCMD ["sleep", "infinity"]';
 const wiki = `name: wiki
 services:
   app: {image: "skein-test/web:1", volumes: ["pages:/pages"], deploy: {update_config: {monitor: 1s}}}
@@ -51,15 +52,24 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
   writeFileSync(join(folder, "app/manage.py"), migrate, { mode: 0o755 });
   writeFileSync(join(folder, "wiki.yaml"), wiki);
   await Promise.all([cluster.startCluster(), cluster.loadPostgres()]);
+  await cluster.loadImage("skein-test/mariadb:1", "mariadb:11");
+  await cluster.loadImage("skein-test/sqlite:1", "sqlite");
+  await cluster.must(`printf '${notes}' | docker build -t example/notes:1 -`);
   for (const [version, sql] of Object.entries(migrations))
     await cluster.must(`docker build -t example/shop:${version} --build-arg 'SQL=${sql}' app`);
   await cluster.must("skein up -f wiki.yaml; skein exec wiki/app sh -c 'echo first >/pages/start'");
 
   const psql = "skein exec shop/db psql -U shop -At -c";
-  const expectRefusedRestore = async () => {
-    const restore = "skein volume restore shop_data --from backup --replace";
-    t.match(await cluster.type(restore, {}), { status: 2, output: /skein stop shop\/web$/m });
-  };
+  const mariadb = "skein exec blog/db mariadb -N -h 127.0.0.1 -u blog -pchange-me blog -e";
+  const sqlite = "skein exec notes/app sqlite3 /data/app.db";
+  const loseRow = (project: string, sql: string) => ({
+    command: new RegExp(`^skein volume restore ${project}_data `),
+    before: [
+      `${sql} "create table pages (title text); insert into pages values ('kept')"`,
+      `skein volume backup ${project}_data; ${sql} 'delete from pages'`,
+    ],
+    after: [`${sql} 'select title from pages' | grep kept`],
+  });
   const transcript = findTranscriptRunBy(import.meta.filename, "docs/how-to/backup-and-restore.md");
   const results = await runTranscript(transcript.blocks, {
     type: cluster.type,
@@ -73,13 +83,13 @@ t.test("the guide to backups works as printed", { skip, timeout }, async (t) => 
         after: ["skein exec wiki/app cat /pages/start | grep first"],
       },
       { command: /^skein up/, prose: /version 2 has a mistake/, status: 1 },
-      { prose: /deleted all orders/, before: [`${psql} 'delete from orders'`] },
-      { command: /^skein stop -n shop web/, before: [expectRefusedRestore] },
       {
-        command: /^skein cp shop\/db/,
-        before: [() => cluster.untilPrinted("skein status --json || true", /dump_not_loaded/)],
+        command: /^skein volume restore shop_data /,
+        before: [`${psql} 'delete from orders'`],
+        after: [`${psql} 'select total from orders'`, "skein exec shop/web true"],
       },
-      { command: /^skein job run /, after: [`${psql} 'select total from orders'`] },
+      loseRow("blog", mariadb),
+      loseRow("notes", sqlite),
     ],
   });
   checkTranscript(t, transcript, results);
