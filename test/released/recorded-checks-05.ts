@@ -174,7 +174,7 @@ export async function checkDump(
   cluster: DockerCluster,
   { output, row }: { readonly output: string; readonly row: string },
 ): Promise<void> {
-  t.match(output, "Load the dump /sales/dump");
+  t.match(output, "the dump /sales/dump is not loaded");
   await untilRunning(cluster, ["till/db"]);
   t.equal(await readFiles(cluster, "till/db", "/sales/dump"), row);
 }

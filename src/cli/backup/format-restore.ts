@@ -4,7 +4,6 @@ import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import type { PlannedData } from "../../client/backup/plan-volumes.ts";
 import type { SharedStorage } from "../../client/backup/rebuild/shared-storage.ts";
 import { describeRemedies } from "../../client/backup/restore-storage.ts";
-import { needsDump } from "../../features/backups/volume-snapshot.ts";
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { perNodeSlot } from "../../model/state/index.ts";
@@ -14,13 +13,6 @@ export function summarizeLiveRead({ method, command }: BackupView): string | und
   if (method !== "live") return undefined;
   if (command?.dump === undefined) return "read while in use, so check a database in it";
   return `read while in use, with the dump ${escapeControls(command.dump)}`;
-}
-
-/** For a restore of only the files. Empty unless they need their dump. */
-export function describeUnloadedDump(backup: BackupView, volume: string): string {
-  if (!needsDump(backup)) return "";
-  const dump = escapeControls(backup.command?.dump ?? "that its command wrote");
-  return `warning: a database in ${volume} may be corrupt, because the dump ${dump} was not loaded\n`;
 }
 
 export function describePlan(data: PlannedData): string {

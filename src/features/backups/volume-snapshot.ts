@@ -1,6 +1,7 @@
 // How the backups of volumes are labeled in a repository.
 
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
+import { escapeControls } from "../../lib/escape-controls.ts";
 import { perNodeSlot, type StorageLocation } from "../../model/state/index.ts";
 import { positionOf } from "./order.ts";
 import type { RepositorySnapshot } from "./repository-snapshot.ts";
@@ -116,4 +117,10 @@ export function hasSiblings(
 /** Whether a backup's files may be inconsistent, and a command has saved the data another way. */
 export function needsDump({ method, command }: BackupView): boolean {
   return method === "live" && command !== undefined;
+}
+
+/** A clause for a restore that has brought back only the files of such a backup. */
+export function describeUnloadedDump({ command }: BackupView, volume: string): string {
+  const dump = escapeControls(command?.dump ?? "that its command wrote");
+  return `a database in ${volume} may be corrupt, because the dump ${dump} is not loaded`;
 }

@@ -115,9 +115,12 @@ t.test("an unfinished restore holds its clients, its backups and other restores"
   t.strictSame(listHalted(), ["shop/report", "shop/web", "shop/worker"], "a deploy starts nothing");
   t.throws(() => deploy(project("shop").replace("postgres:17", "postgres:17.1")), unfinished);
   t.throws(() => steer("shop/web", "start"), unfinished);
+  steer("shop/worker", "stop");
   const service = serviceKey("shop", "report");
   t.throws(() => world.submit({ kind: "trigger_job", service, nowMs: 0 }), unfinished);
   await t.rejects(daemon.backups.backUp("shop_data", options), unfinished);
+  const lock = { volumes: ["shop_data"], nodes: [], purpose: "copied" };
+  await t.rejects(cluster.context.locks.acquire(lock, options), unfinished);
   await t.rejects(restore("shop_data", { ...flags, snapshot: other }), unfinished);
   const request = { params: { volume: "shop_data" }, signal: session().signal };
   const onlyFiles = client.stream("restoreVolumeBackup", { ...request, body: { replace: true } });
@@ -137,5 +140,9 @@ t.test("an unfinished restore holds its clients, its backups and other restores"
     /taken over/,
   );
   await restore("shop_data", { from: undefined as never });
-  t.strictSame([cluster.rowsOf("shop_data"), listHalted()], ["dumped", []], "it needs no flag");
+  t.strictSame(
+    [cluster.rowsOf("shop_data"), listHalted()],
+    ["dumped", ["shop/worker"]],
+    "it needs no flag",
+  );
 });

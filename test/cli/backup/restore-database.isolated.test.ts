@@ -3,6 +3,8 @@
 import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import t from "tap";
+import { restoreInRebuild } from "../../../src/cli/backup/database/restore-database.ts";
+import { restoreVolumes } from "../../../src/client/backup/rebuild/restore-volumes.ts";
 import { serviceKey, whenCell } from "../../../src/lib/index.ts";
 import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
 import { project, startRestoredCluster, withDump, writeFiles } from "./restored-cluster.ts";
@@ -178,13 +180,14 @@ t.test("the copy of a SQLite database replaces the file and its log", async (t) 
 services:
   app: {image: "notes:1", volumes: ["data:/data"]}
   proxy: {image: "proxy:1", depends_on: [app]}
-volumes: {data: {}}`;
+volumes: {data: {x-backup: {before: sqlite3 /data/app.db ".backup /data/a-dump.db"}}}`;
   const { addBackup, restore, directoryOf, starts } = await startRestoredCluster(t, manifest);
   const header = "SQLite format 3\0";
   const files = {
     "app.db": `${header}torn`,
     "app.db-wal": "",
     "a-dump.db": `${header}whole`,
+    "a-cache.db": header,
     upload: "",
   };
   const command = { task: "notes/app", dump: "/data/a-dump.db" };
@@ -198,4 +201,23 @@ volumes: {data: {}}`;
     [false, true],
   );
   t.strictSame(starts, ["notes/app notes:1 "]);
+});
+
+t.test("a rebuild loads the dump of missing data, and leaves present data alone", async (t) => {
+  const cluster = await startRestoredCluster(t, project("shop"));
+  const { addBackup, world, client, rowsOf, restic } = cluster;
+  const files = { PG_VERSION: "17", rows: "damaged", "dump.sql": "dumped" };
+  const id = addBackup("shop_data", files, withDump);
+  const [location] = locationsOfData(world.state, "shop_data");
+  const data = { name: "shop_data", location, backup: { id, ...withDump }, targetNode: "a" };
+  const call = async (route: never, input: never) =>
+    route === "backup" ? { storage: [] } : await client.call(route, input);
+  const session = cluster.session({ client: { ...client, call } as never });
+  const rebuild = (target: string) => {
+    const sources = new Map([["shop_data", { from: restic.address, secret: "key" }]]);
+    const plan = { data: [{ ...data, target }], sources } as never;
+    return restoreVolumes(session, plan, restoreInRebuild(session));
+  };
+  t.strictSame([await rebuild("present"), rowsOf("shop_data")], [[], "present"]);
+  t.strictSame([await rebuild("missing"), rowsOf("shop_data")], [[], "dumped"]);
 });

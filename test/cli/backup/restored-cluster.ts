@@ -180,7 +180,7 @@ export async function startRestoredCluster(t: Test, ...manifests: readonly strin
   const daemon = { backups: new NodeBackups(deps) };
   const context = { ...deps, backups: serveBackups(deps, async () => daemon.backups) };
   const client = await serve(t, context, join(root, "api.sock"));
-  const timer = setInterval(tick, 20);
+  const timer = setInterval(tick, 40);
   t.teardown(() => clearInterval(timer));
 
   const backups: BackupView[] = [];

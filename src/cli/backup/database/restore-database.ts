@@ -15,7 +15,13 @@ import { describeOrigin, describePlan, describeResult, listRestarted } from "./f
 import { RestoreRun } from "./restore-run.ts";
 
 type Body = RouteInput<"beginRestore">["body"];
-type Request = { readonly volume: string; readonly source: BackupSource; readonly body: Body };
+type Request = {
+  readonly volume: string;
+  readonly source: BackupSource;
+  readonly body: Body;
+  /** Returns further fields of the result, and a note that follows it. */
+  readonly conclude?: () => Promise<{ readonly fields: object; readonly note: string }>;
+};
 type Flags = YesFlag & { readonly replace?: boolean; readonly detach?: boolean };
 
 export async function requestPlan(
@@ -35,7 +41,7 @@ export async function requestPlan(
 /** Returns false, and changes nothing, if the volume has no database that a service runs. */
 export async function restoreDatabase(
   session: Session,
-  { volume, source, body }: Request,
+  { volume, source, body, conclude }: Request,
   flags: Flags,
 ): Promise<boolean> {
   const plan = await requestPlan(session, volume, { ...body, dryRun: true });
@@ -54,9 +60,12 @@ export async function restoreDatabase(
   if (restore === null) throw new CliError("conflict", `${volume} has just changed. Try again.`);
   await new RestoreRun(session, restore, { source, detach: flags.detach }).finish();
   const { data, databases, migrations } = restore;
-  const result = { volume: named.volume, node: named.node, data, migrations };
+  const { fields, note } = (await conclude?.()) ?? {};
+  const backup = named.repository && { id: named.id, atMs: named.atMs, volume: named.source };
+  const result = { volume: named.volume, node: named.node, backup, data, migrations, ...fields };
   const services = [...databases.map(({ key }) => key), ...listRestarted(restore)];
   show(session, { ...result, services }, () => describeResult(restore, session.now()));
+  if (note !== undefined) session.note(note);
   if (!flags.detach) await waitUntilRunning(session, listRestarted(restore));
   return true;
 }

@@ -181,7 +181,8 @@ export class RestoreRun {
       await client
         .call("rollBackService", { ...request, body: { revision: revision[side] } })
         .catch((error: unknown) => {
-          if (!hasReason(error, "revision_current")) throw error;
+          const isRemoved = side === "from" && codeOf(error) === "not_found";
+          if (!isRemoved && !hasReason(error, "revision_current")) throw error;
         });
     }
   }

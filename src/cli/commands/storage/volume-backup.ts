@@ -1,12 +1,13 @@
 // Implements `skein volume backup`, and `skein volume restore` from a backup repository.
 
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import { describeUnloadedDump, needsDump } from "../../../features/backups/volume-snapshot.ts";
 import { escapeControls } from "../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { restoreDatabase } from "../../backup/database/restore-database.ts";
-import { describeUnloadedDump, summarizeLiveRead } from "../../backup/format-restore.ts";
+import { summarizeLiveRead } from "../../backup/format-restore.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -115,7 +116,7 @@ export async function restoreFromBackup(
     () => `restored ${plan.volume} on ${plan.node} from ${source}, and verified its files\n`,
   );
   if (warning) session.note(`warning: ${warning}\n`);
-  session.note(describeUnloadedDump(backup, plan.volume));
+  if (needsDump(backup)) session.note(`warning: ${describeUnloadedDump(backup, plan.volume)}\n`);
   if (!flags.detach) await waitUntilRunning(session, services);
 }
 

@@ -2,7 +2,7 @@
 
 import type { ApiClient } from "../../../api/client/client.ts";
 import type { RouteInput } from "../../../api/contract/routes.ts";
-import { needsDump } from "../../../features/backups/volume-snapshot.ts";
+import { describeUnloadedDump, needsDump } from "../../../features/backups/volume-snapshot.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { perNodeSlot } from "../../../model/state/index.ts";
@@ -95,7 +95,7 @@ async function loadDump(context: Context, plan: Plan, { data, isAwaited, restore
   const request = isAwaited ? await locate(context, plan, data) : toRequest(plan, data);
   if (await restoreDatabase(request, { onlyContinue: !isNeeded })) return report("restored");
   if (isAwaited) await download(context, request, report);
-  if (isNeeded) report("warning: its dump was not loaded, so a database in it may be corrupt");
+  if (isNeeded && data.backup) report(`warning: ${describeUnloadedDump(data.backup, data.name)}`);
 }
 
 /** One at a time, so that each volume can go beside those that it is tied to. Returns the failures. */

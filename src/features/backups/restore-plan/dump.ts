@@ -9,7 +9,7 @@ import { type ClusterState, findLocation } from "../../../model/state/index.ts";
 import type { StorageMount } from "../../../model/state/volumes/storage-mounts.ts";
 
 /** The kind of database whose files were read while it wrote, among backups of one instant. */
-export function findInconsistentType(backups: readonly BackupView[]) {
+function findInconsistentType(backups: readonly BackupView[]) {
   return databaseTypes.find((type) =>
     backups.some(({ method, database }) => method === "live" && database === type),
   );

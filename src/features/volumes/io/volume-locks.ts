@@ -62,6 +62,10 @@ export class VolumeLocks {
     const tasks = activeTasks(this.#deps, scope);
     const job = jobRefusal(tasks);
     if (job !== undefined) throw new ApiError("conflict", job);
+    for (const volume of request.purpose === "restored" ? [] : scope.volumes) {
+      const restore = findRestoreOfData(state.get(), volume);
+      if (restore !== undefined) throw new ApiError("conflict", describeUnfinishedRestore(restore));
+    }
     const id = randomUUID();
     const isLocked = () => state.get().volumeLocks?.some((lock) => lock.id === id) ?? false;
     await using cleanup = new AsyncDisposableStack();

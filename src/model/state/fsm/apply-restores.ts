@@ -76,9 +76,23 @@ export function reconcileRestores(
     return rejected(unchanged, "conflict", describeUnfinishedRestore(refusing));
   }
   let { state } = applied;
+  const updated = restores.map((restore) => withStopOf(command, restore));
+  if (updated.some((restore) => !restores.includes(restore))) state = withRestores(state, updated);
   for (const { key } of restores.flatMap(listHeldServices))
     state = setHalted(state, key, true, state.services.get(key)?.updatedAtMs ?? 0);
   return { ...applied, state };
+}
+
+/** A client that someone stops during the restore is not started at its end. */
+function withStopOf(command: Command, restore: Restore): Restore {
+  const isStop =
+    (command.kind === "steer_service" && command.action === "stop") ||
+    (command.kind === "suspend_schedule" && command.isSuspended);
+  if (!isStop) return restore;
+  const clients = restore.clients.map((client) =>
+    client.key === command.service ? { ...client, staysStopped: true as const } : client,
+  );
+  return { ...restore, clients };
 }
 
 function isRefused(restore: Restore, command: Command, before: ClusterState, after: ClusterState) {

@@ -212,10 +212,7 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
 /** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.namespace$|^promote(?:Service|Project) body\.to$/, ({ namespace }) => namespace],
-  [
-    /\.volume$|(?:Backup|Restore) body\.as$|(?:Owner|Storage) body\.name$/,
-    (names) => names.volume,
-  ],
+  [/\.volume$|(?:Backup|Restore) body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
   [/Value params\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],
   [/^(?:logs|accessLogs) query\.object$/, ({ service }) => service],

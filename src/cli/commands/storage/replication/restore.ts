@@ -57,8 +57,13 @@ export async function restoreVolume(
   if (flags.as !== undefined) return await copySnapshot(session, volume, snapshot, flags.as);
   if (view === undefined) throw new CliError("conflict", `${volume} has just changed. Try again.`);
   const snapshots = await chooseForMembers(session, volume, snapshot);
-  if (snapshots && (await restoreDatabase(session, { volume, source, body: { snapshots } }, flags)))
-    return await noteUndo(session, volume, choices.snapshots);
+  const conclude = async () => {
+    const undo = await findUndoSnapshot(session, volume, choices.snapshots);
+    const fields = { volumes: [volume, ...view.groupedWith], snapshot, undo: undo ?? null };
+    return { fields, note: describeUndo(volume, undo) };
+  };
+  const request = { volume, source, body: { snapshots }, conclude };
+  if (snapshots && (await restoreDatabase(session, request, flags))) return;
   await restoreInPlace(session, view, { snapshot, known: choices.snapshots }, flags);
 }
 
@@ -75,10 +80,6 @@ async function chooseForMembers(session: Session, volume: string, snapshot: Snap
     if (closest) snapshots.push({ volume: peer, id: closest.id, atMs: Date.parse(closest.at) });
   }
   return restore === null ? undefined : snapshots;
-}
-
-async function noteUndo(session: Session, volume: string, known: readonly SnapshotView[]) {
-  session.note(describeUndo(volume, await findUndoSnapshot(session, volume, known)));
 }
 
 function describeUndo(volume: string, id: string | undefined): string {

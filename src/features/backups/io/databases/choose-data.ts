@@ -18,7 +18,7 @@ import { groupOfVolume } from "../../../../model/state/replication/groups.ts";
 import type { StorageMount } from "../../../../model/state/volumes/storage-mounts.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { isBackupOf, toBackupSubject } from "../../claim-backups.ts";
-import { findInconsistentType, planDump } from "../../restore-plan/dump.ts";
+import { planDump } from "../../restore-plan/dump.ts";
 import {
   findSourceVolume,
   findStore,
@@ -26,7 +26,7 @@ import {
   type Store,
 } from "../../restore-plan/members.ts";
 import { chooseRestoreTarget } from "../../restore-target.ts";
-import { hasSiblings, replicaOf } from "../../volume-snapshot.ts";
+import { describeUnloadedDump, hasSiblings, needsDump, replicaOf } from "../../volume-snapshot.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseSource, fetchBackups, inspectTarget, resolveAccess } from "../backup-requests.ts";
 
@@ -185,10 +185,10 @@ async function planMember(
       ...(dump && { dump }),
     });
   }
-  if (findInconsistentType(siblings) && !data.some(({ dump }) => dump))
-    warnings.push(
-      `backup ${backup.id} was read while in use, and has no dump that can be loaded, so check the database`,
-    );
+  if (data.some(({ dump }) => dump)) return { data, warnings };
+  if (needsDump(backup)) warnings.push(describeUnloadedDump(backup, member.main.name));
+  else if (backup.method === "live")
+    warnings.push(`backup ${backup.id} was read while in use, so check the database`);
   return { data, warnings };
 }
 
@@ -219,7 +219,14 @@ export function chooseSnapshots(
       group: group.id,
     };
   });
-  return { store, data, warnings: [] };
+  const others = data.flatMap(({ volume: main }) =>
+    (groupOfVolume(state, main)?.volumes ?? []).filter((name) => name !== main),
+  );
+  return {
+    store,
+    data,
+    warnings: others.length > 0 ? [`${others.join(", ")} will go back with it`] : [],
+  };
 }
 
 function describeMount({ name, service, slot }: StorageMount, node: string) {

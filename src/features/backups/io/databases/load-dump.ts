@@ -2,13 +2,14 @@
 
 import { createReadStream } from "node:fs";
 import { chmod, chown, lstat, realpath, rm, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { runHook } from "../../../../agent/hooks.ts";
 import { containerLabels } from "../../../../agent/runtime/index.ts";
 import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import { ApiError } from "../../../../api/contract/index.ts";
 import { type Abortable, backoffMs, codeOf, messageOf } from "../../../../lib/index.ts";
 import { runProgram } from "../../../../lib/io/run-program.ts";
+import { backupCommandOf } from "../../../../model/state/backups/backup-command.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
 import {
   loadCommand,
@@ -49,7 +50,12 @@ export async function prepareDump(deps: BackupDeps, subject: Subject, options: A
     );
   const saved = await findScratchPath(deps, subject, "dump", options);
   await runProgram(["mv", "--no-target-directory", path, saved], options);
-  if (dump.type === "sqlite") return await replaceSqliteFile(root, saved, options);
+  if (dump.type === "sqlite")
+    return await replaceSqliteFile(
+      await findSqliteFile(deps, subject, root, options),
+      saved,
+      options,
+    );
   const own = restore.data.filter(
     ({ service, slot }) => service === data.service && slot === data.slot,
   );
@@ -80,15 +86,30 @@ async function findRegularFile(root: string, file: string): Promise<string | und
   }
 }
 
+/** Of several files, the one that the volume's command names. */
+async function findSqliteFile(
+  deps: BackupDeps,
+  { data }: Subject,
+  root: string,
+  options: Abortable,
+) {
+  const files = (await findDatabases(root, options)).map(({ file }) => file);
+  const { command = "" } = backupCommandOf(deps.state.get(), data.source) ?? {};
+  const words = [command].flat().flatMap((text) => text.split(/[\s'"/]/));
+  const [file, other] =
+    files.length > 1 ? files.filter((name) => words.includes(basename(name))) : files;
+  if (file !== undefined && other === undefined) return join(root, file);
+  throw new BackupError(
+    "invalid",
+    `Cannot tell which SQLite file of ${data.volume} the dump is of.`,
+  );
+}
+
 /** The dump is a consistent copy of the file, so the log of the inconsistent one must go. */
-async function replaceSqliteFile(root: string, dump: string, options: Abortable): Promise<void> {
-  const [database, ...others] = await findDatabases(root, options);
+async function replaceSqliteFile(path: string, dump: string, options: Abortable): Promise<void> {
   const [copy] = await findDatabases(dump, options);
-  if (database?.type !== "sqlite" || copy?.type !== "sqlite")
-    throw new BackupError("invalid", "The dump is no copy of a SQLite database in the volume.");
-  if (others.length > 0)
-    throw new BackupError("invalid", "The volume has several SQLite files, and only one dump.");
-  const path = join(root, database.file);
+  if (copy?.type !== "sqlite")
+    throw new BackupError("invalid", "The dump is no copy of a SQLite file.");
   const { uid, gid, mode } = await stat(path);
   for (const suffix of ["-wal", "-shm", "-journal"]) await rm(path + suffix, { force: true });
   await runProgram(["mv", "--no-target-directory", dump, path], options);

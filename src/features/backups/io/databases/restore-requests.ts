@@ -52,7 +52,7 @@ function takeOver(restore: Restore, { params, body }: BeginRequest): RestorePlan
   const isMeant = (data: RestoredData) =>
     data.volume === volume &&
     (body.as === undefined || data.source === params.volume) &&
-    (id === undefined || id.startsWith(data.id)) &&
+    (id === undefined || (data.repository ? id.startsWith(data.id) : id === data.id)) &&
     // A time on the command line counts in whole seconds.
     (atMs === undefined || data.atMs < atMs + 1_000);
   if (!restore.data.some(isMeant))

@@ -1,0 +1,121 @@
+// Which services a database's restore stops, which jobs it repeats, and who may ask for it.
+
+import t from "tap";
+import { listUsers, planMigrations } from "../../../src/features/backups/restore-plan/clients.ts";
+import { findStore } from "../../../src/features/backups/restore-plan/members.ts";
+import { assert, serviceKey } from "../../../src/lib/index.ts";
+import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
+import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
+import { type Service, serviceKeyOf } from "../../../src/model/state/index.ts";
+import { AdmissionFixture, put, volume } from "../../api/server/admission/fixture.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { parseValid } from "../../compose/parse.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+
+const keysOf = (services: readonly Service[]) =>
+  services.map(({ spec }) => serviceKeyOf(spec)).sort();
+const db = 'db: {image: postgres, volumes: ["data:/var/lib/postgresql/data"]';
+
+function deploy(...manifests: readonly string[]) {
+  const world = new FakeCluster(["n1"], {
+    behaviourOf: (_image, task) => (task.run === undefined ? "serves" : "completes"),
+  });
+  for (const manifest of manifests)
+    world.submit({ kind: "put_services", specs: parseValid(manifest).services, nowMs: world.now });
+  world.run(30_000);
+  const [location] = locationsOfData(world.state, "shop_data");
+  const subject = { volume: "shop_data", location, backup: undefined, isAlone: false };
+  const store = findStore(world.state, subject);
+  assert(store, "db writes to the volume");
+  return { world, store, users: listUsers(world.state, store) };
+}
+
+t.test("a service is a client if it may reach the database", async (t) => {
+  const shop = `name: shop
+services:
+  ${db}, depends_on: [vault], networks: [default, shared]}
+  vault: {image: vault}
+  web: {image: web}
+  cache: {image: redis}
+  follower: {image: redis, environment: {SOURCE: db}}
+  edge: {image: edge, networks: [front]}
+  reader: {image: reader, networks: [front], volumes: ["data:/data:ro"]}
+networks: {front: {}, shared: {name: shared}}
+volumes: {data: {}}`;
+  const other = `name: other
+services:
+  qualified: {image: app, environment: {URL: "postgres://db.shop.svc/orders"}}
+  attached: {image: app, environment: {HOST: db}, networks: [shared]}
+  silent: {image: app, networks: [shared]}
+  unattached: {image: app, environment: {HOST: db, USER: shop}}
+networks: {shared: {external: true}}`;
+  t.strictSame(keysOf(deploy(shop, other).users), [
+    "other/attached",
+    "other/qualified",
+    "shop/follower",
+    "shop/reader",
+    "shop/web",
+  ]);
+});
+
+t.test("only the migrations that ran after the backup are repeated, in order", async (t) => {
+  const { world, store, users } = deploy(`name: shop
+services:
+  ${db}, pre_start: [{command: convert}]}
+  web: {image: web, depends_on: [db], pre_start: [{command: migrate}, {command: seed}]}
+  import: {image: web, deploy: {mode: replicated-job}}
+volumes: {data: {}}`);
+  const plan = (sinceMs: number) => planMigrations(world.state, store, { sinceMs, users });
+  t.strictSame(plan(0).repeated, [
+    { key: "shop/web-pre-start-1" },
+    { key: "shop/web-pre-start-2" },
+  ]);
+  t.strictSame(keysOf(plan(0).skipped), ["shop/import"], "nothing waits for it");
+  t.strictSame(plan(world.now), { repeated: [], skipped: [] });
+});
+
+t.test(
+  "a deploy token restores only what it owns, and loads no dump beside the host",
+  async (t) => {
+    const service = serviceKey("shop", "web");
+    const data = {
+      volume: "shop_data",
+      node: "n1",
+      service,
+      slot: 1,
+      source: "x",
+      id: "1",
+      atMs: 0,
+    };
+    const restore: Restore = {
+      id: "r",
+      attempt: 1,
+      phase: "downloading",
+      data: [data],
+      databases: [{ key: service }],
+      clients: [],
+      migrations: [],
+    };
+    const record = (change: Partial<Restore>) =>
+      ({ kind: "record_restore", restore: { ...restore, ...change }, nowMs: 1 }) as const;
+    const mounts = [
+      volume("shop_data"),
+      { ...volume("/"), kind: "bind" as const, target: "/host" },
+    ];
+    const arrange = () =>
+      new AdmissionFixture(10).admin(put(serviceSpec({ template: template({ mounts }) })));
+    const foreignClient = { clients: [{ key: serviceKey("blog", "web") }] };
+    t.equal(arrange().commit(record({})), "");
+    t.match(arrange().commit(record(foreignClient)), /^forbidden/);
+    t.match(arrange().commit(record({ data: [{ ...data, volume: "blog_data" }] })), /^forbidden/);
+    const dump = { type: "postgres", file: "dump.sql" } as const;
+    t.match(arrange().commit(record({ data: [{ ...data, dump }] })), /^forbidden.*load a dump/);
+    const params = { volume: "shop_data" };
+    for (const route of ["beginRestore", "advanceRestore", "runRestoreStep"] as const) {
+      const begunByAdmin = arrange().admin(record(foreignClient));
+      t.match(await begunByAdmin.request(route, { params, body: {} }), /^forbidden/, route);
+    }
+    const copy = { params: { volume: "blog_data" }, body: { as: "shop_data" } };
+    t.match(await arrange().request("beginRestore", copy), /^forbidden/, "the source is foreign");
+  },
+);
