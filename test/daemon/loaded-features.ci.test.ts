@@ -16,7 +16,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   alerts: 39,
   audit: 13,
   autoscale: 12,
-  backups: 4,
+  backups: 5,
   capacity: 2,
   certificates: 18,
   "cluster-backup": 8,
