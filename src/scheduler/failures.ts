@@ -156,16 +156,16 @@ export function countRestarts(
 export function isSkippedByRollout(view: SchedulerView, service: Service, task: Task): boolean {
   if (isTiedToNodes(service) && isNodeFault(view, service, task)) return true;
   const status = view.status(task);
+  const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
+  // First, because reading the whole state makes every later pass plan the service again.
+  if (status === undefined || !isDown(service, status) || ownRestarts(status) >= forgiven)
+    return false;
   const { restart, healthCheck } = service.spec.template;
   const staysUnhealthy =
     healthCheck?.keepUnhealthy === true ||
     service.spec.onlyReportsHealth === true ||
     writesData(view.state, task);
-  const staysDown = restart.condition === "none" || staysUnhealthy;
-  const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
-  return (
-    staysDown && status !== undefined && isDown(service, status) && ownRestarts(status) < forgiven
-  );
+  return restart.condition === "none" || staysUnhealthy;
 }
 
 /** Excludes restarts caused by the engine or host. */
