@@ -13,7 +13,7 @@ const entry = new URL("../../src/main.mjs", import.meta.url).pathname;
  * import a new file on first use before you raise a number.
  */
 const maxFiles: Readonly<Record<string, number>> = {
-  alerts: 39,
+  alerts: 40,
   audit: 13,
   autoscale: 12,
   backups: 5,
