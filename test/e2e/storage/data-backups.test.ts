@@ -89,6 +89,12 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
   await inTask(1, forEachMount("echo mistake > $d/rows"));
   for (const name of names) await skein(`volume restore ${name} --from backup --replace`);
   t.equal(await readRows(1), rows, "all kinds are restored from that copy");
+  await inTask(1, "echo 15 > named/PG_VERSION");
+  const exported = await run(`volume export shop_named ${directory}/named.tar`);
+  t.notMatch(outputOf(["volume export"], exported) + exported.stderr, /inconsistent/);
+  const archived = await hosts.execAsync(1, ["tar", "-xOf", `${directory}/named.tar`, "./rows"]);
+  t.equal(archived.stdout, "named\n", "an export reads such a copy too");
+  await inTask(1, "rm named/PG_VERSION");
   await skein("backup --include shop/app --live");
   t.strictSame(await listMethods(), ["live"], "the risk is accepted");
 

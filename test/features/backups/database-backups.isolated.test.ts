@@ -1,9 +1,10 @@
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
-import { assert } from "../../../src/lib/index.ts";
+import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
+import { assert, nodeId } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { stagedCopiesPath } from "../../../src/node/paths.ts";
@@ -180,4 +181,13 @@ t.test("an export follows the same rule, also for another node", async (t) => {
   t.match(await exportVolume(), { wasPaused: false, warning: /Load the dump .*skein-backup.dump/ });
   engine.exitCode = 1;
   await t.rejects(exportVolume(), /Nor can it be dumped.*add --stop/);
+});
+
+t.test("a daemon that starts deletes the copy that a crash has left", async (t) => {
+  const { hub, b } = await arrange(t);
+  const left = `${stagedCopiesPath(b.context.dataDirectory)}/copy-1`;
+  mkdirSync(`${left}/files`, { recursive: true });
+  const network = hub.join(nodeId("restarted"));
+  await using _restarted = runVolumes({ ...b.context, network });
+  await t.resolves(until("the copy is deleted", () => !existsSync(left)));
 });
