@@ -6,6 +6,7 @@ import t from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
+import { perTier } from "../../tier.ts";
 import { project, startRestoredCluster, withDump } from "./restored-cluster.ts";
 
 type Cluster = Awaited<ReturnType<typeof startRestoredCluster>>;
@@ -90,7 +91,8 @@ t.test(
     cluster.steer("shop/worker", "stop");
     addBackup("shop_data", files, { ...withDump, atMs: 0 });
     await t.rejects(restore("shop_data", { abort: true }), /has no unfinished restore/);
-    for (const step of steps) {
+    const stride = perTier({ gate: 3, full: 1 });
+    for (const step of steps.filter((_step, position) => position % stride === 0)) {
       await t.rejects(restore("shop_data", flags, killedAfter(cluster, step)));
       await restore("shop_data", { abort: true });
       expectEnded(t, cluster, "present", step);

@@ -28,7 +28,7 @@ type Options = {
 };
 
 /** Errors that say nothing about the data, so that the same command can continue. */
-const inconclusiveCodes = ["unreachable", "no_quorum", "timed_out", "stale", "busy"] as const;
+const unfinishedCodes = ["unreachable", "no_quorum", "timed_out", "not_placeable"] as const;
 
 /** The cluster records only the phase. Whatever happens within one can be repeated. */
 export class RestoreRun {
@@ -110,6 +110,7 @@ export class RestoreRun {
       if (repository === undefined) await this.#restorePool(volume, id);
     }
     await this.#runStep("replace", ({ repository }) => repository !== undefined);
+    await this.#awaitOperations();
     await this.#runStep("prepare", ({ dump }) => dump !== undefined);
     await this.#setRevisions("to");
     await this.#migrate(this.#restore.migrations.filter(({ isEarly }) => isEarly));
@@ -146,9 +147,11 @@ export class RestoreRun {
     const quiet = { ...this.#session, note: () => undefined };
     for (const { namespace, name } of keys.map(splitServiceKey))
       await waitUntilStopped(quiet, { namespace, service: name });
+    await this.#awaitOperations();
   }
 
   async #awaitDatabases(): Promise<void> {
+    await this.#awaitOperations();
     const keys = this.#restore.databases.map(({ key }) => splitServiceKey(key));
     for (const [namespace, own] of Map.groupBy(keys, (key) => key.namespace)) {
       const names = new Set(own.map(({ name }) => name));
@@ -199,15 +202,25 @@ export class RestoreRun {
     await this.#advance("replacing", { group, snapshot: id });
   }
 
-  /** The operation of an interrupted command continues by itself, and has to end first. */
+  /**
+   * Lost data returns to its pool by itself, and the operation of an interrupted command continues.
+   * Either keeps the database from starting, and the failure of neither concerns the restored data.
+   */
+  async #awaitOperations(): Promise<void> {
+    const session = this.#session;
+    for (const { name: volume, operation } of await fetchProtectedVolumes(session)) {
+      if (!operation || !this.#restore.data.some((data) => data.volume === volume)) continue;
+      const begun = { volume, kind: operation.kind, operation: operation.id };
+      await followOperation(session, begun).catch((error: unknown) => {
+        if (codeOf(error) !== "failed") throw error;
+        session.note(`warning: ${messageOf(error)}\n`);
+      });
+    }
+  }
+
   async #restorePool(volume: string, snapshot: string): Promise<void> {
     const session = this.#session;
     const { client, signal } = session;
-    const earlier = (await fetchProtectedVolumes(session)).find(
-      ({ name }) => name === volume,
-    )?.operation;
-    if (earlier)
-      await followOperation(session, { volume, kind: earlier.kind, operation: earlier.id });
     const request = { params: { volume }, body: { snapshot }, signal };
     const { operation = 0 } = await client.call("restoreVolume", request);
     await followOperation(session, { volume, kind: "restore", operation });
@@ -236,16 +249,14 @@ export class RestoreRun {
 
   #mayContinueAfter(error: unknown): boolean {
     const lacksRepository = codeOf(error) === "invalid" && hasReason(error, "no_backup");
-    const isInconclusive = inconclusiveCodes.some((code) => code === codeOf(error));
+    const isInconclusive = [...unfinishedCodes, "stale", "busy"].includes(codeOf(error) ?? "");
     return this.#session.signal.aborted || isInconclusive || lacksRepository;
   }
 
   #toUnfinished(error: unknown): CliError {
     const remedy = describeUnfinishedRestore(this.#restore);
     if (this.#session.signal.aborted) return new CliError("interrupted", remedy, { cause: error });
-    const code = (["unreachable", "no_quorum", "timed_out"] as const).find(
-      (known) => known === codeOf(error),
-    );
+    const code = unfinishedCodes.find((known) => known === codeOf(error));
     return new CliError(code ?? "failed", `${messageOf(error)}\n${remedy}`, { cause: error });
   }
 }
