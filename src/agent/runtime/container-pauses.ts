@@ -1,7 +1,8 @@
 // The interface to the short pauses in which a backup copies the files of running containers.
 
 import type { Abortable } from "../../lib/index.ts";
-import type { Container } from "./container-runtime.ts";
+
+export type PausableContainer = { readonly id: string; readonly pid?: number | undefined };
 
 /** Disposal lets the containers continue. */
 export type Pause = AsyncDisposable & {
@@ -15,15 +16,15 @@ export type Pause = AsyncDisposable & {
  */
 export interface ContainerPauses {
   /** False if the daemon cannot see its processes, or may not stop them. */
-  canPause(container: Container): boolean;
+  canPause(container: PausableContainer): boolean;
   /** The ids of a container's processes on the host. */
-  listProcesses(container: Container): Promise<readonly number[]>;
+  listProcesses(container: PausableContainer): Promise<readonly number[]>;
   /**
    * Resolves once all processes have stopped, or the limit has passed. A container that somebody
    * else has paused stays so afterwards.
    */
   pause(
-    containers: readonly Container[],
+    containers: readonly PausableContainer[],
     options: Abortable & { readonly limitMs: number },
   ): Promise<Pause>;
   /**

@@ -21,14 +21,14 @@ import {
   type DueRestorePoint,
   listDueRestorePoints,
 } from "../../model/state/databases/restore-points.ts";
-import type { VolumeDeps } from "../volumes/io/volume-deps.ts";
+import type { NodeContext } from "../../node/context.ts";
 
 const retry = { initialMs: 5_000, maxMs: 300_000 };
 
 /** Nothing deletes the copy until it is disposed. */
 export type Copy = Pick<RestorePoint, "id" | "atMs"> & Disposable;
 
-type Deps = Pick<VolumeDeps, "self" | "state" | "submit" | "clock" | "logger"> & {
+type Deps = Pick<NodeContext, "self" | "state" | "submit" | "clock" | "logger"> & {
   readonly expiryClock: Pick<ExpiryClock, "now">;
   readonly takeCopy: (due: DueRestorePoint, options: Abortable) => Promise<Copy>;
 };

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import t from "tap";
-import { restoreInRebuild } from "../../../src/cli/backup/database/restore-database.ts";
+import { restoreInRebuild } from "../../../src/cli/commands/storage/restore/restore-database.ts";
 import { restoreVolumes } from "../../../src/client/backup/rebuild/restore-volumes.ts";
 import { serviceKey, whenCell } from "../../../src/lib/index.ts";
 import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";

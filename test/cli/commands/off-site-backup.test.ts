@@ -2,8 +2,8 @@
 
 import t from "tap";
 import type { CoverageRow } from "../../../src/api/contract/cluster/cluster-backup.ts";
+import { confirmShorterKeep } from "../../../src/cli/backup/confirm-shorter-keep.ts";
 import { offSiteBackup } from "../../../src/cli/commands/cluster/off-site-backup.ts";
-import { confirmShorterKeep } from "../../../src/cli/deploy/confirm-shorter-keep.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { serviceSpec } from "../../builders.ts";

@@ -11,7 +11,7 @@ import t, { type Test } from "tap";
 import { isInstalled } from "../../../scripts/test-tools.ts";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { runClusterBackups } from "../../../src/automation/cluster-backup/io/back-up-cluster.ts";
-import { runRestore } from "../../../src/cli/backup/repository-restore.ts";
+import { runRestore } from "../../../src/cli/commands/cluster/repository-restore.ts";
 import { prepareVolumes } from "../../../src/client/backup/rebuild/prepare-volumes.ts";
 import { readState } from "../../../src/client/backup/rebuild/read-state.ts";
 import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";

@@ -88,116 +88,128 @@ async function start(t: Test, { target, image, variables = [], command = [], ini
 
 const cutBefore = (content: Buffer, text: string) => content.subarray(0, content.lastIndexOf(text));
 
-t.test("PostgreSQL loads each format of its dumps, and no broken one", { skip, timeout }, async (t) => {
-  const setup: Setup = {
-    target: { type: "postgres" },
-    image: "postgres",
-    variables: [
-      "POSTGRES_USER=shop",
-      "POSTGRES_DB=My shop",
-      "POSTGRES_PASSWORD_FILE=/password",
-      "PGPORT=5433",
-    ],
-    init: "create role reader; create table items (name text primary key); select pg_sleep(2); insert into items values ('seed');",
-  };
-  const login = "export PGUSER=shop PGDATABASE='My shop';";
-  const rows = `${login} psql -Atc 'select name from items order by 1'`;
-  const source = await start(t, setup);
-  t.equal(source.text(rows), "seed", "the probe waits for the init scripts");
-  source.sh(`${login} psql -v ON_ERROR_STOP=1 -c "update items set name = 'DROP ROLE x;'" \
+t.test(
+  "PostgreSQL loads each format of its dumps, and no broken one",
+  { skip, timeout },
+  async (t) => {
+    const setup: Setup = {
+      target: { type: "postgres" },
+      image: "postgres",
+      variables: [
+        "POSTGRES_USER=shop",
+        "POSTGRES_DB=My shop",
+        "POSTGRES_PASSWORD_FILE=/password",
+        "PGPORT=5433",
+      ],
+      init: "create role reader; create table items (name text primary key); select pg_sleep(2); insert into items values ('seed');",
+    };
+    const login = "export PGUSER=shop PGDATABASE='My shop';";
+    const rows = `${login} psql -Atc 'select name from items order by 1'`;
+    const source = await start(t, setup);
+    t.equal(source.text(rows), "seed", "the probe waits for the init scripts");
+    source.sh(`${login} psql -v ON_ERROR_STOP=1 -c "update items set name = 'DROP ROLE x;'" \
     -c 'grant select on items to reader' -c 'create database other'; psql -d other -c 'create table t ()'`);
-  const own = source.dump();
-  t.equal(own.limit, undefined);
-  const dumps = {
-    own: own.content,
-    ...Object.fromEntries(
-      [
-        "pg_dumpall",
-        "pg_dumpall --clean | gzip",
-        "pg_dump",
-        "pg_dump --clean --inserts -n public",
-        "pg_dump --clean --create",
-        "pg_dump -Fc",
-        "pg_dump -Ft | gzip",
-      ].map((command) => [command, source.sh(`${login} ${command}`)]),
-    ),
-  };
-  const fresh = await start(t, setup);
-  for (const [name, content] of Object.entries(dumps)) {
-    fresh.sh(`${login} psql -c "update items set name = 'seed'"`);
-    fresh.load(content);
-    t.equal(fresh.text(rows), "DROP ROLE x;", name);
-  }
-  t.equal(fresh.text(`${login} psql -d other -Atc 'select count(*) from t'`), "0");
+    const own = source.dump();
+    t.equal(own.limit, undefined);
+    const dumps = {
+      own: own.content,
+      ...Object.fromEntries(
+        [
+          "pg_dumpall",
+          "pg_dumpall --clean | gzip",
+          "pg_dump",
+          "pg_dump --clean --inserts -n public",
+          "pg_dump --clean --create",
+          "pg_dump -Fc",
+          "pg_dump -Ft | gzip",
+        ].map((command) => [command, source.sh(`${login} ${command}`)]),
+      ),
+    };
+    const fresh = await start(t, setup);
+    for (const [name, content] of Object.entries(dumps)) {
+      fresh.sh(`${login} psql -c "update items set name = 'seed'"`);
+      fresh.load(content);
+      t.equal(fresh.text(rows), "DROP ROLE x;", name);
+    }
+    t.equal(fresh.text(`${login} psql -d other -Atc 'select count(*) from t'`), "0");
 
-  t.match(fresh.refuse(gzipSync("")), /dump is empty/);
-  t.match(fresh.refuse(Buffer.from("password authentication failed\n")), /no dump of pg_dump/);
-  t.equal(fresh.text(rows), "DROP ROLE x;", "those two change nothing");
-  t.match(fresh.refuse(cutBefore(own.content, "DROP ROLE x;")), /incomplete/);
-  t.match(fresh.refuse(gzipSync(own.content).subarray(0, -4)), /gzip/);
-  const wrong = String(own.content).replace("name text", "name missing");
-  t.match(fresh.refuse(Buffer.from(wrong)), /type "missing" does not exist/);
+    t.match(fresh.refuse(gzipSync("")), /dump is empty/);
+    t.match(fresh.refuse(Buffer.from("password authentication failed\n")), /no dump of pg_dump/);
+    t.equal(fresh.text(rows), "DROP ROLE x;", "those two change nothing");
+    t.match(fresh.refuse(cutBefore(own.content, "DROP ROLE x;")), /incomplete/);
+    t.match(fresh.refuse(gzipSync(own.content).subarray(0, -4)), /gzip/);
+    const wrong = String(own.content).replace("name text", "name missing");
+    t.match(fresh.refuse(Buffer.from(wrong)), /type "missing" does not exist/);
 
-  const { target } = setup;
-  const elsewhere = ["env", "PGHOST=other.invalid", ...dumpCommand(target, "/tmp/d")];
-  t.equal(source.exec(elsewhere).status, 0, "the variables of clients are ignored");
-  const unknown = source.exec(["env", "POSTGRES_USER=nobody", ...dumpCommand(target, "/tmp/d")]);
-  t.match(unknown, { status: 1, output: /no superuser.*"nobody" does not exist/s });
-  t.equal(source.text("ls /tmp"), "a dump", "a failure leaves no earlier dump");
-});
+    const { target } = setup;
+    const elsewhere = ["env", "PGHOST=other.invalid", ...dumpCommand(target, "/tmp/d")];
+    t.equal(source.exec(elsewhere).status, 0, "the variables of clients are ignored");
+    const unknown = source.exec(["env", "POSTGRES_USER=nobody", ...dumpCommand(target, "/tmp/d")]);
+    t.match(unknown, { status: 1, output: /no superuser.*"nobody" does not exist/s });
+    t.equal(source.text("ls /tmp"), "a dump", "a failure leaves no earlier dump");
+  },
+);
 
 for (const [image, dumper] of [
   ["mariadb", "mariadb-dump"],
   ["mysql", "mysqldump"],
 ] as const) {
-  t.test(`${image} is dumped as root, or as a user who can read all`, { skip, timeout }, async (t) => {
-    const setup: Setup = {
-      target: { type: "mysql" },
-      image,
-      variables: [
-        "MYSQL_DATABASE=blog",
-        "MYSQL_USER=blog",
-        "MYSQL_PASSWORD_FILE=/password",
-        `${image.toUpperCase()}_ROOT_PASSWORD=root`,
-      ],
-      init: "create table seeds (id int); do sleep(2); insert into seeds values (1);",
-    };
-    const root = `MYSQL_PWD=root ${image} -u root -N blog -e`;
-    const withoutRoot = ["env", "MYSQL_ROOT_PASSWORD=", "MARIADB_ROOT_PASSWORD="];
-    const dumpAsUser = [...withoutRoot, ...dumpCommand(setup.target, "/tmp/user.sql")];
-    const source = await start(t, setup);
-    t.equal(source.text(`${root} 'select * from seeds'`), "1", "the probe waits for init scripts");
-    source.sh(
-      `${root} 'drop table seeds; create table posts (b blob); insert into posts values (0x00ff0a)'`,
-    );
-    t.match(findDumpLimit(String(source.must(dumpAsUser))), /no accounts/);
-    const asUser = source.sh("cat /tmp/user.sql");
-    const plain = source.sh(`MYSQL_PWD=root ${dumper} -u root --single-transaction blog | gzip`);
+  t.test(
+    `${image} is dumped as root, or as a user who can read all`,
+    { skip, timeout },
+    async (t) => {
+      const setup: Setup = {
+        target: { type: "mysql" },
+        image,
+        variables: [
+          "MYSQL_DATABASE=blog",
+          "MYSQL_USER=blog",
+          "MYSQL_PASSWORD_FILE=/password",
+          `${image.toUpperCase()}_ROOT_PASSWORD=root`,
+        ],
+        init: "create table seeds (id int); do sleep(2); insert into seeds values (1);",
+      };
+      const root = `MYSQL_PWD=root ${image} -u root -N blog -e`;
+      const withoutRoot = ["env", "MYSQL_ROOT_PASSWORD=", "MARIADB_ROOT_PASSWORD="];
+      const dumpAsUser = [...withoutRoot, ...dumpCommand(setup.target, "/tmp/user.sql")];
+      const source = await start(t, setup);
+      t.equal(
+        source.text(`${root} 'select * from seeds'`),
+        "1",
+        "the probe waits for init scripts",
+      );
+      source.sh(
+        `${root} 'drop table seeds; create table posts (b blob); insert into posts values (0x00ff0a)'`,
+      );
+      t.match(findDumpLimit(String(source.must(dumpAsUser))), /no accounts/);
+      const asUser = source.sh("cat /tmp/user.sql");
+      const plain = source.sh(`MYSQL_PWD=root ${dumper} -u root --single-transaction blog | gzip`);
 
-    source.sh(`${root} 'create database other; create table other.t (id int) engine = MyISAM'`);
-    t.match(source.exec(dumpAsUser), { status: 1, output: /cannot read all 2 databases/ });
-    const unsafe = source.exec(dumpCommand(setup.target, "/tmp/d"));
-    t.match(unsafe, { status: 1, output: /other.t \(MyISAM\) has no transactions/ });
-    source.sh(`${root} 'alter table other.t engine = InnoDB; create user extra;
+      source.sh(`${root} 'create database other; create table other.t (id int) engine = MyISAM'`);
+      t.match(source.exec(dumpAsUser), { status: 1, output: /cannot read all 2 databases/ });
+      const unsafe = source.exec(dumpCommand(setup.target, "/tmp/d"));
+      t.match(unsafe, { status: 1, output: /other.t \(MyISAM\) has no transactions/ });
+      source.sh(`${root} 'alter table other.t engine = InnoDB; create user extra;
       grant select on other.* to extra; create view v as select * from posts'`);
-    const own = source.dump();
-    t.equal(own.limit, undefined);
+      const own = source.dump();
+      t.equal(own.limit, undefined);
 
-    const fresh = await start(t, setup);
-    const takeRows = () => fresh.text(`${root} 'select hex(b) from posts; delete from posts'`);
-    fresh.must([...withoutRoot, ...loadCommand(setup.target)], asUser);
-    t.equal(takeRows(), "00FF0A", "the user's dump");
-    t.equal(fresh.text(`${root} 'show tables'`), "posts", "nothing is left of the init script");
-    fresh.load(plain);
-    t.equal(takeRows(), "00FF0A", "a compressed dump that names no database");
-    fresh.load(own.content);
-    t.equal(takeRows(), "00FF0A", "root's dump");
-    t.equal(fresh.text(`${image} -u extra -Ne 'select count(*) from other.t'`), "0");
-    if (image === "mariadb") t.equal(fresh.exec(["healthcheck.sh"]).status, 0);
+      const fresh = await start(t, setup);
+      const takeRows = () => fresh.text(`${root} 'select hex(b) from posts; delete from posts'`);
+      fresh.must([...withoutRoot, ...loadCommand(setup.target)], asUser);
+      t.equal(takeRows(), "00FF0A", "the user's dump");
+      t.equal(fresh.text(`${root} 'show tables'`), "posts", "nothing is left of the init script");
+      fresh.load(plain);
+      t.equal(takeRows(), "00FF0A", "a compressed dump that names no database");
+      fresh.load(own.content);
+      t.equal(takeRows(), "00FF0A", "root's dump");
+      t.equal(fresh.text(`${image} -u extra -Ne 'select count(*) from other.t'`), "0");
+      if (image === "mariadb") t.equal(fresh.exec(["healthcheck.sh"]).status, 0);
 
-    t.match(fresh.refuse(cutBefore(asUser, "INSERT INTO")), /incomplete/);
-    t.match(fresh.refuse(Buffer.from("insert into missing values (1);")), /doesn't exist/);
-  });
+      t.match(fresh.refuse(cutBefore(asUser, "INSERT INTO")), /incomplete/);
+      t.match(fresh.refuse(Buffer.from("insert into missing values (1);")), /doesn't exist/);
+    },
+  );
 }
 
 for (const isMember of [false, true]) {
@@ -242,21 +254,25 @@ for (const isMember of [false, true]) {
   });
 }
 
-t.test("SQLite loads a copy or SQL, and keeps its file if they are broken", { skip, timeout }, async (t) => {
-  const target = { type: "sqlite", file: `/tmp/it's "a".db` } as const;
-  const database = await start(t, { target, image: "sqlite", command: ["sleep", "infinity"] });
-  const sql = (statements: string) => database.must(["sqlite3", target.file, statements]);
-  t.match(database.exec(dumpCommand(target, "/tmp/d")), { status: 1, output: /does not exist/ });
-  sql("pragma journal_mode = wal; create table notes (text); insert into notes values ('a')");
-  const { content } = database.dump();
-  const text = sql(".dump");
-  for (const [name, dump] of Object.entries({ copy: content, text: gzipSync(text) })) {
-    sql("delete from notes");
-    database.load(dump);
-    t.equal(String(sql("select * from notes")), "a\n", name);
-  }
-  t.match(database.refuse(content.subarray(0, 4096)), /damaged/);
-  t.match(database.refuse(cutBefore(text, "COMMIT")), /incomplete/);
-  t.equal(String(sql("select * from notes; pragma journal_mode")), "a\nwal\n");
-  t.equal(database.exec(loadCommand(target, "/tmp/a dump")).status, 0, "from a path");
-});
+t.test(
+  "SQLite loads a copy or SQL, and keeps its file if they are broken",
+  { skip, timeout },
+  async (t) => {
+    const target = { type: "sqlite", file: `/tmp/it's "a".db` } as const;
+    const database = await start(t, { target, image: "sqlite", command: ["sleep", "infinity"] });
+    const sql = (statements: string) => database.must(["sqlite3", target.file, statements]);
+    t.match(database.exec(dumpCommand(target, "/tmp/d")), { status: 1, output: /does not exist/ });
+    sql("pragma journal_mode = wal; create table notes (text); insert into notes values ('a')");
+    const { content } = database.dump();
+    const text = sql(".dump");
+    for (const [name, dump] of Object.entries({ copy: content, text: gzipSync(text) })) {
+      sql("delete from notes");
+      database.load(dump);
+      t.equal(String(sql("select * from notes")), "a\n", name);
+    }
+    t.match(database.refuse(content.subarray(0, 4096)), /damaged/);
+    t.match(database.refuse(cutBefore(text, "COMMIT")), /incomplete/);
+    t.equal(String(sql("select * from notes; pragma journal_mode")), "a\nwal\n");
+    t.equal(database.exec(loadCommand(target, "/tmp/a dump")).status, 0, "from a path");
+  },
+);

@@ -10,8 +10,7 @@ import { inheritOomScore } from "../../../lib/io/oom-score.ts";
 import { toolEnvironment } from "../../../lib/io/run-tool.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { parseMemberships } from "../../../lib/stats/cgroup.ts";
-import type { ContainerPauses, Pause } from "../container-pauses.ts";
-import type { Container } from "../container-runtime.ts";
+import type { ContainerPauses, PausableContainer, Pause } from "../container-pauses.ts";
 
 /**
  * One process both freezes and thaws, so no fault of the daemon can come between the two. It waits
@@ -34,7 +33,7 @@ type Options = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Finds a container's `cgroup.freeze` or, with cgroup v1, its `freezer.state`. */
-  readonly findFreezer?: (container: Container) => string | undefined;
+  readonly findFreezer?: (container: PausableContainer) => string | undefined;
 };
 
 export class CgroupPauses implements ContainerPauses {
@@ -48,11 +47,11 @@ export class CgroupPauses implements ContainerPauses {
     this.#thawRecorded();
   }
 
-  canPause(container: Container): boolean {
+  canPause(container: PausableContainer): boolean {
     return this.#options.findFreezer(container) !== undefined;
   }
 
-  async listProcesses(container: Container): Promise<readonly number[]> {
+  async listProcesses(container: PausableContainer): Promise<readonly number[]> {
     const freezer = this.#options.findFreezer(container);
     if (freezer === undefined) return [];
     const directory = dirname(freezer);
@@ -64,7 +63,7 @@ export class CgroupPauses implements ContainerPauses {
   }
 
   async pause(
-    containers: readonly Container[],
+    containers: readonly PausableContainer[],
     { limitMs, signal }: Abortable & { readonly limitMs: number },
   ): Promise<Pause> {
     const { clock } = this.#options;
@@ -130,7 +129,7 @@ export class CgroupPauses implements ContainerPauses {
 }
 
 /** Only a cgroup that is named after the container, so that nothing else is ever frozen. */
-function findFreezer({ id, pid }: Container): string | undefined {
+function findFreezer({ id, pid }: PausableContainer): string | undefined {
   const folders = parseMemberships(readIfPresent(`/proc/${pid}/cgroup`) ?? "", id);
   const [version1, version2] = [folders.get("freezer"), folders.get("")];
   const file = version1 ? `${version1}/freezer.state` : version2 && `${version2}/cgroup.freeze`;

@@ -11,11 +11,11 @@ import { describeUnreadable } from "../../../features/backups/repository-snapsho
 import { parseVolumeBackups } from "../../../features/backups/volume-snapshot.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import type { RestoreFlags } from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { type Session, show } from "../../session/session.ts";
+import type { RestoreFlags } from "./repository-restore.ts";
 
 type State = Omit<StateSnapshot, "attachments">;
 

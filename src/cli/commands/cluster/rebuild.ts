@@ -5,17 +5,12 @@ import { listSharedStorage } from "../../../client/backup/rebuild/shared-storage
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { describeHeld } from "../../backup/format-restore.ts";
-import {
-  planRestore,
-  type RestoreFlags,
-  runRestore,
-  showDryRun,
-} from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
+import { planRestore, type RestoreFlags, runRestore, showDryRun } from "./repository-restore.ts";
 
 export async function rebuild(session: Session, flags: RestoreFlags): Promise<void> {
   const { client, signal, note } = session;

@@ -12,16 +12,11 @@ import { isMadeAfter } from "../../../features/backups/order.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { storedValueKey } from "../../../model/spec/storage/stored-value-spec.ts";
 import { objectKey } from "../../../model/state/objects/stored-object.ts";
-import {
-  planRestore,
-  type RestoreFlags,
-  runRestore,
-  showDryRun,
-} from "../../backup/repository-restore.ts";
 import { openGivenRepository } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import type { Session } from "../../session/session.ts";
+import { planRestore, type RestoreFlags, runRestore, showDryRun } from "./repository-restore.ts";
 
 export async function restoreNamespace(
   session: Session,

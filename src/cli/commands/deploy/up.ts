@@ -91,7 +91,7 @@ async function deployFiles(
     Object.values(volumes).some(({ backup }) => backup),
   );
   if (hasBackups && session.ask && !options.yes && !options.dryRun)
-    await (await import("../../deploy/confirm-shorter-keep.ts")).confirmShorterKeep(
+    await (await import("../../backup/confirm-shorter-keep.ts")).confirmShorterKeep(
       session,
       namespace,
       chosen,

@@ -6,7 +6,6 @@ import { escapeControls } from "../../../lib/escape-controls.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { restoreDatabase } from "../../backup/database/restore-database.ts";
 import { summarizeLiveRead } from "../../backup/format-restore.ts";
 import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
@@ -14,6 +13,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { qualifyDataName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
+import { restoreDatabase } from "./restore/restore-database.ts";
 import { listKnownVolumes } from "./volume.ts";
 import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
 

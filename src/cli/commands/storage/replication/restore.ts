@@ -4,15 +4,11 @@ import type {
   ProtectedVolumeView,
   SnapshotView,
 } from "../../../../api/contract/storage/replication.ts";
-import {
-  abortRestore,
-  requestPlan,
-  restoreDatabase,
-} from "../../../backup/database/restore-database.ts";
 import { parseAtFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
 import { confirm } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
+import { abortRestore, requestPlan, restoreDatabase } from "../restore/restore-database.ts";
 import { type RestoreFlags, readBackupSource, restoreFromBackup } from "../volume-backup.ts";
 import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
 import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";

@@ -18,7 +18,6 @@ import { groupOfVolume } from "../../../../model/state/replication/groups.ts";
 import type { StorageMount } from "../../../../model/state/volumes/storage-mounts.ts";
 import { findNode } from "../../../volumes/io/find-volumes.ts";
 import { isBackupOf, toBackupSubject } from "../../claim-backups.ts";
-import { planDump } from "../../restore-plan/dump.ts";
 import {
   findSourceVolume,
   findStore,
@@ -29,6 +28,7 @@ import { chooseRestoreTarget } from "../../restore-target.ts";
 import { describeUnloadedDump, hasSiblings, needsDump, replicaOf } from "../../volume-snapshot.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { chooseSource, fetchBackups, inspectTarget, resolveAccess } from "../backup-requests.ts";
+import { planDump } from "./plan-dump.ts";
 
 type Request = RouteRequest<"beginRestore">;
 

@@ -1,9 +1,9 @@
 // Words what the restore of a database will do, and what it has done.
 
-import { escapeControls } from "../../../lib/escape-controls.ts";
-import { formatLocalTime } from "../../../lib/format-time.ts";
-import { withoutPin } from "../../../model/spec/index.ts";
-import type { Restore, RestoredData } from "../../../model/state/backups/restore-record.ts";
+import { escapeControls } from "../../../../lib/escape-controls.ts";
+import { formatLocalTime } from "../../../../lib/format-time.ts";
+import { withoutPin } from "../../../../model/spec/index.ts";
+import type { Restore, RestoredData } from "../../../../model/state/backups/restore-record.ts";
 
 export function describeOrigin(
   { repository, id, atMs, source, volume }: RestoredData,

@@ -1,25 +1,25 @@
 // Takes a database's restore through its phases. See docs/design/storage.md#restoring-a-database.
 
-import { hasReason } from "../../../api/contract/problem.ts";
-import type { RestoreStep } from "../../../api/contract/storage/database-restores.ts";
-import type { BackupSource } from "../../../api/contract/storage/volume-backups.ts";
-import { waitForRollout } from "../../../client/rollout/wait.ts";
-import { codeOf, messageOf, splitServiceKey } from "../../../lib/index.ts";
+import { hasReason } from "../../../../api/contract/problem.ts";
+import type { RestoreStep } from "../../../../api/contract/storage/database-restores.ts";
+import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
+import { waitForRollout } from "../../../../client/rollout/wait.ts";
+import { codeOf, messageOf, splitServiceKey } from "../../../../lib/index.ts";
 import type {
   Restore,
   RestoredData,
   RestorePhase,
-} from "../../../model/state/backups/restore-record.ts";
+} from "../../../../model/state/backups/restore-record.ts";
 import {
   describeUnfinishedRestore,
   volumeOfRestore,
-} from "../../../model/state/backups/restores.ts";
-import { waitUntilStopped } from "../../commands/deploy/wait-until-gone.ts";
-import { fetchProtectedVolumes } from "../../commands/storage/replication/find-protected.ts";
-import { followOperation } from "../../commands/storage/replication/follow-operation.ts";
-import { withProgress } from "../../commands/storage/volume-transfer.ts";
-import { CliError } from "../../session/cli-error.ts";
-import type { Session } from "../../session/session.ts";
+} from "../../../../model/state/backups/restores.ts";
+import { CliError } from "../../../session/cli-error.ts";
+import type { Session } from "../../../session/session.ts";
+import { waitUntilStopped } from "../../deploy/wait-until-gone.ts";
+import { fetchProtectedVolumes } from "../replication/find-protected.ts";
+import { followOperation } from "../replication/follow-operation.ts";
+import { withProgress } from "../volume-transfer.ts";
 
 type Options = {
   readonly source: BackupSource;

@@ -2,9 +2,9 @@
 
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { describeShorterKeep } from "../../model/spec/storage/backup-keep.ts";
-import { previewExpiry } from "../backup/preview-expiry.ts";
 import { confirm } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
+import { previewExpiry } from "./preview-expiry.ts";
 
 /** For a terminal. A script goes on, and gets the deploy's warning. */
 export async function confirmShorterKeep(

@@ -1,12 +1,12 @@
 // Decides whether the dump in a backup takes the place of its files, and finds it in its volume.
 
 import { posix } from "node:path";
-import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
-import { listMountingContainers } from "../../../model/state/backups/backup-command.ts";
-import { databaseTypes } from "../../../model/state/backups/backup-status.ts";
-import type { RestoredData } from "../../../model/state/backups/restore-record.ts";
-import { type ClusterState, findLocation } from "../../../model/state/index.ts";
-import type { StorageMount } from "../../../model/state/volumes/storage-mounts.ts";
+import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
+import { listMountingContainers } from "../../../../model/state/backups/backup-command.ts";
+import { databaseTypes } from "../../../../model/state/backups/backup-status.ts";
+import type { RestoredData } from "../../../../model/state/backups/restore-record.ts";
+import { type ClusterState, findLocation } from "../../../../model/state/index.ts";
+import type { StorageMount } from "../../../../model/state/volumes/storage-mounts.ts";
 
 /** The kind of database whose files were read while it wrote, among backups of one instant. */
 function findInconsistentType(backups: readonly BackupView[]) {

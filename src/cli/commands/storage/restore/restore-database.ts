@@ -1,16 +1,16 @@
 // Implements `skein volume restore` for a database: plans, asks once, and reports the result.
 
-import { hasReason } from "../../../api/contract/problem.ts";
-import type { RouteInput } from "../../../api/contract/routes.ts";
-import type { RestorePlan } from "../../../api/contract/storage/database-restores.ts";
-import type { BackupSource } from "../../../api/contract/storage/volume-backups.ts";
-import type { RestoreDatabase } from "../../../client/backup/rebuild/restore-volumes.ts";
-import { assert } from "../../../lib/index.ts";
-import type { Restore } from "../../../model/state/backups/restore-record.ts";
-import { waitUntilRunning } from "../../commands/storage/volume-transfer.ts";
-import { CliError } from "../../session/cli-error.ts";
-import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { type Session, show } from "../../session/session.ts";
+import { hasReason } from "../../../../api/contract/problem.ts";
+import type { RouteInput } from "../../../../api/contract/routes.ts";
+import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
+import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
+import type { RestoreDatabase } from "../../../../client/backup/rebuild/restore-volumes.ts";
+import { assert } from "../../../../lib/index.ts";
+import type { Restore } from "../../../../model/state/backups/restore-record.ts";
+import { CliError } from "../../../session/cli-error.ts";
+import { confirm, type YesFlag } from "../../../session/confirm.ts";
+import { type Session, show } from "../../../session/session.ts";
+import { waitUntilRunning } from "../volume-transfer.ts";
 import { describeOrigin, describePlan, describeResult, listRestarted } from "./format-plan.ts";
 import { RestoreRun } from "./restore-run.ts";
 

@@ -1,20 +1,20 @@
 // The steps that the restore of a whole cluster and of one namespace have in common.
 
-import { allServices } from "../../client/backup/attachments.ts";
-import type { BackupContent } from "../../client/backup/backup-format.ts";
-import type { PlannedData, SavedRecord } from "../../client/backup/plan-volumes.ts";
-import { findUnplaceable } from "../../client/backup/rebuild/check-placement.ts";
-import type { Source } from "../../client/backup/rebuild/find-repositories.ts";
-import { prepareVolumes } from "../../client/backup/rebuild/prepare-volumes.ts";
-import type { SavedState } from "../../client/backup/rebuild/read-state.ts";
-import { prepareAttachments } from "../../client/backup/rebuild/restore-attachments.ts";
-import { restoreMissingData, restoreVolumes } from "../../client/backup/rebuild/restore-volumes.ts";
-import { describeFutureDates } from "../../features/backups/order.ts";
-import { formatIsoTime } from "../../lib/format-time.ts";
-import { serviceKeyOf } from "../../model/state/index.ts";
-import { CliError } from "../session/cli-error.ts";
-import { type Session, show } from "../session/session.ts";
-import { restoreInRebuild } from "./database/restore-database.ts";
+import { allServices } from "../../../client/backup/attachments.ts";
+import type { BackupContent } from "../../../client/backup/backup-format.ts";
+import type { PlannedData, SavedRecord } from "../../../client/backup/plan-volumes.ts";
+import { findUnplaceable } from "../../../client/backup/rebuild/check-placement.ts";
+import type { Source } from "../../../client/backup/rebuild/find-repositories.ts";
+import { prepareVolumes } from "../../../client/backup/rebuild/prepare-volumes.ts";
+import type { SavedState } from "../../../client/backup/rebuild/read-state.ts";
+import { prepareAttachments } from "../../../client/backup/rebuild/restore-attachments.ts";
+import {
+  restoreMissingData,
+  restoreVolumes,
+} from "../../../client/backup/rebuild/restore-volumes.ts";
+import { describeFutureDates } from "../../../features/backups/order.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
+import { serviceKeyOf } from "../../../model/state/index.ts";
 import {
   describeLeft,
   describeOccupied,
@@ -22,9 +22,12 @@ import {
   describeSharedLeft,
   describeSharedPlan,
   describeUnrecorded,
-} from "./format-restore.ts";
-import type { RepositoryFlags } from "./repository-secret.ts";
-import { prepareRestore } from "./restore-state.ts";
+} from "../../backup/format-restore.ts";
+import type { RepositoryFlags } from "../../backup/repository-secret.ts";
+import { prepareRestore } from "../../backup/restore-state.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { type Session, show } from "../../session/session.ts";
+import { restoreInRebuild } from "../storage/restore/restore-database.ts";
 
 export type RestoreFlags = RepositoryFlags & {
   readonly cluster?: string;
