@@ -51,7 +51,7 @@ export function describeUndo(state: ClusterState, service: Service): string | un
     if (before === undefined || (!isUnfinished && use.image !== image)) continue;
     const restore = describeRestore(state, data, before);
     if (compareFileFormats(before, use.image) !== "same") return restore;
-    return `${withoutPin(before)} can read the present data, which \`skein rollback ${serviceKeyOf(service.spec)}\` keeps. ${restore}`;
+    return `${withoutPin(before)} has the same file format, so \`skein rollback ${serviceKeyOf(service.spec)}\` may be enough, and loses no write. ${restore}`;
   }
   return undefined;
 }
