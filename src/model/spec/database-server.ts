@@ -9,7 +9,7 @@ import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
 /** Stands for {@link forceImageLabel} on a Kubernetes workload, whose labels cannot hold an image's name. */
 export const forceImageAnnotation = "skein.internal/force-image";
 
-export const upgradeRemedy =
+export const majorUpgradeRemedy =
   'Load a dump into a new volume, as "Upgrade PostgreSQL" in the guide "Update a service" shows.';
 
 type DatabaseVersion = {

@@ -89,7 +89,7 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
     await cluster.must("skein volume backup shop_data");
     t.comment(await cluster.must(`${command} --yes`));
     t.match(await readOrders(), `before the ${kind}`);
-    t.match(await cluster.must("skein ls"), /^db +postgres:17\b(?!\.)/m);
+    t.match(await cluster.must("skein ls"), / db .* 1\/1 .* postgres:17@/);
   }
 
   await t.test("one command undoes a failed update from its backup", async (t) => {

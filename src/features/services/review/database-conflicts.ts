@@ -5,7 +5,7 @@ import {
   describeOverride,
   isImageForced,
   parseDatabaseVersion,
-  upgradeRemedy,
+  majorUpgradeRemedy,
 } from "../../../model/spec/database-server.ts";
 import { type ServiceSpec, withoutPin } from "../../../model/spec/index.ts";
 import { findRestoreOfService } from "../../../model/state/backups/restores.ts";
@@ -157,7 +157,7 @@ function checkImage(change: Change, data: DatabaseData, used: UsedData): string 
   const isPostgres = parseDatabaseVersion(image)?.product === "PostgreSQL";
   const subject = describeData(mount.name);
   if (order === "newer" && isPostgres)
-    return `${mount.service} cannot go from ${last} to ${image}: a new major version of PostgreSQL cannot read ${subject}.\n  ${upgradeRemedy}`;
+    return `${mount.service} cannot go from ${last} to ${image}: a new major version of PostgreSQL cannot read ${subject}.\n  ${majorUpgradeRemedy}`;
   // The node compares the versions of PostgreSQL before a start, also where the tags have none.
   const isOlder = order === "unknown" ? !isPostgres && hasRunEarlier(data, use) : order === "older";
   const service = change.after.services.get(mount.service);

@@ -8,7 +8,7 @@ import { type Abortable, codeOf } from "../../../lib/index.ts";
 import {
   describeOverride,
   resolveMountedPath,
-  upgradeRemedy,
+  majorUpgradeRemedy,
 } from "../../../model/spec/database-server.ts";
 import { type ServiceSpec, withoutPin } from "../../../model/spec/index.ts";
 import type { DatabaseData } from "../../../model/state/databases/database-data.ts";
@@ -52,7 +52,7 @@ export async function checkPostgresData(
   const mismatch = (found: string) =>
     refuse(
       `The image ${image} has PostgreSQL ${major}, but its data is of version ${found}`,
-      upgradeRemedy,
+      majorUpgradeRemedy,
     );
   if (version !== undefined) throw mismatch(version);
   const volume = mounts.find((mount) => mount.target === data.target) ?? used?.mount ?? mounts[0];
