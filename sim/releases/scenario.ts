@@ -1,15 +1,15 @@
 // The cluster, project and operator of one run of the release simulation.
 
-import {
-  spec as backupSpec,
-  secret,
-  update,
-} from "../../test/automation/cluster-backup/fixtures.ts";
 import { assert, type ServiceKey } from "../../src/lib/index.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../src/model/state/releases/release.ts";
 import type { Release } from "../../src/model/state/releases/release-record.ts";
+import {
+  spec as backupSpec,
+  secret,
+  update,
+} from "../../test/automation/cluster-backup/fixtures.ts";
 import { StorageCluster, type StorageHost } from "../storage/cluster.ts";
 import type { StorageContext } from "../storage/context.ts";
 import { Backups } from "./backups.ts";

@@ -1,15 +1,15 @@
 // A daemon in the storage simulation.
 
-import { type Copy, startRestorePoints } from "../../src/features/backups/restore-points.ts";
-import type { DueRestorePoint } from "../../src/model/state/databases/restore-points.ts";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
+import { type Copy, startRestorePoints } from "../../src/features/backups/restore-points.ts";
 import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
 import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
 import { createShutdownSteps } from "../../src/features/replication/shutdown-steps.ts";
 import { startShutdownEndLoop } from "../../src/features/shutdown/end-loop.ts";
 import { prepareDaemonStop, runShutdownSequence } from "../../src/features/shutdown/sequence.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
+import type { DueRestorePoint } from "../../src/model/state/databases/restore-points.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
 import { startAcks } from "../../src/node/acks/start-acks.ts";

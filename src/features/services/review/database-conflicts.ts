@@ -4,8 +4,8 @@ import {
   compareFileFormats,
   describeOverride,
   isImageForced,
-  parseDatabaseVersion,
   majorUpgradeRemedy,
+  parseDatabaseVersion,
 } from "../../../model/spec/database-server.ts";
 import { type ServiceSpec, withoutPin } from "../../../model/spec/index.ts";
 import { findRestoreOfService } from "../../../model/state/backups/restores.ts";

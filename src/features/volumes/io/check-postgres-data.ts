@@ -7,8 +7,8 @@ import type { ContainerRequest, VolumeStore } from "../../../agent/runtime/index
 import { type Abortable, codeOf } from "../../../lib/index.ts";
 import {
   describeOverride,
-  resolveMountedPath,
   majorUpgradeRemedy,
+  resolveMountedPath,
 } from "../../../model/spec/database-server.ts";
 import { type ServiceSpec, withoutPin } from "../../../model/spec/index.ts";
 import type { DatabaseData } from "../../../model/state/databases/database-data.ts";
