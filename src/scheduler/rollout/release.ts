@@ -37,6 +37,9 @@ export function evaluateMember(draft: PlanDraft, key: ServiceKey, service: Servi
   if (membership === undefined) return false;
   const { release, member } = membership;
   if (!isOpen(release) || member.isDone) return false;
+  // Stopping the service that has failed, as a restore of its data does, is no recovery.
+  const isStoppedFailure = release.failedService === member.name && service.spec.isStopped;
+  if (isStoppedFailure && isAtRelease(service, member)) return false;
   if (isDone(draft, service, member)) {
     draft.finishMember(key);
     return false;

@@ -320,6 +320,19 @@ t.test("after a deploy that was refused, a script's rollback undoes no earlier o
   await t.resolves(rollBack({}, later), "and so does a rollback an hour later");
 });
 
+t.test("a failed release does not succeed when its service is stopped", async (t) => {
+  const { cluster, deploy, rollBackAlone } = await start(t);
+  const outcome = () => releasesOf(cluster.state, "shop").at(-1)?.outcome;
+  deploy("shop", image("postgres", 16));
+  deploy("shop", image("postgres", "bad"));
+  const service = serviceKey("shop", "postgres");
+  cluster.submit({ kind: "steer_service", action: "stop", service, nowMs: cluster.now });
+  cluster.run(settleMs);
+  t.equal(outcome(), "failed");
+  rollBackAlone("postgres");
+  t.equal(outcome(), "superseded");
+});
+
 t.test("starting a project leaves out the new service of a release that went back", async (t) => {
   const { deploy, run } = await start(t);
   deploy("shop", image("web", 1));
