@@ -113,7 +113,7 @@ t.test("an unfinished restore holds its clients, its backups and other restores"
   addBackup("shop_data", files, withDump);
   await t.rejects(restore("shop_data", flags, killedAfter(cluster, "starting")));
   const unfinished = /The restore of shop_data has not finished/;
-  deploy(project("shop").replace("worker:1", "worker:2"));
+  t.throws(() => deploy(project("shop")), unfinished, "or it would succeed with the project down");
   t.strictSame(listHalted(), ["shop/report", "shop/web", "shop/worker"], "a deploy starts nothing");
   t.throws(() => deploy(project("shop").replace("postgres:17", "postgres:17.1")), unfinished);
   t.throws(() => steer("shop/web", "start"), unfinished);

@@ -1,6 +1,7 @@
 // Records the progress of restores, and keeps their services stopped whoever tries to start them.
 
 import type { ServiceKey } from "../../../lib/index.ts";
+import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { Restore } from "../backups/restore-record.ts";
 import {
@@ -60,8 +61,8 @@ function withoutRecordedImages(state: ClusterState, { data }: Restore): ClusterS
 }
 
 /**
- * A request to start a held service is refused, and so is a new version of the database. Any other
- * deploy succeeds, and its services start when the restore ends.
+ * A request or a deploy that would start a held service is refused, and so is a new version of the
+ * database. Whatever else starts one, such as a Kubernetes object, takes effect when the restore ends.
  */
 export function reconcileRestores(
   before: ClusterState,
@@ -96,11 +97,17 @@ function withStopOf(command: Command, restore: Restore): Restore {
 }
 
 function isRefused(restore: Restore, command: Command, before: ClusterState, after: ClusterState) {
-  if (command.kind === "put_services")
-    return restore.databases.some(({ key }) => {
+  if (command.kind === "put_services") {
+    const updatesDatabase = restore.databases.some(({ key }) => {
       const revision = before.services.get(key)?.revision;
       return revision !== undefined && revision < (after.services.get(key)?.revision ?? 0);
     });
+    const startsHeld = listHeldServices(restore).some(({ key }) => {
+      const spec = after.services.get(key)?.spec;
+      return spec !== undefined && !runsOncePerRevision(spec) && !isHalted(spec);
+    });
+    return updatesDatabase || (startsHeld && !command.onlyNew);
+  }
   const isStart =
     (command.kind === "steer_service" && command.action === "start") ||
     (command.kind === "suspend_schedule" && !command.isSuspended) ||
