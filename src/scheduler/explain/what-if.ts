@@ -18,6 +18,7 @@ import {
   tasksOnNode,
 } from "../../model/state/index.ts";
 import { isDownStatus } from "../../model/state/observations.ts";
+import { allStorageMounts, mustExistAlready } from "../../model/state/volumes/storage-mounts.ts";
 import { plan } from "../plan.ts";
 import { isUpToDate, type SchedulerSettings } from "../scheduler-view.ts";
 import type { Explanations } from "./pending.ts";
@@ -200,10 +201,11 @@ function simulateObservations(
     const images = [
       ...new Set(own.flatMap((task) => imagesToPrefetch(state, task, undefined))),
     ].map((image) => ({ image, isThere: true, failures: 0 }));
-    // Nodes have not probed the storage of a hypothetical service. Only live ones are assumed to.
+    // Nodes have not probed the storage of a hypothetical service. An external volume may be there.
     const probed = report.volumes ?? [];
     const unprobed = [...listStorageToProbe(state)].filter(
-      (name) => isDown && !probed.some((probe) => probe.name === name),
+      (name) =>
+        (isDown || !isExternal(state, name)) && !probed.some((probe) => probe.name === name),
     );
     const volumes = [...probed, ...unprobed.map((name) => ({ name, isThere: false }))];
     // Nor do they report on pools before the first protected volume. A deploy checks that itself.
@@ -299,4 +301,11 @@ function tasksBySlot(state: ClusterState, service: ServiceKey): ReadonlyMap<stri
     slots.set(perNode ? task.nodeId : String(task.slot), task);
   }
   return slots;
+}
+
+function isExternal(state: ClusterState, name: string): boolean {
+  return allStorageMounts(state).some((mount) => {
+    const spec = mount.name === name ? state.services.get(mount.service)?.spec : undefined;
+    return spec !== undefined && mustExistAlready(spec, mount);
+  });
 }
