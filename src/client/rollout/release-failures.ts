@@ -54,7 +54,7 @@ function describeException(
   const key = `${namespace}/${name}`;
   switch (exception) {
     case "database":
-      return `${name} stays on its new image, which may have upgraded its data. ${remedy ?? `To go back: skein rollback ${key}`}`;
+      return `${name} stays on its new image, which has run on its data. ${remedy ?? `To go back: skein rollback ${key}`}`;
     case "failure_action":
       return `${name} stays on the new version because its \`failure_action\` is not \`rollback\`. To go back: skein rollback ${key}`;
     case "changed":

@@ -231,7 +231,8 @@ async function readLastOutput(
 }
 
 function crashLoopError(service: ServiceView, tasks: readonly TaskView[]): ServiceError {
-  const verb = tasks.every(hasNeverRun) ? "start" : "stay up";
+  const areKept = tasks.every(({ health, restarts }) => health === "unhealthy" && restarts === 0);
+  const verb = tasks.every(hasNeverRun) ? "start" : areKept ? "become healthy" : "stay up";
   const summary = `The tasks of ${service.name} do not ${verb}.${formatNextSteps(service, tasks)}`;
   const exitsCleanly =
     service.spec.template.restart.condition === "any" &&

@@ -3,6 +3,7 @@ import { formatHook } from "../../model/reasons/failure.ts";
 import { formatCheckResult } from "../../model/reasons/format-failure.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
+import { isDatabase } from "../../model/spec/database.ts";
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import { podExitRemedy } from "../../model/spec/pods/run-once.ts";
 import {
@@ -95,11 +96,16 @@ function describeUnhealthy({ template }: FailureContext, failure: TaskFailure): 
     reason === "probe_failed" ? message : (details.summary ?? formatCheckResult(failure)),
   );
   const rest = `${what}${containerSuffix(details.container)}${result && `: ${result}`}`;
+  const mayRecover =
+    reason === "probe_failed" && template && !template.sandbox && isDatabase(template);
+  const recovery = mayRecover
+    ? " A database may still be recovering, and is left running for that: read its logs first."
+    : "";
   return {
     reason: "unhealthy",
     predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
     pastPredicate: `failed ${rest}`,
-    remedy: `Fix the problem that ${what} reports, or change it in ${termsOf(template).file} and redeploy.`,
+    remedy: `Fix the problem that ${what} reports, or change it in ${termsOf(template).file} and redeploy.${recovery}`,
   };
 }
 

@@ -183,7 +183,7 @@ function checkPath(data: DatabaseData, { mount, use }: UsedData): string | undef
   if (use.directory === undefined || data.path === undefined) return undefined;
   if (mount.name === data.mount.name && use.directory === data.directory) return undefined;
   const place = use.directory === "/" ? "at the root" : `in ${use.directory}`;
-  return `${mount.service} would start empty: it looks for its files in ${data.path}, but they are ${place} of ${describeMount(mount)}, which was mounted at ${use.target}.\n  Keep the mount and the data directory as they were, or move the files first.`;
+  return `${mount.service} would start empty: its files are ${place} of ${describeMount(mount)}, which was mounted at ${use.target}. This version would not find them in ${data.path}.\n  Keep the mount and the data directory as they were, or move the files first.`;
 }
 
 function suggestOverride({ commands }: Change, spec: ServiceSpec, image: string): string {
