@@ -16,7 +16,7 @@ export type HookDependencies = {
 };
 type Limits = { readonly timeoutMs: number; readonly signal: AbortSignal };
 
-class HookExitError extends Error {
+export class HookExitError extends Error {
   readonly exitCode: number;
   readonly output: string;
 

@@ -65,7 +65,10 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
   };
   const relaunch = () => {
     stopping.abort(new Error("stopped for an upgrade"));
-    setTimeout(launchUnlessSignalled, stopTimeoutMs + volumesLimitMs());
+    const { signal } = new AbortController();
+    void systemClock
+      .sleep(stopTimeoutMs + volumesLimitMs(), { signal })
+      .then(launchUnlessSignalled);
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);

@@ -159,7 +159,7 @@ t.test("a warning takes the earlier objects of the files into account", async (t
     classless,
     classed: `${storageClass}---\n${classless.replace("name: data", "name: more")}`,
   });
-  t.match(await run(up, "classless"), /^warning: classless:1: .*no class fast/);
+  t.match(await run(up, "classless"), /^warning: classless:1: .*StorageClass fast does not exist/);
   t.notMatch(await run(up, "classed"), "warning");
 });
 

@@ -12,7 +12,7 @@ t.test("up responds alike with and without the other commands declared", async (
     const options = { cwd, env, encoding: "utf8" } as const;
     const { status, stdout, stderr } = spawnSync(process.execPath, [entry, ...args], options);
     // A hint repeats the flag where it was typed.
-    return { status, stdout, stderr: stderr.replace(/ --host \S+/, "") };
+    return { status, stdout, stderr: stderr.replace(/ --host \S+/g, "") };
   };
   const host = `--host=${cwd}/none.sock`;
   for (const flag of ["--help", "--abort-on-container-exit", "-V"]) {

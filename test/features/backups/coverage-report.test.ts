@@ -95,7 +95,6 @@ t.test("the UIs list shared storage and scratch space, which have no record", as
     template: template({
       mounts: [{ kind: "volume", source: "media", target: "/m", readOnly: false, isShared: true }],
     }),
-    volumes: { media: { isExternal: true } },
   });
   const listed = async () => {
     const records = await storageHandlers.listStorage.handle({} as never, a.context);

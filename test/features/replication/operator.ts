@@ -75,6 +75,7 @@ export class OperatedCluster extends PlannedCluster {
     const handlers = this.#handlers();
     const call = async (route: string, request: Parameters<AnyHandler["handle"]>[0]) => {
       if (route === "listStorage") return [];
+      if (route === "beginRestore") return { restore: null, isContinued: false, warnings: [] };
       if (route === "setEligibility") {
         this.commit({ kind: "set_eligibility", nodeId: n1, eligibility: "drain" });
         this.plan();

@@ -21,6 +21,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/cli/compat/match-alias.ts": [1, "the command lines of kubectl"],
   "src/cli/parse.ts": [2, "commander, and a command line"],
   "src/compose/load/syntax-problems.ts": [3, "the YAML parser"],
+  "src/features/backups/io/databases/load-dump.ts": [1, "the clients of databases"],
   "src/features/backups/io/repository.ts": [2, "restic"],
   "src/features/certificates/io/key-pair.ts": [1, "PEM"],
   "src/features/diagnostics/network/io/forward-probe.ts": [1, "nft"],

@@ -41,7 +41,7 @@ export async function rollBack(
   // The cluster refuses to roll back a hook.
   if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
   const { signal } = session;
-  const body = { ...(await chooseRevision(session, params, to)), force };
+  const body = { ...(await chooseRevision(session, params, to)), ...(force && { force }) };
   const applied = await session.client
     .call("rollBackService", { params, query: toQueueQuery(flags), body, signal })
     .catch((error: unknown) => {

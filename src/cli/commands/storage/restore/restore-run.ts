@@ -57,8 +57,9 @@ export class RestoreRun {
       if (!isUntouched && this.#mayContinueAfter(error)) throw this.#toUnfinished(error);
       if (!isUntouched) this.#session.note("the restore has failed, and is being undone\n");
       await this.abort().catch((cause: unknown) => {
-        const isSame = messageOf(cause).startsWith(messageOf(error));
-        throw isSame ? cause : new CliError("failed", `${messageOf(error)}\n${messageOf(cause)}`);
+        // Both may have failed in the same way, as when a node is down.
+        const lines = new Set([error, cause].flatMap((each) => messageOf(each).split("\n")));
+        throw new CliError("failed", [...lines].join("\n"), { cause });
       });
       if (isUntouched) throw error;
       const remedy = "Choose another backup, or get this one's files with --as NAME.";

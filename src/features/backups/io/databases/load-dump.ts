@@ -3,7 +3,7 @@
 import { createReadStream } from "node:fs";
 import { chmod, chown, lstat, realpath, rm, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { runHook } from "../../../../agent/hooks.ts";
+import { HookExitError, runHook } from "../../../../agent/hooks.ts";
 import { containerLabels } from "../../../../agent/runtime/index.ts";
 import { isSandbox } from "../../../../agent/runtime/sandbox.ts";
 import { ApiError } from "../../../../api/contract/index.ts";
@@ -15,6 +15,7 @@ import {
   loadCommand,
   probeCommand,
 } from "../../../../model/state/backups/database-tools/commands.ts";
+import { missingProgramStatus } from "../../../../model/state/backups/database-tools/shell.ts";
 import { perNodeSlot, statusOf, tasksOf } from "../../../../model/state/index.ts";
 import { findDatabases } from "../../../volumes/io/databases/find-database.ts";
 import { BackupError } from "../../errors.ts";
@@ -139,21 +140,21 @@ export async function awaitConnections(deps: BackupDeps, subject: Subject, optio
     } catch (error) {
       signal.throwIfAborted();
       problem = messageOf(error);
-      if (data.dump === undefined && isUpAnyway(deps, subject, problem)) return;
-      if (problem.includes("lacks the program")) throw new BackupError("conflict", problem);
+      const lacksProgram =
+        error instanceof HookExitError && error.exitCode === missingProgramStatus;
+      if (data.dump === undefined && (lacksProgram || isUpAnyway(deps, subject, problem))) return;
+      if (lacksProgram) throw new BackupError("conflict", problem);
     }
     await deps.clock.sleep(backoffMs(retry, probeBackoff), { signal });
   }
   throw new ApiError("timed_out", `${data.service} accepts no connection yet. ${problem}`);
 }
 
-/** The probe may lack its program, the port or the password. Only PostgreSQL listens while it recovers. */
+/** The probe may lack the port or the password. Only PostgreSQL listens while it recovers. */
 function isUpAnyway(deps: BackupDeps, subject: Subject, problem: string): boolean {
   if (/starting up|not yet accepting/.test(problem)) return false;
   const ports = findTask(deps, subject).status?.network?.tcp ?? [];
-  return (
-    ports.length > 0 || /lacks the program|denied|authentication|does not exist/i.test(problem)
-  );
+  return ports.length > 0 || /denied|authentication|does not exist/i.test(problem);
 }
 
 async function findServerType(deps: BackupDeps, { data }: Subject, options: Abortable) {

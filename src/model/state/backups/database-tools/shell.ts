@@ -21,10 +21,13 @@ export const limitPrefix = "limit of the dump: ";
  * - `initializing` finds the temporary servers that listen on a port, unlike those of the official
  *   images of PostgreSQL, MariaDB and MySQL.
  */
+/** The exit status of a command whose image lacks a program, as a shell has it. */
+export const missingProgramStatus = 127;
+
 export const sharedFunctions = String.raw`
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
 limit() { printf '${limitPrefix}%s\n' "$*"; }
-need() { command -v "$1" >/dev/null || fail "The image lacks the program $1."; }
+need() { command -v "$1" >/dev/null || { printf 'error: The image lacks the program %s.\n' "$1" >&2; exit ${missingProgramStatus}; }; }
 setting() {
   for name; do
     eval "value=\$$name path=\$$name"_FILE
