@@ -161,6 +161,8 @@ t.test("a kill at any step loses nothing and leaves no pause", optionsFor("kills
       const present = await db.readRows();
       await kill(t, moments.at(-1) ?? "", "daemon");
       await host.skein("volume", "restore", volume, "--abort");
+      // That command does not wait for the services to start.
+      await db.untilWriting();
       await expectServing(t, db, present);
     });
   }
