@@ -37,6 +37,7 @@ const holes: readonly Substitution[] = [
   [/^(?:old|services|shown)\.join/, "shop/web shop/db", /discovery-notices\.ts|orphan-warning\.ts/],
   [/^(?:target|node)$/, "n3", /^skein volume copy /],
   [/(?:^|\.)node$/, "n2"],
+  [/(?:^|\.)writerNode$/, "n3"],
   [/^from$/, "n2", /^skein volume copy /],
   [/^(?:target|source\.node|to\.name)$/, "n2", /^skein volume (?:export|import) /],
   [/^(?:target|to)$/, "shop", /^skein up -n /],
