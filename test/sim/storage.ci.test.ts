@@ -7,7 +7,7 @@ import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 import { runStorageWorld } from "../../sim/storage/world.ts";
 import { notFull, perTier } from "../tier.ts";
 
-const count = perTier({ gate: 40, full: 1_000 });
+const count = perTier({ gate: 70, full: 1_000 });
 const waits = [
   "lost",
   "outdated",
