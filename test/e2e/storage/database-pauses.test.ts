@@ -58,7 +58,7 @@ t.test("the pause of a backup harms no container", { skip, timeout }, async (t) 
   const kill = `files="${cgroup}"; until ${isFrozen}; do :; done; kill -9 ${pid}`;
   await Promise.all([sh(kill), t.rejects(backUp(), "the daemon is killed in the pause")]);
   await watch.until("the container runs again", 30_000, async () => {
-    return (await hosts.execAsync(1, ["docker", "exec", id, "true"])).status === 0;
+    return (await hosts.execAsync(1, ["docker", "exec", id, "sh", "-c", ":"])).status === 0;
   });
   const listCopies = () => sh("ls /var/lib/skein/skein-staged-copies");
   t.not(await listCopies(), "");
