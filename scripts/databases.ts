@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 export const databasePrograms: Readonly<Record<string, readonly string[]>> = {
   "mongodb=7.0": ["mongod"],
   "mongodb=8.0": ["mongod"],
-  "mongo-tools=100.13": ["mongodump", "mongoexport", "mongorestore"],
+  "mongo-tools=100.13": ["mongodump", "mongoexport", "mongorestore", "mongostat"],
   "mysql-server=9.6": ["mysqld"],
   "mysql-client=9.6": ["mysql", "mysqladmin", "mysqlcheck", "mysqldump"],
   "postgresql=18": [

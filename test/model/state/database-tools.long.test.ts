@@ -239,8 +239,14 @@ for (const isMember of [false, true]) {
     const source = await startServer();
     source.evaluate("client.app.items.insert_one({'n': 7}); client.app.items.create_index('n')");
     const { limit, content } = source.dump();
-    if (isMember) t.equal(limit, undefined);
-    else t.match(limit, /different instants/);
+    t.equal(limit, undefined);
+
+    const writer = "while True: client.app.log.insert_one({}); __import__('time').sleep(0.05)";
+    source.must(["sh", "-c", 'mongo-eval "$0" "$1" >/dev/null 2>&1 &', host, writer]);
+    await until("it writes", () => source.evaluate("print(client.app.log.find_one())") !== "None");
+    const busy = source.exec(dumpCommand(setup.target, "/tmp/busy"));
+    if (isMember) t.equal(busy.status, 0, "its oplog makes a dump under writes consistent");
+    else t.match(busy, { status: 1, output: /written to during the dump/ });
 
     const fresh = await startServer();
     fresh.evaluate("client.app.items.insert_one({'n': 1})");

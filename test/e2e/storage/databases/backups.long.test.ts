@@ -86,6 +86,10 @@ t.test("databases are safe without a key", optionsFor(chosen[0]?.name ?? ""), as
   await stepOfEach(
     "without a pause it is dumped, and that command loads the dump",
     async (t, db) => {
+      if (db.database.type === "mongodb") {
+        await t.rejects(db.backUp(), /written to during the dump/, "a single server is not");
+        return;
+      }
       const { method, command, rows } = await db.backUp();
       t.strictSame([method, command?.dump], ["live", `${db.database.path}/skein-backup.dump`]);
       await damageAndRestore(t, db, rows);

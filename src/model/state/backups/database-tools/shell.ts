@@ -14,6 +14,9 @@ export type DatabaseScripts = {
 /** Begins a line of output that says what a dump lacks. */
 export const limitPrefix = "limit of the dump: ";
 
+/** The exit status of a command whose image lacks a program, as a shell has it. */
+export const missingProgramStatus = 127;
+
 /**
  * - `setting` prints the first of some variables that is set, or the file that `NAME_FILE` names.
  * - `pipe` runs two commands as a pipeline with `pipefail`, which not every shell has.
@@ -21,9 +24,6 @@ export const limitPrefix = "limit of the dump: ";
  * - `initializing` finds the temporary servers that listen on a port, unlike those of the official
  *   images of PostgreSQL, MariaDB and MySQL.
  */
-/** The exit status of a command whose image lacks a program, as a shell has it. */
-export const missingProgramStatus = 127;
-
 export const sharedFunctions = String.raw`
 fail() { printf 'error: %s\n' "$*" >&2; exit 1; }
 limit() { printf '${limitPrefix}%s\n' "$*"; }
