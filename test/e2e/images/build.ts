@@ -111,6 +111,7 @@ function readRecipe(image: string): Recipe {
   const version = /-(\d+):1$/.exec(image)?.[1] ?? "";
   const label = /^LABEL conda="(.+)"$/m.exec(dockerfile)?.[1];
   const conda = label?.replace("VERSION", version).split(" ") ?? [];
+  hash.update(conda.flatMap((name) => databasePrograms[name] ?? []).join());
   return { parent, packages, conda, digest: hash.update(version).digest("hex") };
 }
 
