@@ -9,6 +9,7 @@ import {
   qualifyCommands,
   type TargetFlags,
   toProjectArguments,
+  withClusterVariables,
 } from "./session/qualify-commands.ts";
 import { isReadOnlyCommand } from "./session/read-only-commands.ts";
 import type { Session } from "./session/session.ts";
@@ -201,7 +202,8 @@ export function parentOptions({ parent }: Command): Partial<GlobalOptions> {
 
 /** Returns the options given before and after the command name. */
 export function resolveOptions(command: Command): GlobalOptions {
-  const options = mergeOptions(parentOptions(command), command.opts<GlobalOptions>());
+  const given = mergeOptions(parentOptions(command), command.opts<GlobalOptions>());
+  const options = hasOption(command, "--host") ? withClusterVariables(given, process.env) : given;
   // For other commands `-n` is only a filter, and the local file may belong to another project.
   const usesManifest = options.file !== undefined || readsFile(command);
   return usesManifest
@@ -209,8 +211,12 @@ export function resolveOptions(command: Command): GlobalOptions {
     : options;
 }
 
-function readsFile({ options }: Command): boolean {
-  return options.some(({ long }) => long === "--file");
+function readsFile(command: Command): boolean {
+  return hasOption(command, "--file");
+}
+
+function hasOption({ options }: Command, name: string): boolean {
+  return options.some(({ long }) => long === name);
 }
 
 /** Merges options. The later value wins; repeatable options accumulate. */

@@ -5,8 +5,9 @@ import { socketTransport } from "../../api/client/io/http-transport.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { hasStopJob, isHostStopping } from "../../lib/io/systemd-state.ts";
 import { CliError } from "../session/cli-error.ts";
-import { findLocalSocket, parseSocketPath } from "../session/connection.ts";
+import { findLocalSocket } from "../session/connection.ts";
 import type { Session } from "../session/session.ts";
+import { parseSocketPath } from "../session/socket-path.ts";
 import { fetchLocalStatus } from "./system.ts";
 
 type ShutdownFlags = {

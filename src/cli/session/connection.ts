@@ -16,6 +16,7 @@ import { isInstalled, systemDataDirectory } from "../../lib/io/service-unit.ts";
 import { decodeText } from "../../lib/text.ts";
 import { CliError } from "./cli-error.ts";
 import type { NamedContext } from "./contexts/select-context.ts";
+import { parseSocketPath } from "./socket-path.ts";
 
 export { selectContext } from "./contexts/select-context.ts";
 
@@ -65,10 +66,6 @@ export function connect(
   }
   const read = () => readToken(options.tokenFile, environment);
   return createApiClient(createTransport([address], environment, { read, onTokenWarning }));
-}
-
-export function parseSocketPath(host: string): string | undefined {
-  return /^(?:\/|unix:)/.test(host) ? host.replace(/^unix:(\/\/)?/, "") : undefined;
 }
 
 /** No part can begin with a dash, and user and host are safe in a `ProxyCommand`. */

@@ -3,15 +3,31 @@
 // and stores many of them before it knows who will read them.
 
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
+import { parseSocketPath } from "./socket-path.ts";
 
 /** The flags that selected the cluster and the project. */
 export type TargetFlags = {
   readonly host?: string;
   readonly context?: string;
   readonly tokenFile?: string;
+  /** What a variable selected, if no flag did. */
+  readonly fromVariables?: { readonly host?: string; readonly context?: string };
   /** The arguments that selected the Compose files and the namespace. */
   readonly project?: readonly string[];
 };
+
+/**
+ * A variable may have been set for one command only, or in a CI job whose output is pasted
+ * elsewhere. A socket is left out: it chooses this host's daemon, as `SKEIN_DATA_DIR` does.
+ */
+export function withClusterVariables<Flags extends TargetFlags>(
+  flags: Flags,
+  { SKEIN_HOST: host, SKEIN_CONTEXT: context }: NodeJS.ProcessEnv,
+): Flags {
+  if (flags.host !== undefined || flags.context !== undefined) return flags;
+  if (host) return parseSocketPath(host) ? flags : { ...flags, fromVariables: { host } };
+  return context ? { ...flags, fromVariables: { context } } : flags;
+}
 
 /** The arguments that select the same cluster and the same project again. */
 type Target = { readonly cluster: readonly string[]; readonly project: readonly string[] };
@@ -48,10 +64,9 @@ export function qualifyCommands(text: string, flags: TargetFlags): string {
 }
 
 /** Like {@link qualifyCommands}, for a part of the output that is laid out before it is printed. */
-export function addTargetFlags(
-  text: string,
-  { host, context, tokenFile, project = [] }: TargetFlags,
-): string {
+export function addTargetFlags(text: string, flags: TargetFlags): string {
+  const { tokenFile, project = [] } = flags;
+  const { host, context } = flags.fromVariables ?? flags;
   const options = { "--host": host, "--context": context, "--token-file": tokenFile };
   const cluster: string[] = [];
   for (const [option, value] of Object.entries(options)) {

@@ -5,15 +5,11 @@ import { decodeToken } from "../../../transport/token.ts";
 import { formatTable, formatTimeLeft } from "../../output/table.ts";
 import type { GlobalOptions } from "../../project/process-session.ts";
 import { CliError } from "../../session/cli-error.ts";
-import {
-  parseHostAddress,
-  parseSocketPath,
-  parseSshUrl,
-  readToken,
-} from "../../session/connection.ts";
+import { parseHostAddress, parseSshUrl, readToken } from "../../session/connection.ts";
 import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
 import { findContext, localContext, selectContext } from "../../session/contexts/select-context.ts";
 import { type Session, show } from "../../session/session.ts";
+import { parseSocketPath } from "../../session/socket-path.ts";
 import { validateNamespace } from "../../session/validate-namespace.ts";
 
 /** `skein ctx ls`. Tokens are never printed. */
