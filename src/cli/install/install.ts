@@ -44,6 +44,7 @@ import { CliError } from "../session/cli-error.ts";
 import type { YesFlag } from "../session/confirm.ts";
 import { confirmDropped } from "../session/confirm-dropped.ts";
 import type { Session } from "../session/session.ts";
+import { reportChangedDefaults } from "../upgrade/changed-defaults.ts";
 import { checkOldProxyLimit, warnOfLostConnections } from "../upgrade/connection-warnings.ts";
 import { dockerSnapProblem, dockerSnapTest } from "./docker-snap.ts";
 import { findVersionChange, refuseDowngrade } from "./downgrade.ts";
@@ -163,7 +164,7 @@ export async function install(
   else if (dryRun) session.print(`It would:\n${formatSteps(steps)}`);
   if (isFirst && settings.operatorGroup === undefined && flags.operatorGroup === undefined)
     session.note(groupExistsNote);
-  if (changesVersion) await warnOfVersionChange(session, paths);
+  if (changesVersion) await warnOfVersionChange(session, paths, { from: current, to: next });
   if (dryRun) return;
   const isJoining = settings.join.length > 0 && loadCredentials(paths.data) === undefined;
   try {
@@ -208,14 +209,19 @@ async function chooseRangeOfNewCluster(
   return range;
 }
 
-/** Says what another version means for the connections through this node's running proxy. */
-async function warnOfVersionChange(session: Session, paths: Paths): Promise<void> {
+/** Says what another version means for the services, and for the connections through this node. */
+async function warnOfVersionChange(
+  session: Session,
+  paths: Paths,
+  change: { readonly from: string; readonly to: string },
+): Promise<void> {
   const status = await fetchLocalStatus(paths.apiSocket, session.signal);
   if (status === undefined) return;
   const nodes = [status.node.name];
   const client = createApiClient(socketTransport(paths.apiSocket));
   checkOldProxyLimit(session, status, { nodes, mayDefer: true });
   await warnOfLostConnections({ ...session, client }, nodes);
+  await reportChangedDefaults({ ...session, client }, [change]);
 }
 
 async function checkPrerequisites(

@@ -32,6 +32,7 @@ const reviewers: readonly Reviewer[] = [
   reviewRestrictions,
   reviewSiblingRoutes,
   reviewStopFirst,
+  reviewNewDefaults,
 ];
 
 export function createDeployReview(deps: ProtectionDeps): DeployReview {
@@ -119,6 +120,11 @@ async function reviewExports(change: ProposedChange): Promise<readonly Finding[]
 async function reviewSiblingRoutes(change: ProposedChange): Promise<readonly Finding[]> {
   const { describeSiblingRoutes } = await import("./sibling-routes.ts");
   return toWarnings(describeSiblingRoutes(change));
+}
+
+async function reviewNewDefaults(change: ProposedChange): Promise<readonly Finding[]> {
+  const { describeNewDefaults } = await import("../changed-defaults/notices.ts");
+  return toWarnings(describeNewDefaults(change));
 }
 
 /** Only a Compose file can name the volumes and networks of other namespaces. */

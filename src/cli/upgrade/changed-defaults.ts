@@ -1,0 +1,62 @@
+// Lists, before an upgrade from the previous release, whom this release's new defaults affect.
+// The CLI does that, since the old daemons do not know them.
+
+import { describeChange } from "../../features/services/changed-defaults/changed-default.ts";
+import { changedDefaults } from "../../features/services/changed-defaults/table.ts";
+import { messageOf } from "../../lib/index.ts";
+import { awaitsUpgrade } from "../../lib/releases.ts";
+import { serviceKeyOf } from "../../model/state/index.ts";
+import type { Session } from "../session/session.ts";
+
+type ReportSession = Pick<Session, "client" | "note" | "signal">;
+
+type AffectingDefault = {
+  readonly when: keyof typeof headings;
+  readonly message: string;
+  readonly affected: readonly string[];
+};
+
+const headings = {
+  upgrade: "Defaults that change with the upgrade:",
+  deploy: "Defaults that change at a service's next deploy:",
+};
+
+/** Prints and returns the list. A failure only warns: the upgrade may be its remedy. */
+export async function reportChangedDefaults(
+  session: ReportSession,
+  changes: readonly { readonly from: string; readonly to: string }[],
+): Promise<readonly AffectingDefault[]> {
+  if (!changes.some(({ from, to }) => awaitsUpgrade(from) && !awaitsUpgrade(to))) return [];
+  try {
+    const found = await findAffectingDefaults(session);
+    for (const [when, heading] of Object.entries(headings)) {
+      const entries = found.filter((each) => each.when === when).map(formatEntry);
+      if (entries.length > 0) session.note(`${heading}\n${entries.join("")}`);
+    }
+    return found;
+  } catch (error) {
+    session.signal.throwIfAborted();
+    session.note(`warning: cannot tell whom the new defaults affect: ${messageOf(error)}\n`);
+    return [];
+  }
+}
+
+async function findAffectingDefaults({ client, signal }: ReportSession) {
+  const nodes = await client.call("listNodes", { signal });
+  const services = await client.call("listServices", { query: {}, signal });
+  const specs = services.map(({ spec }) => spec);
+  const found: AffectingDefault[] = [];
+  for (const row of changedDefaults) {
+    const affected =
+      row.when === "upgrade"
+        ? await row.listAffected({ client, signal, nodes, specs })
+        : specs.filter(row.hasOldDefault).map(serviceKeyOf);
+    if (affected.length === 0) continue;
+    found.push({ when: row.when, message: describeChange(row), affected: affected.toSorted() });
+  }
+  return found;
+}
+
+function formatEntry({ message, affected }: AffectingDefault): string {
+  return `  ${affected.join(", ")}\n    ${message}\n`;
+}

@@ -1,0 +1,43 @@
+// A default that this release changes for what the previous release has deployed.
+
+import type { DeployContext } from "../../../api/client/deploy-context.ts";
+import type { NodeView } from "../../../api/contract/index.ts";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
+
+/** A cluster of the previous release, as the CLI reads it. */
+export type PreviousCluster = Pick<DeployContext, "client" | "signal"> & {
+  readonly nodes: readonly NodeView[];
+  /** Those of Compose services and of Kubernetes workloads, which have `template.sandbox`. */
+  readonly specs: readonly ServiceSpec[];
+};
+
+type Wording = {
+  /** The new behavior, as a sentence. */
+  readonly change: string;
+  /** Continues "To keep the old behavior, ". Absent if nothing keeps it. */
+  readonly remedy?: string;
+};
+
+/** It applies without a deploy, at the latest when all nodes are upgraded. */
+type ChangeAtUpgrade = {
+  readonly when: "upgrade";
+  /** Names the services, objects or nodes that it applies to. */
+  readonly listAffected: (
+    cluster: PreviousCluster,
+  ) => readonly string[] | Promise<readonly string[]>;
+};
+
+/** It applies to a service from its next deploy on. */
+type ChangeAtDeploy = {
+  readonly when: "deploy";
+  /** Whether a stored spec may still have the old default. */
+  readonly hasOldDefault: (spec: ServiceSpec) => boolean;
+  /** Whether the spec that replaces it has the new one. Absent if such a deploy is refused. */
+  readonly hasNewDefault?: (spec: ServiceSpec) => boolean;
+};
+
+export type ChangedDefault = Wording & (ChangeAtUpgrade | ChangeAtDeploy);
+
+export function describeChange({ change, remedy }: Wording): string {
+  return remedy === undefined ? change : `${change} To keep the old behavior, ${remedy}.`;
+}

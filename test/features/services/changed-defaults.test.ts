@@ -1,0 +1,90 @@
+import t from "tap";
+import type { Session } from "../../../src/cli/session/session.ts";
+import { reportChangedDefaults } from "../../../src/cli/upgrade/changed-defaults.ts";
+import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { nodeDetail, quietSession } from "../../cli/views.ts";
+import { parseValid } from "../../compose/parse.ts";
+import { KubeHarness } from "../kubernetes/harness.ts";
+
+const toThisRelease = [{ from: "0.5.0", to: "0.6.0+1a2b3c4d" }];
+const reader = { image: "app:1", volumes: ["data:/www:ro"] };
+const stopFirst = { deploy: { update_config: { order: "stop-first" } } };
+
+function compile(services: object, data: object = {}): readonly ServiceSpec[] {
+  return parseValid(JSON.stringify({ name: "shop", services, volumes: { data } })).services;
+}
+
+/** A session with a cluster of two nodes. Routes that are not named here list nothing. */
+function connect(specs: readonly ServiceSpec[], maxVoters: number | null = 1) {
+  const responses: Record<string, unknown> = {
+    listNodes: [
+      nodeDetail({ id: "n1", name: "n1", role: "leader" }),
+      nodeDetail({ id: "n2", name: "n2", role: "follower" }),
+    ],
+    listServices: specs.map((spec) => ({ spec })),
+    backup: { services: specs, storage: [], maxVoters },
+  };
+  const call = async (route: string) => responses[route] ?? [];
+  const client = { call } as unknown as Session["client"];
+  const notes: string[] = [];
+  const session = quietSession(client, { note: (text) => notes.push(text) });
+  return { session, notes };
+}
+
+async function listAffected(specs: readonly ServiceSpec[], change: RegExp) {
+  const found = await reportChangedDefaults(connect(specs).session, toThisRelease);
+  return found.find(({ message }) => change.test(message))?.affected ?? [];
+}
+
+t.test("an upgrade lists whom each default affects, when, and what keeps it", async (t) => {
+  const { session, notes } = connect(compile({ web: { ...reader, ...stopFirst } }), null);
+  await reportChangedDefaults(session, toThisRelease);
+  const text = notes.join("");
+  t.match(text, /^Defaults that change with the upgrade:\n {2}n2\n.*cluster key.*skein voters 1/);
+  t.match(text, /next deploy:\n(.*\n)* {2}shop\/web\n.*start-first\. To keep .*order: stop-first/);
+});
+
+t.test("nothing is listed within a release, or for a rollback", async (t) => {
+  const { session, notes } = connect([], null);
+  await reportChangedDefaults(session, [{ from: "0.6.0", to: "0.6.1" }]);
+  await reportChangedDefaults(session, [{ from: "0.6.0", to: "0.5.0" }]);
+  t.strictSame(notes, []);
+});
+
+t.test("each default lists the services that it affects, and no others", async (t) => {
+  const writer = { image: "app:1", volumes: ["data:/data"] };
+  const database = { image: "mariadb:11", volumes: ["data:/var/lib/mysql"] };
+  const nfs = { driver_opts: { type: "nfs", o: "addr=10.0.0.9", device: ":/data" } };
+  const cases: readonly (readonly [RegExp, service: object, volume: object])[] = [
+    [/is fenced/, writer, nfs],
+    [/named volume/, { ...writer, deploy: { replicas: 2 } }, {}],
+    [/external volume/, { ...writer, deploy: { mode: "global" } }, { external: true }],
+    [/stays on it/, database, {}],
+    [/pauses the database/, database, {}],
+    [/direct I\/O/, database, { "x-copies": 2 }],
+  ];
+  for (const [change, web, volume] of cases) {
+    const specs = compile({ web, plain: { image: "app:1" } }, volume);
+    t.strictSame(await listAffected(specs, change), ["shop/web"], change.source);
+    t.strictSame(await listAffected(specs, /whole project/), ["shop"]);
+  }
+  const local = compile({ web: writer });
+  for (const change of [/is fenced/, /named volume/, /whole project/, /cluster key/])
+    t.strictSame(await listAffected(local, change), [], change.source);
+});
+
+t.test("only the deploy that gives a service a new default says so", async (t) => {
+  await using api = await KubeHarness.start();
+  const deploy = async (web: object) => {
+    const command = { kind: "put_services", specs: compile({ web }), nowMs: 0 } as const;
+    api.sync();
+    const caller = { author: "local", signal: api.deps.signal };
+    const { warnings } = await api.deps.deployGate.preview([command], caller);
+    api.cluster.submit(command);
+    return warnings.filter((warning) => warning.includes("new default")).join("\n");
+  };
+  t.equal(await deploy({ ...reader, ...stopFirst }), "", "a new service");
+  t.equal(await deploy({ ...reader, ...stopFirst }), "", "a file that keeps the old behavior");
+  t.match(await deploy(reader), /^a new default applies to shop\/web .*`.*order: stop-first`\.$/);
+  t.equal(await deploy(reader), "", "a later deploy");
+});
