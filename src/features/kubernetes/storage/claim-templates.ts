@@ -26,7 +26,7 @@ export function compileClaimTemplates(
   context: WriteContext<IStatefulSet>,
 ): RecordOf<"claim-set"> | undefined {
   if (!spec?.volumeClaimTemplates?.length) return undefined;
-  const { findings, stored, encode } = context;
+  const { findings, stored, previous, encode } = context;
   if ((spec.replicas ?? 1) * spec.volumeClaimTemplates.length > maxClaimsPerSet)
     findings.forbidden(
       "spec.replicas",
@@ -38,7 +38,7 @@ export function compileClaimTemplates(
     const { name = "", labels, annotations } = template.metadata ?? {};
     checkName(findings, `${path}.metadata.name`, name, "dnsSubdomain");
     checkLabels(findings, `${path}.metadata.labels`, labels);
-    checkClaim(findings, `${path}.spec`, template);
+    checkClaim(findings, `${path}.spec`, template, previous?.spec?.volumeClaimTemplates?.[i]);
     const document = {
       apiVersion: "v1",
       kind: claimKind,

@@ -26,6 +26,7 @@ import type { Findings } from "../findings.ts";
 import { namespaceOf } from "../object.ts";
 import type { RequestContext, Resource, View, WriteContext } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
+import { compileClaimCoverage, refuseProtectionAnnotations } from "./claim-annotations.ts";
 import {
   bytesOf,
   changedFields,
@@ -36,7 +37,6 @@ import {
   formatPhase,
   toCapacity,
 } from "./common.ts";
-import { compileClaimCoverage, refuseProtectionAnnotations } from "./protection.ts";
 
 type ClaimTemplate = Pick<IPersistentVolumeClaim, "metadata" | "spec">;
 
@@ -76,8 +76,9 @@ export function checkClaim(
   findings: Findings,
   path: string,
   { metadata, spec = {} }: ClaimTemplate,
+  previous: ClaimTemplate | undefined,
 ): void {
-  refuseProtectionAnnotations(findings, metadata?.annotations);
+  refuseProtectionAnnotations(findings, metadata?.annotations, previous?.metadata?.annotations);
   checkStorageSpec(findings, path, spec);
   checkSelector(findings, `${path}.selector`, spec.selector);
   checkSize(findings, `${path}.resources[storage]`, spec.resources?.requests);
@@ -87,7 +88,7 @@ function validate(
   claim: IPersistentVolumeClaim,
   { findings, previous, view }: WriteContext<IPersistentVolumeClaim>,
 ) {
-  checkClaim(findings, "spec", claim);
+  checkClaim(findings, "spec", claim, previous);
   const bytes = bytesOf(claim.spec?.resources?.requests);
   if (bytes !== bytesOf(previous?.spec?.resources?.requests))
     checkRanges(

@@ -30,9 +30,9 @@ import { findStoredValue } from "../../../model/state/secrets/stored-values.ts";
 import type { Findings } from "../findings.ts";
 import type { RequestContext } from "../resource.ts";
 
-type Texts = Readonly<Record<string, string>>;
+export type Texts = Readonly<Record<string, string>>;
 
-const annotationPrefix = "skein/";
+export const annotationPrefix = "skein/";
 
 const keysByField = {
   count: "copies",
@@ -65,7 +65,13 @@ const commandKeys = ["backupDump", "backupContainer", "backupTimeout"];
 /** On a claim, these also apply to the repository of its volume or class. */
 const databaseKeys = ["backupBefore", ...commandKeys, "backupLive"];
 /** Without a repository, these adjust the cluster's backup. A claim may have them too. */
-const coverageKeys = ["backup", "backupCron", "backupTimezone", "backupStop", ...databaseKeys];
+export const coverageKeys = [
+  "backup",
+  "backupCron",
+  "backupTimezone",
+  "backupStop",
+  ...databaseKeys,
+];
 
 /** Reads the settings of one object, and reports errors under their paths. */
 class Settings {
@@ -108,24 +114,7 @@ export function compileVolumeProtection(annotations: Texts, context: RequestCont
   return compile(new Settings(Object.fromEntries(own), annotationPath, context.findings), context);
 }
 
-export function compileClaimCoverage(annotations: Texts, context: RequestContext) {
-  const own = Object.entries(annotations).filter(([name]) =>
-    coverageKeys.some((key) => annotationPrefix + key === name),
-  );
-  return compileVolumeProtection(Object.fromEntries(own), context).coverage;
-}
-
-/** On a claim the others would be ignored, and its data would seem protected. */
-export function refuseProtectionAnnotations(findings: Findings, annotations: Texts = {}): void {
-  const others = protectionKeys.filter((key) => !coverageKeys.includes(key));
-  for (const key of others.filter((each) => annotationPrefix + each in annotations))
-    findings.forbidden(
-      annotationPath(key),
-      "a claim cannot ask for this. Annotate its PersistentVolume, or use a class with this parameter",
-    );
-}
-
-function annotationPath(key: string): string {
+export function annotationPath(key: string): string {
   return `metadata.annotations[${annotationPrefix}${key}]`;
 }
 

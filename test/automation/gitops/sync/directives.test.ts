@@ -125,3 +125,17 @@ t.test("a warning of the API lasts as long as its cause", async (t) => {
   await shop.sync([ingress("web")]);
   t.notMatch(shop.warnings.join(), "proxy-buffer-size");
 });
+
+t.test(
+  "a claim with a misspelt protection fails the sync, and a valid one keeps its warning",
+  async (t) => {
+    await using shop = await SyncedCluster.start();
+    const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+    const claim = core("PersistentVolumeClaim", "data", { spec });
+    await t.rejects(shop.sync([annotate(claim, "skein/copy", "2")]), /unknown setting/);
+    const scheduled = annotate(claim, "skein/backupCron", "0 3 * * *");
+    await shop.sync([scheduled]);
+    await shop.sync([scheduled, config("other")]);
+    t.match(shop.warnings.join(), "skein/backupCron");
+  },
+);

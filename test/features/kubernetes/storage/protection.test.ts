@@ -1,4 +1,5 @@
 import t from "tap";
+import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
 import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
 import { backupSpecOf } from "../../../../src/model/state/backups/volume-backups.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
@@ -120,6 +121,32 @@ t.test("protection that cannot work is refused with its path", async (t) => {
     ["metadata.annotations[skein/copies]", { ...claim("a"), metadata }],
   ] as const)
     t.equal((await api.tryApply(object)).body.details?.causes[0].field, field);
+});
+
+t.test("a misspelt protection is refused on a claim and on a claim's template", async (t) => {
+  await using api = await start();
+  for (const key of ["skein/copy", "skein/backupBefor"]) {
+    const metadata = { name: "data", annotations: { [key]: "2" } };
+    const misspelt = { ...claim("a"), metadata };
+    const set = statefulSet("db", { spec: { volumeClaimTemplates: [misspelt] } });
+    for (const object of [misspelt, set])
+      t.match((await api.tryApply(object)).body.message, `[${key}]: Forbidden: unknown setting`);
+  }
+});
+
+t.test("a claim that an earlier release has stored with a misspelt one can change", async (t) => {
+  await using api = await start();
+  const misspelt = { "skein/copy": "2" };
+  const stored = await api.apply(claim("a"));
+  const body = encodeDocument({ ...stored, metadata: { annotations: misspelt } });
+  const objects = [...(api.cluster.state.objects ?? [])].map(([key, object]) => {
+    return [key, object.name === "a" ? { ...object, body } : object] as const;
+  });
+  api.cluster.state = { ...api.cluster.state, objects: new Map(objects) };
+  const metadata = { name: "a", annotations: { ...misspelt, owner: "ann" } };
+  const { status, warnings } = await api.tryApply({ ...claim("a"), metadata });
+  t.equal(status, 200);
+  t.match(warnings, "[skein/copy]: unknown setting");
 });
 
 t.test("a claim gets a warning only if no node can have its pool", async (t) => {

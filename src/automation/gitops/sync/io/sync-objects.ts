@@ -174,7 +174,10 @@ async function repeatWarnings(
   for (const target of unchanged) {
     if (!progress.findLive(target)) continue;
     // The API skips most checks for a write that changes nothing.
-    const annotations = { ...target.object.metadata?.annotations, "skein/dry-run": "true" };
+    const annotations = {
+      ...target.object.metadata?.annotations,
+      "skein.internal/dry-run": "true",
+    };
     const changed = { ...target, object: withMetadata(target.object, { annotations }) };
     try {
       const { warnings } = await withPlace(target.place, () => writer.write(changed));
