@@ -13,8 +13,14 @@ const refused = [
   [{ service: "x-copies: 2" }, /it belongs on the volume, under the top-level `volumes`\./],
   [{ service: "deploy: {x-network: {}}" }, /it belongs in a service/],
   [{ service: "deploy: {x-machines: n1}" }, /it belongs in a service/],
-  [{ service: "x-ingress: [{host: a.test, x-allow: [private]}]" }, /did you mean `allow`/],
-  [{ service: "x-ingress: [{host: a.test, x-basic-auth: []}]" }, /did you mean `basic_auth`/],
+  [
+    { service: "x-ingress: [{host: a.test, port: 80, x-allow: [private]}]" },
+    /did you mean `allow`/,
+  ],
+  [
+    { service: "x-ingress: [{host: a.test, port: 80, x-basic-auth: []}]" },
+    /did you mean `basic_auth`/,
+  ],
   [{ service: "x-network: {x-allow: []}" }, /did you mean `allow`/],
   [{ top: "x-contxt: production" }, /did you mean `x-context`/],
 ] as const;

@@ -48,3 +48,11 @@ t.test("a source follows Compose's own variables, or warns about them", async (t
   t.match(warnings.join("\n"), /^COMPOSE_MENU has no effect.*\nCOMPOSE_REMOVE_ORPHANS has no.*$/);
   await t.rejects(load([], { COMPOSE_ENV_FILES: "../outside.env" }), { code: "render_failed" });
 });
+
+t.test("a misspelt protective key fails the render", async (t) => {
+  const load = openRepository(t, {
+    "compose.yaml":
+      "services: {db: {image: db, volumes: [data:/db]}}\nvolumes: {data: {x-copy: 2}}",
+  });
+  await t.rejects(load([]), { code: "render_failed", message: /did you mean `x-copies`/ });
+});
