@@ -24,6 +24,8 @@ export async function* mergeStreams<Source, Item>(
   const opened = new Set<string>();
   let lastSources: ReadonlyMap<string, Source> | undefined;
   let running = 0;
+  let hasLeft = false;
+  const isOver = () => hasLeft || signal.aborted;
   let readable = Promise.withResolvers<void>();
   let writable = Promise.withResolvers<void>();
   const wakeReader = () => readable.resolve();
@@ -35,8 +37,8 @@ export async function* mergeStreams<Source, Item>(
   async function pump(source: Source): Promise<void> {
     try {
       for await (const items of open(source)) {
-        while (buffer.length >= maxBuffered && !signal.aborted) await writable.promise;
-        if (signal.aborted) return;
+        while (buffer.length >= maxBuffered && !isOver()) await writable.promise;
+        if (isOver()) return;
         buffer.push(...items);
         readable.resolve();
       }
@@ -73,6 +75,9 @@ export async function* mergeStreams<Source, Item>(
       await readable.promise;
     }
   } finally {
+    // A source that stayed paused would never close its file.
+    hasLeft = true;
+    wakeAll();
     stop?.();
     signal.removeEventListener("abort", wakeAll);
   }

@@ -156,6 +156,26 @@ t.test("a log that never opens does not keep its container", async (t) => {
   t.equal(reading?.aborted, true);
 });
 
+t.test("a log that opens too late is closed", async (t) => {
+  const { run, remove, holder, clock } = startLogCluster(t);
+  const opened = Promise.withResolvers<void>();
+  let isClosed = false;
+  holder.runtime.logs = async function* () {
+    await opened.promise;
+    try {
+      yield { stream: "stdout", timeMs: 1, text: "a" };
+    } finally {
+      isClosed = true;
+    }
+  };
+  const removal = remove(await run(first, []));
+  await clock.advance(readTimeoutMs);
+  await removal;
+  opened.resolve();
+  await clock.advance(0);
+  t.ok(isClosed);
+});
+
 t.test("of a huge log the end is saved", async (t) => {
   const { run, remove, read } = startLogCluster(t);
   const lines = [..."abcdefghijkl"].map((letter) => letter.repeat(retention.maxBytesPerLog / 8));

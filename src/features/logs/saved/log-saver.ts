@@ -107,9 +107,14 @@ export class LogSaver implements AsyncDisposable {
     const { runtime, clock } = this.#deps;
     const { signal } = this.#closing;
     const reading = new AbortController();
-    using _close = { [Symbol.dispose]: () => reading.abort() };
     const options = { follow: false, tail: retention.maxLinesPerLog, signal: reading.signal };
     const lines = runtime.logs(log.containerId, options)[Symbol.asyncIterator]();
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => {
+      reading.abort();
+      // Not awaited, since a log driver may hang.
+      lines.return?.().catch(() => undefined);
+    });
     using opening = deadline(clock, { timeoutMs: readTimeoutMs, signal });
     let next = await raceAbort(lines.next(), opening.signal);
     onOpen();
@@ -124,8 +129,6 @@ export class LogSaver implements AsyncDisposable {
         next = await raceAbort(lines.next(), copying.signal);
       }
     } finally {
-      // Not awaited, since a read that hangs ends only with `reading`.
-      lines.return?.().catch(() => undefined);
       await this.#store.add(log, tail.lines, { signal });
     }
   }

@@ -5,8 +5,11 @@ import type { ContainerLogLine } from "../../container-runtime.ts";
 const chunkBytes = 64 * 1024;
 const linePattern = /^(\d+) ([oe]) (.*)$/s;
 
-/** Reads a process's log file line by line, even while it grows or after it is renamed. */
-export class LineReader {
+/**
+ * Reads a process's log file line by line, even while it grows or after it is renamed. It must be
+ * closed on every path, because Node ends the process when it collects an open `FileHandle`.
+ */
+export class LineReader implements AsyncDisposable {
   readonly #path: string;
   #file: FileHandle | undefined;
   #inode: number | undefined;
@@ -61,6 +64,10 @@ export class LineReader {
 
   async close(): Promise<void> {
     await this.#file?.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   async #openFile(): Promise<void> {

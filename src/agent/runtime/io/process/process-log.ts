@@ -110,8 +110,8 @@ export class ProcessLog {
     if (signal.aborted) return;
     await this.collect();
     const wakeup = makeWakeup();
-    this.#followers.add(wakeup);
     let { reader, generation } = await this.#openNewest();
+    this.#followers.add(wakeup);
     try {
       yield* await this.#readHistory(reader, tail);
       while (!signal.aborted) {
@@ -154,10 +154,9 @@ export class ProcessLog {
     reader: LineReader,
     tail: number | undefined,
   ): Promise<readonly ContainerLogLine[]> {
-    const previous = await LineReader.open(join(this.#folder, "log.1"));
+    await using previous = await LineReader.open(join(this.#folder, "log.1"));
     // They are the same file if a rotation happened between the two opens.
     const older = previous.inode === reader.inode ? [] : await previous.readAll();
-    await previous.close();
     const lines = older.concat(await reader.readAll());
     return tail === undefined ? lines : lines.slice(Math.max(0, lines.length - tail));
   }
