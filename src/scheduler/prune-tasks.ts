@@ -11,13 +11,14 @@ import {
 } from "../model/state/index.ts";
 import { awaitsHandover, wasEvictedOrDeleted } from "../model/state/replication/evacuation.ts";
 import { hasLeftVolumes, wasStoppedAsFailed } from "../model/state/stored-reasons.ts";
+import { writesData } from "../model/state/volumes/storage-mounts.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
 import { awaitClaimLeases } from "./fencing.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
 import { findAbandonedAttempt } from "./rollout/scale-down.ts";
 import { findLastVolumeHolder } from "./rollout/update-order.ts";
-import { decidesNextRevision } from "./rollout/working-revision.ts";
+import { decidesNextRevision, isInSlot, slotOf } from "./rollout/working-revision.ts";
 import { isUpToDate } from "./scheduler-view.ts";
 import { wasDisrupted, wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
 
@@ -49,11 +50,33 @@ export function pruneStoppedTasks(
   const hasRollout =
     service !== undefined && !isJobMode(service.spec.mode) && !service.spec.update.pods;
   const marker = !hasRollout ? undefined : findRolloutMarker(draft, key, service, ended);
+  const kept = new Set(
+    ended.filter((task) => task === marker || (service && isNeeded(draft, service, task))),
+  );
+  const lastWriters = service === undefined ? [] : listLastWriters(draft, service, [...kept]);
   for (const task of ended) {
     if (draft.isFull) return;
-    const isKept = task === marker || (service !== undefined && isNeeded(draft, service, task));
+    const isKept = kept.has(task) || lastWriters.includes(task);
     if (!isKept || holdsDeletedClaim(draft, task)) draft.forget(task);
   }
+}
+
+/**
+ * The newest task of each slot in which an outdated one is kept, if it has written data. Without it
+ * the outdated one would pass for the slot's last, and its revision would start on the newer data.
+ */
+function listLastWriters(draft: PlanDraft, service: Service, kept: readonly Task[]): Task[] {
+  const writers: Task[] = [];
+  for (const old of kept.filter(({ revision }) => !isUpToDate(service, revision))) {
+    const slot = slotOf(service, old);
+    const last = draft
+      .tasksOf(old.service)
+      .filter((task) => !task.held && isInSlot(task, slot))
+      .toSorted((a, b) => (a.createdAtIndex ?? Infinity) - (b.createdAtIndex ?? Infinity))
+      .at(-1);
+    if (last !== undefined && writesData(draft.view.state, last)) writers.push(last);
+  }
+  return writers;
 }
 
 /** The state machine cannot see that a task has ended, so it keeps the claim until the task is gone. */

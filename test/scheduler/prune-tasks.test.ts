@@ -121,3 +121,16 @@ t.test("an empty slot's pending reason names the task that preempted it", async 
     );
   }
 });
+
+t.test("a slot's last writer is kept as long as an outdated task of that slot", async (t) => {
+  const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false } as const];
+  const tasks = {
+    old: { ...emptied, revision: 1, createdAtIndex: 10, stoppedAtIndex: 20 },
+    last: { ...gone, revision: 2, createdAtIndex: 30 },
+  };
+  const writer = { revision: 2, template: { mounts } };
+  t.strictSame(prunedIds(writer, tasks), []);
+  t.strictSame(prunedIds({ revision: 2 }, tasks), ["last"]);
+  const next = { ...starting, revision: 2, createdAtIndex: 60 };
+  t.strictSame(prunedIds(writer, { ...tasks, next }), ["last"]);
+});

@@ -68,7 +68,7 @@ export function unreadyNewTasks(draft: PlanDraft, service: Service): readonly Ta
 
 type Slot = Pick<SlotState, "service" | "slot" | "only">;
 
-function slotOf({ spec }: Service, { service, slot, nodeId }: Task): Slot {
+export function slotOf({ spec }: Service, { service, slot, nodeId }: Task): Slot {
   return { service, slot, only: spec.mode.kind === "global" ? nodeId : undefined };
 }
 
