@@ -124,9 +124,15 @@ export class OutcomeChecker {
 
   #findFalseException(): string | undefined {
     const { project } = this.#scenario;
-    for (const { name, exception } of this.#releases.flatMap(({ members }) => members)) {
+    const members = this.#releases.flatMap((release) => release.members);
+    const holdsStore = members.some(
+      ({ name, exception }) =>
+        project.storeMembers.includes(name) && exception !== undefined && exception !== "store",
+    );
+    for (const { name, exception } of members) {
       const isJustified =
         exception === undefined ||
+        (exception === "store" && project.storeMembers.includes(name) && holdsStore) ||
         (exception === "database" && project.isDatabase(name)) ||
         (exception === "failure_action" && project.entries.get(name)?.failureAction !== "rollback");
       if (!isJustified) return `one side: ${name} has no reason for the exception ${exception}`;

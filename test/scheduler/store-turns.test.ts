@@ -173,6 +173,26 @@ for (const names of [three, ["db1", "db2"], databases]) {
   }
 }
 
+t.test("an updated member stays and is named if the one that fails does not go back", (t) => {
+  const store = new Store(three, {
+    behaviourOf: (image, { service }) =>
+      image === "db:2" && service === keyOf("db2") ? "fails" : "serves",
+  });
+  const spec = { update: { ...update, order: "stop-first", failureAction: "pause" } } as const;
+  store.deploy((name) => ({ image: "db:2", spec: name === "db2" ? spec : {} }));
+  t.equal(store.fewestUp(), 2);
+  const revisions = ["db1", "db3"].map((name) => store.taskOf(name).revision);
+  t.strictSame(revisions, [2, 1]);
+  const release = releasesOf(store.state, "shop").at(-1);
+  t.equal(release?.outcome, "rolled_back");
+  t.strictSame(
+    release?.members.map(({ exception }) => exception),
+    ["store", "failure_action", undefined],
+  );
+  t.equal(store.waitOf("db1"), undefined);
+  t.end();
+});
+
 t.test("without releases, the other members wait after a failure", (t) => {
   const store = new Store(three, {
     behaviourOf: (image) => (image === "db:2" ? "fails" : "serves"),

@@ -57,6 +57,8 @@ function describeException(
       return `${name} stays on its new image, which has run on its data. ${remedy ?? `To go back: skein rollback ${key}`}`;
     case "failure_action":
       return `${name} stays on the new version because its \`failure_action\` is not \`rollback\`. To go back: skein rollback ${key}`;
+    case "store":
+      return `${name} stays on the new version with another member of its store, because stopping it could cost the majority. To go back, after that member: skein rollback ${key}`;
     case "changed":
       return `${name} was changed by another command, and stays as that left it. See: skein history ${key}`;
     case undefined:

@@ -26,7 +26,8 @@ export const releaseCauses = [
  * Why a service is not on the same side as the others.
  * - `database`: it has run a new image on its data.
  * - `failure_action`: its own setting forbids an automatic rollback.
+ * - `store`: another member of its store stays on a version that may not work, so it must not stop.
  * - `changed`: a user has rolled it back by itself.
  */
-export const releaseExceptions = ["database", "failure_action", "changed"] as const;
+export const releaseExceptions = ["database", "failure_action", "store", "changed"] as const;
 export type ReleaseException = (typeof releaseExceptions)[number];

@@ -16,6 +16,7 @@ import {
 } from "../../model/state/releases/release.ts";
 import type { ReleaseFailure } from "../../model/state/releases/release-commands.ts";
 import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
+import { listStorePeers, selectRelatedPeers } from "../../model/state/volumes/store-members.ts";
 import { findAwaitedMember } from "../../model/state/volumes/store-turns.ts";
 import { findUnmetDependency } from "../dependencies.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
@@ -197,21 +198,33 @@ function countFailingSlots(draft: PlanDraft, service: Service, graceMs: number):
   return count;
 }
 
+type Candidate = {
+  readonly service: Service;
+  readonly member: ReleaseMember;
+  readonly obstacle: ReleaseException | undefined;
+};
+
 /** Chooses the members that go back. None do if no running service could, as in a first deploy. */
 function planFailure(draft: PlanDraft, failed: Service, { release }: Membership): ReleaseFailure {
   const { namespace } = failed.spec;
+  const changed: Candidate[] = [];
+  for (const member of release.cause === "rollback" ? [] : release.members) {
+    const key = serviceKey(namespace, member.name);
+    const service = draft.view.service(key);
+    const isTakenOver = draft.view.membership(key)?.release !== release;
+    if (service === undefined || isTakenOver || member.previous === member.revision) continue;
+    const obstacle = findException(draft, service, { release, member }, service !== failed);
+    changed.push({ service, member, obstacle });
+  }
+  const unproven = changed.filter(({ member, obstacle }) => obstacle && !member.isDone);
   const revert: string[] = [];
   const exceptions: { readonly name: string; readonly reason: ReleaseException }[] = [];
   let hasOldSide = false;
-  for (const member of release.cause === "rollback" ? [] : release.members) {
-    const { name, previous, revision } = member;
-    const key = serviceKey(namespace, name);
-    const service = draft.view.service(key);
-    const isTakenOver = draft.view.membership(key)?.release !== release;
-    if (service === undefined || isTakenOver || previous === revision) continue;
-    const reason = findException(draft, service, { release, member }, service !== failed);
-    if (reason !== undefined) exceptions.push({ name, reason });
-    else revert.push(name);
+  for (const candidate of changed) {
+    const { service, member, obstacle } = candidate;
+    const reason = obstacle ?? (isNeededByStore(draft, candidate, unproven) ? "store" : undefined);
+    if (reason !== undefined) exceptions.push({ name: member.name, reason });
+    else revert.push(member.name);
     hasOldSide ||= !reason && isUpdate(member) && !runsOncePerRevision(service.spec);
   }
   const continues = activeRolloutSpec(failed).failureAction === "continue";
@@ -224,6 +237,26 @@ function planFailure(draft: PlanDraft, failed: Service, { release }: Membership)
     revert: goesBack ? revert : [],
     exceptions: goesBack ? exceptions : own,
   };
+}
+
+/**
+ * Whether a member serves with the new version, beside a peer that stays on it and may never serve.
+ * Its turn to go back would then not come. A store of two has no majority to protect.
+ */
+function isNeededByStore(
+  draft: PlanDraft,
+  { service, member }: Candidate,
+  unproven: readonly Candidate[],
+): boolean {
+  if (unproven.length === 0) return false;
+  const key = serviceKeyOf(service.spec);
+  const tasks = draft
+    .runningTasks(key)
+    .filter(({ revision }) => revision > (member.previous ?? Infinity));
+  if (!tasks.some((task) => draft.view.isReady(task))) return false;
+  const all = listStorePeers(draft.view.state, key);
+  const peers = selectRelatedPeers(service, all).map(({ spec }) => spec.name);
+  return peers.length > 1 && unproven.some((each) => peers.includes(each.member.name));
 }
 
 /** Why a member stays on the new side. One that has not begun never does, unless it has failed. */

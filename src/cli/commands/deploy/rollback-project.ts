@@ -62,10 +62,12 @@ async function noteUndone(session: Session, namespace: string, number: number): 
   for (const { name, exception, previous } of members) {
     if (exception === "database" && previous !== undefined)
       lines.push(describeKeptDatabase(namespace, { name, revision: previous }));
-    if (exception === "failure_action" && current?.isRestorable)
+    if ((exception === "failure_action" || exception === "store") && current?.isRestorable) {
+      const cause = exception === "store" ? "another member of its store" : "its failure_action";
       lines.push(
-        `${name} did not go back, because of its failure_action. To take it along: skein rollback --to ${current.number} -n ${namespace}`,
+        `${name} did not go back, because of ${cause}. To take it along: skein rollback --to ${current.number} -n ${namespace}`,
       );
+    }
   }
   if (further?.isRestorable)
     lines.push(`To go back further: skein rollback --to ${further.number} -n ${namespace}`);
