@@ -2,9 +2,9 @@
 // duplicates, and IHAVE and IWANT. The library itself cannot run in virtual time.
 
 import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
-import { broadcastSettings } from "../../src/transport/broadcast-settings.ts";
+import { broadcastSettings, maxForwardDelayMs } from "../../src/transport/broadcast-settings.ts";
 
-const { meshDegree, maxMeshDegree, lazyDegree, heartbeatMs, maxForwardDelayMs } = broadcastSettings;
+const { meshDegree, maxMeshDegree, lazyDegree, heartbeatMs } = broadcastSettings;
 
 /** Protobuf fields around the data: author, sequence number, topic, signature and key. */
 const envelopeBytes = 178;
@@ -38,6 +38,8 @@ export class SimRouter {
   readonly #options: RouterOptions;
   readonly #mesh = new Set<NodeId>();
   readonly #unannounced: Message[] = [];
+  /** The messages whose forwarding is delayed. */
+  #waiting = 0;
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -81,9 +83,16 @@ export class SimRouter {
     const sources = message.sources.getOrInsert(this, []);
     sources.push(from);
     if (sources.length > 1 || !deliver(message)) return;
-    const forward = () => this.#spread(message, this.#mesh);
-    if (from === message.author) after(randomBelow(random, maxForwardDelayMs), forward);
-    else forward();
+    if (from !== message.author) {
+      this.#spread(message, this.#mesh);
+      return;
+    }
+    const delayMs = randomBelow(random, maxForwardDelayMs(this.#waiting));
+    this.#waiting += 1;
+    after(delayMs, () => {
+      this.#waiting -= 1;
+      this.#spread(message, this.#mesh);
+    });
   }
 
   #announce(messages: readonly Message[]): void {

@@ -10,6 +10,12 @@ export const broadcastSettings = {
   /** Peers outside the mesh that get the ids of new messages (IHAVE) at the next heartbeat. */
   lazyDegree: 2,
   heartbeatMs: 1_000,
-  /** Upper bound of the random delay before a message from its author is forwarded. */
-  maxForwardDelayMs: 100,
 } as const;
+
+/**
+ * Upper bound of the random delay before a message from its author is forwarded, while `waiting`
+ * others wait too. A busy node reads its peers' copies late, and would send them its own meanwhile.
+ */
+export function maxForwardDelayMs(waiting: number): number {
+  return Math.min(2_000, 100 * (1 + waiting));
+}

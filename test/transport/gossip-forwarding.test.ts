@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import t from "tap";
-import { broadcastSettings } from "../../src/transport/broadcast-settings.ts";
+import { maxForwardDelayMs } from "../../src/transport/broadcast-settings.ts";
 import { forwardWithJitter } from "../../src/transport/io/gossip-forwarding.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { newHost } from "./real-nodes.ts";
@@ -35,9 +35,20 @@ t.test("a message is delivered at once, and only its first forwarding is delayed
   const [atB, atC] = [b, c].map(({ services }) => once(services.pubsub, "message"));
   await a.services.pubsub.publish("news", Uint8Array.of(1));
   await atB;
-  await clock.advance(broadcastSettings.maxForwardDelayMs / 2 - 1);
+  await clock.advance(maxForwardDelayMs(0) / 2 - 1);
   t.strictSame(forwarded, []);
   await clock.advance(1);
   await atC;
   t.strictSame(forwarded, [1, 2]);
+
+  for (const byte of [2, 3]) {
+    const received = once(b.services.pubsub, "message");
+    await a.services.pubsub.publish("news", Uint8Array.of(byte));
+    await received;
+  }
+  const countAtB = () => forwarded.filter((hop) => hop === 1).length;
+  await clock.advance(maxForwardDelayMs(0) / 2);
+  t.equal(countAtB(), 2, "a message waits longer while another one waits");
+  await clock.advance(maxForwardDelayMs(0) / 2);
+  t.equal(countAtB(), 3);
 });

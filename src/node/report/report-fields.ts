@@ -20,7 +20,7 @@ type Channel = "gossip" | "ack" | "both";
  * When a change causes a gossiped report.
  *
  * - `immediate`: another node acts on it, or waits for it.
- * - `progress`: after a short delay, because users watch it.
+ * - `progress`: after a delay that is short unless many nodes are busy, because users watch it.
  * - `periodic`: with the next periodic report.
  * - `on_fault`: likewise, but only while a fault requires that others see this node's log position.
  *   One log entry, or one failed voter, changes such a field on many nodes.

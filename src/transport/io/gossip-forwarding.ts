@@ -1,6 +1,6 @@
 import { type GossipSub, TopicValidatorResult } from "@chainsafe/libp2p-gossipsub";
 import type { Abortable, Clock, Random } from "../../lib/index.ts";
-import { broadcastSettings } from "../broadcast-settings.ts";
+import { maxForwardDelayMs } from "../broadcast-settings.ts";
 
 declare module "@chainsafe/libp2p-gossipsub" {
   interface GossipSub {
@@ -18,13 +18,19 @@ export function forwardWithJitter(
   pubsub: GossipSub,
   { clock, random, signal }: Abortable & { readonly clock: Clock; readonly random: Random },
 ): void {
+  let waiting = 0;
   pubsub.addEventListener("gossipsub:message", ({ detail: { msg, msgId, propagationSource } }) => {
     const source = propagationSource.toString();
     const forward = () =>
       pubsub.reportMessageValidationResult(msgId, source, TopicValidatorResult.Accept);
     if (msg.type === "signed" && msg.from.equals(propagationSource)) {
-      const delayMs = random.next() * broadcastSettings.maxForwardDelayMs;
-      clock.sleep(delayMs, { signal }).then(forward, () => undefined);
+      const delayMs = random.next() * maxForwardDelayMs(waiting);
+      waiting += 1;
+      const forwardLater = () => {
+        waiting -= 1;
+        forward();
+      };
+      clock.sleep(delayMs, { signal }).then(forwardLater, () => undefined);
     } else forward();
   });
 }

@@ -197,6 +197,31 @@ t.test("delays start progress, but publishes a running task immediately", async 
   t.strictSame(last()?.tasks, [], "a removal is published immediately");
 });
 
+t.test("progress waits longer while the tasks of many nodes change", async (t) => {
+  const { clock, commit, statuses, hasListed, published, last, loop } = startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  hasListed.set(true);
+  await clock.advance(100);
+  const tasks = Array.from({ length: 60 }, (_, index) =>
+    task({ id: taskId(`t${index + 1}`), nodeId: nodeId(`n${index + 1}`) }),
+  );
+  commit({ tasks: new Map(tasks.map((each) => [each.id, each])) });
+  const before = published.length;
+  statuses.set([{ ...status, phase: "preparing" }]);
+  await clock.advance(8_000);
+  t.equal(published.length, before);
+  await clock.advance(1_100);
+  matchWhole(t, last(), { tasks: [{ phase: "preparing" }] });
+  statuses.set([status]);
+  await clock.advance(100);
+  matchWhole(t, last(), { tasks: [{ phase: "running" }] }, "a running task does not wait");
+
+  await clock.advance(60_000);
+  statuses.set([status, { ...status, taskId: taskId("later"), phase: "preparing" }]);
+  await clock.advance(600);
+  t.equal(last()?.tasks.length, 2, "the delay is short again after the rollout");
+});
+
 t.test("publishes warnings and port problems, and clears them when resolved", async (t) => {
   const { clock, hasListed, problems, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
