@@ -1,6 +1,7 @@
 import { listCandidateFrontends } from "../../model/state/frontends/select-pods.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../../model/state/index.ts";
 import {
+  isClosed,
   listLimitedFrontendPorts,
   listLimitedPorts,
 } from "../../model/state/network/private-ports.ts";
@@ -15,10 +16,10 @@ export function listPrivatePorts(
     (frontend) => listLimitedFrontendPorts(state, frontend),
   );
   const ports: NonNullable<ServiceView["privatePorts"]> = [];
-  for (const { port, limit } of [...listLimitedPorts(state, service), ...ofFrontends]) {
-    const { protocol, published } = port;
+  for (const limited of [...listLimitedPorts(state, service), ...ofFrontends]) {
+    const { protocol, published } = limited.port;
     if (published === undefined) continue;
-    ports.push({ protocol, published, isClosed: limit.kind === "internal" });
+    ports.push({ protocol, published, isClosed: isClosed(limited) });
   }
   return ports;
 }

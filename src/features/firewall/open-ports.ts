@@ -10,7 +10,7 @@ import {
   statusOf,
 } from "../../model/state/index.ts";
 import { createClientFinder, listPrivateClients } from "../../model/state/network/port-clients.ts";
-import { listLimitedFrontendPorts } from "../../model/state/network/private-ports.ts";
+import { isClosed, listLimitedFrontendPorts } from "../../model/state/network/private-ports.ts";
 import { listAllPublishedPorts } from "../../model/state/network/published-ports.ts";
 import { listTaskHostPorts } from "../../model/state/network/task-host-ports.ts";
 import { listAllRules } from "../../model/state/routes/backends.ts";
@@ -73,10 +73,11 @@ function listIngressModePorts(state: ClusterState): readonly FirewallPort[] {
     return service.spec.ports.flatMap((port) => toOpenPorts(port, key, findClients(port)));
   });
   const ofFrontends = publishedByFrontends(state).flatMap(({ key, frontend, port }) => {
-    const isPrivate = listLimitedFrontendPorts(state, frontend).some((each) =>
+    const limited = listLimitedFrontendPorts(state, frontend).find((each) =>
       portsConflict(each.port, port),
     );
-    return toOpenPorts(port, key, isPrivate ? listPrivateClients(state) : undefined);
+    if (limited === undefined) return toOpenPorts(port, key, undefined);
+    return isClosed(limited) ? [] : toOpenPorts(port, key, listPrivateClients(state));
   });
   return [...ofServices, ...ofFrontends];
 }

@@ -41,13 +41,14 @@ t.test("a restricted route makes only the port of its own target private", async
   t.strictSame(listPrivatePorts(api), [9000]);
 });
 
-t.test("the proxy's own ports are private beside a route with only a password", async (t) => {
+t.test("the proxy's own ports are closed beside a route with only a password", async (t) => {
   await using api = await KubeHarness.start();
   const routes = [{ host: "web.test", port: 80, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] }];
   await deploy(api, { ports: ["80:80", "443:8443"], "x-ingress": routes });
-  t.strictSame(listPrivatePorts(api), [80, 443]);
+  const listPorts = () => planRoutes(api.deps.facts()).publishedPorts.map(({ port }) => port);
+  t.strictSame(listPorts(), [], "a tunnel's clients have a private address");
   const warnings = await deploy(api, { ports: ["0.0.0.0:80:80", "443:8443"], "x-ingress": routes });
-  t.strictSame(listPrivatePorts(api), [443]);
+  t.strictSame(listPorts(), [80]);
   t.match(warnings, /port 80 .* bypasses/);
 });
 

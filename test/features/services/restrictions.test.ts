@@ -48,11 +48,11 @@ t.test("removing basic authentication needs a confirmation, and then warns", asy
   });
 });
 
-t.test("a password beside the proxy's own port is reported, and not refused", async (t) => {
+t.test("a password beside the proxy's own port closes it, and is not refused", async (t) => {
   await using api = await KubeHarness.start();
   const { refusal, warnings } = await preview(api, put([{ ...open, ...password }], ["80:8000"]));
   t.equal(refusal, undefined);
-  t.match(warnings.join(), /port 80 .* bypasses/);
+  t.match(warnings.join(), /^Port 80\/tcp .* is closed, because it bypasses/);
 });
 
 t.test("a route that is confirmed as public has nothing to bypass", async (t) => {

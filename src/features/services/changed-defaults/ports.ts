@@ -21,7 +21,7 @@ export const portDefaults: readonly ChangedDefault[] = [
   {
     when: "deploy",
     change:
-      "A database's port, or a port that bypasses a restricted route, answers only this cluster and private networks.",
+      "A database's port, or a port that bypasses a restricted route, answers only this cluster and private networks. Such a bypass on port 80 or 443 is closed.",
     remedy:
       'name an address, as in `0.0.0.0:5432:5432` or `hostIP: 0.0.0.0`, or annotate a Service with `skein.internal/public: "true"`',
     listAffected: listOwnersOfPrivatePorts,

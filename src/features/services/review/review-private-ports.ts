@@ -6,6 +6,7 @@ import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
 import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
 import {
+  isClosed,
   type LimitedPort,
   listLimitedFrontendPorts,
   listLimitedPorts,
@@ -70,14 +71,17 @@ function describeFrontends(change: ProposedChange): readonly string[] {
 }
 
 function listAdded(before: readonly LimitedPort[], after: readonly LimitedPort[]) {
-  const known = new Set(before.map(({ port }) => formatPortSpec(port)));
-  return after.filter(({ port }) => !known.has(formatPortSpec(port)));
+  const identify = (limited: LimitedPort) => `${formatPortSpec(limited.port)} ${isClosed(limited)}`;
+  const known = new Set(before.map(identify));
+  return after.filter((limited) => !known.has(identify(limited)));
 }
 
 function describeLimit({ port, limit }: LimitedPort, owner: string): string {
   const subject = `Port ${port.published ?? port.target}/${port.protocol} of ${owner}`;
   if (limit.kind === "internal")
     return `${subject} is closed, because all networks of the service are internal.`;
+  if (limit.kind === "route" && isClosed({ port, limit }))
+    return `${subject} is closed, because it bypasses the restrictions of ${limit.route}, which needs no published port.`;
   const reason =
     limit.kind === "database"
       ? `leads to ${limit.database}`

@@ -6,6 +6,8 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import { portsConflict } from "../../../model/spec/network/port-claims.ts";
+import { namesAddress } from "../../../model/spec/network/public-ports.ts";
 import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
 import { requiresHttps } from "../../../model/state/certificates/views.ts";
 import {
@@ -13,13 +15,21 @@ import {
   findFrontend,
   listPublishedPorts,
 } from "../../../model/state/frontends/frontend.ts";
+import { listCandidateFrontends } from "../../../model/state/frontends/select-pods.ts";
 import {
   type ClusterState,
   memberStatus,
   sameValue,
+  serviceKeyOf,
   tasksOf,
   templateOf,
 } from "../../../model/state/index.ts";
+import {
+  hasPrivatePorts,
+  isClosed,
+  listLimitedFrontendPorts,
+  listLimitedPorts,
+} from "../../../model/state/network/private-ports.ts";
 import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
 import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { findServiceBackend, listRestrictedRules } from "../../../model/state/routes/backends.ts";
@@ -168,7 +178,7 @@ function describeAuthenticator(
 /**
  * On the proxy's own ports, another Host header or TLS passthrough would avoid the route. Making
  * such a port private is not enough, since a tunnel or load balancer gives its clients a private
- * address.
+ * address. The usual ones, 80 and 443, are closed by default.
  */
 function reviewPorts(
   state: ClusterState,
@@ -184,13 +194,32 @@ function reviewPorts(
     const isProxyPort =
       isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http"));
     if (!isProxyPort) return [];
+    // A file or backup with only a password stays valid. An object cannot be refused here.
+    const isAlwaysRefused = hasNewerRestriction(rule) && rule.object === undefined;
+    if (!isAlwaysRefused && isClosedPort(state, key, port)) return [];
     const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
-    // With basic authentication alone, a file or backup that has this stays valid. The port is
-    // private then, unless its entry names an address.
-    return hasNewerRestriction(rule)
-      ? [{ kind: "error", code: "conflict", message }]
-      : [{ kind: "warning", message }];
+    return !hasNewerRestriction(rule) && staysPublic(state, key, port)
+      ? [{ kind: "warning", message }]
+      : [{ kind: "error", code: "conflict", message }];
   });
+}
+
+function isClosedPort(state: ClusterState, key: ServiceKey, port: PortSpec): boolean {
+  const frontend = findFrontend(state, key);
+  const service = state.services.get(key) ?? findServiceBackend(state, key);
+  const frontends = service ? listCandidateFrontends(state, serviceKeyOf(service.spec)) : [];
+  const limited = [
+    ...(service ? listLimitedPorts(state, service) : []),
+    ...(frontend ? [frontend] : frontends).flatMap((each) => listLimitedFrontendPorts(state, each)),
+  ];
+  return limited.some((each) => isClosed(each) && portsConflict(each.port, port));
+}
+
+/** Whether the port's entry asks for everyone, or an upgrade must leave the port as it is. */
+function staysPublic(state: ClusterState, key: ServiceKey, port: PortSpec): boolean {
+  const spec = state.services.get(key)?.spec;
+  if (spec === undefined || !hasPrivatePorts(state)) return true;
+  return spec.keepsPortsOpen === true || namesAddress(spec, port);
 }
 
 function listUnrestrictedPorts(state: ClusterState, key: ServiceKey): readonly PortSpec[] {

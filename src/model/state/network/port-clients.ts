@@ -8,7 +8,12 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
 import { splitAddress } from "../node-routes.ts";
 import { findActiveAddress } from "./address-holders.ts";
-import { type LimitedPort, listLimitedFrontendPorts, listLimitedPorts } from "./private-ports.ts";
+import {
+  isClosed,
+  type LimitedPort,
+  listLimitedFrontendPorts,
+  listLimitedPorts,
+} from "./private-ports.ts";
 
 /** Returns a port's clients as CIDR networks: undefined for everyone, and empty for nobody. */
 export type FindClients = (port: PortSpec) => readonly string[] | undefined;
@@ -29,11 +34,11 @@ export function createFrontendClientFinder(state: ClusterState, frontend: Fronte
 }
 
 function toFinder(state: ClusterState, limited: readonly LimitedPort[]): FindClients {
-  const limits = new Map(limited.map(({ port, limit }) => [formatPortSpec(port), limit]));
+  const byPort = new Map(limited.map((each) => [formatPortSpec(each.port), each]));
   return (port) => {
-    const limit = limits.size > 0 ? limits.get(formatPortSpec(port)) : undefined;
-    if (limit === undefined) return undefined;
-    return limit.kind === "internal" ? [] : listPrivateClients(state);
+    const found = byPort.size > 0 ? byPort.get(formatPortSpec(port)) : undefined;
+    if (found === undefined) return undefined;
+    return isClosed(found) ? [] : listPrivateClients(state);
   };
 }
 

@@ -17,7 +17,7 @@ import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version
 import { listRulesOf, servicesByHost } from "../routes/backends.ts";
 
 type PortLimit =
-  /** These two leave the port open to this cluster and private networks. */
+  /** These two leave the port open to this cluster and private networks, but see {@link isClosed}. */
   | { readonly kind: "database"; readonly database: string }
   | { readonly kind: "route"; readonly route: string }
   /** All networks of the service are internal, so the port is open to nobody. */
@@ -28,7 +28,17 @@ export type LimitedPort = { readonly port: PortSpec; readonly limit: PortLimit }
 /** A route that turns some clients away, and the container port behind it. */
 type RestrictedRoute = { readonly name: string; readonly port: number };
 
+const httpPort = 80;
 const httpsPort = 443;
+
+/**
+ * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
+ * gives its clients a private address, so a private port there would still lead around the route.
+ */
+export function isClosed({ port, limit }: LimitedPort): boolean {
+  if (limit.kind === "internal") return true;
+  return limit.kind === "route" && (coversPort(port, httpPort) || coversPort(port, httpsPort));
+}
 
 /** Lists the limited ones among a service's own ports: by default, those of its current spec. */
 export function listLimitedPorts(

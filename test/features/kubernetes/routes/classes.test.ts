@@ -353,18 +353,20 @@ t.test("restored objects admit nobody while their class or Gateway is missing", 
   t.same(listAudiences(restored), office);
 });
 
-t.test("restricting a class warns of a published port that bypasses it", async (t) => {
+t.test("restricting a class closes the proxy's port where it bypasses the class", async (t) => {
   await using kube = await KubeHarness.start();
   const rules = [rule("shop.test", "/", "lb")];
   await kube.apply(
-    balancer({ ports: [{ port: 80 }] }),
+    ...application("a"),
+    balancer({ ports: [{ port: 80, targetPort: 8000 }] }),
     ingress("web", { ingressClassName: "edge", rules }),
   );
   const outcome = await decide(kube, "edge", office);
   t.match(
     outcome.kind === "accepted" && outcome.warnings?.join(),
-    "bypasses the restrictions of shop.test/",
+    "is closed, because it bypasses the restrictions of shop.test/",
   );
+  t.notMatch(outcome.kind === "accepted" && outcome.warnings?.join(), "Stop publishing it");
 });
 
 t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {
