@@ -107,6 +107,7 @@ function renderDeploy(spec: ServiceSpec): Keys {
   });
   return omitEmpty({
     ...renderMode(mode),
+    endpoint_mode: spec.network?.resolvesToTasks && "dnsrr",
     labels: spec.labels,
     update_config: renderUpdate(spec),
     rollback_config: renderRollback(spec),

@@ -37,8 +37,8 @@ export const deployKeys: SectionSchema = {
   replicas: supported(integer(0, maxReplicas), "3", "The number of tasks. Default 1."),
   endpoint_mode: supported(
     choice(endpointModes),
-    "vip",
-    "`vip` (the default): one stable address for the service. `dnsrr` is read as `vip`, with a notice: `tasks.NAME` resolves to the addresses of all tasks.",
+    "dnsrr",
+    "What the service's names resolve to. `vip` (the default): one stable address. `dnsrr`: the addresses of all tasks that serve, or the stable address while none does.",
   ),
   labels: supported(
     pairs,

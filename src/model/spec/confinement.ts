@@ -268,7 +268,7 @@ export const specRules: FieldRules<ServiceSpec> = {
       ...allow("address", "subnet", "isInternal", "isExternal", "labels"),
     },
     // These affect only the service's own namespace.
-    ...allow("links", "allow", "externals"),
+    ...allow("links", "allow", "externals", "resolvesToTasks"),
   },
   volumes: {
     "*": {

@@ -51,6 +51,7 @@ export function describeService(state: ClusterState, key: ServiceKey): ServiceDe
     ...(network === podNetwork && { isSandboxed: true }),
     ...(attachments.every(isInternalNetwork) && { isInternal: true }),
     ...(isNamedByPeer(state, declaration) && { resolvesToSlot: true }),
+    ...(network.resolvesToTasks && { resolvesToTasks: true }),
     ...(allow && { allow: expandAllowList(state, key, allow) }),
     ...(links && { links: normalizeDnsNames(links) }),
     ...(externals && { externals: normalizeDnsNames(externals) }),

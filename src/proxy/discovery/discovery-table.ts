@@ -97,6 +97,8 @@ export const discoveryServiceSchema = z.object({
   isSandboxed: optionalTrue,
   /** Its names resolve to the address of its only slot: see `peer-references.ts`. */
   resolvesToSlot: optionalTrue,
+  /** Its names resolve to the addresses of its serving tasks. */
+  resolvesToTasks: optionalTrue,
   /** All of its networks are internal, so it has no egress. */
   isInternal: optionalTrue,
   /** The name no longer resolves, but its remaining tasks may still connect to others. */

@@ -23,6 +23,7 @@ import {
   ttlSeconds,
 } from "./resolution.ts";
 import {
+  hasAddress,
   resolvedAddressOf,
   type ServiceDirectory,
   type ServiceTask,
@@ -70,8 +71,7 @@ export function resolveDnsNameForTask(
   const own = task.here?.hasTaskAddress ? task.address : task.here?.address;
   if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
   const isOwnName =
-    directory.byName.has(normalizeDnsName(question)) &&
-    found.addresses.join() === resolvedAddressOf(service);
+    directory.byName.has(normalizeDnsName(question)) && hasAddress(service, found.addresses.join());
   return isOwnName ? { ...found, addresses: [own] } : found;
 }
 
@@ -266,10 +266,7 @@ class NameLookup {
     const services =
       named.length > 0 || namespace !== undefined ? named : this.#swarmServices(service);
     if (services.length === 0) return undefined;
-    const isUp = ({ rank = ranks.suspect }: DiscoveryTask) =>
-      rank < ranks.starting && !(rank & ranks.suspect);
-    const serving = services.flatMap(({ tasks }) => selectBestRanked(tasks.filter(isUp)));
-    const addresses = [...new Set(serving.map(({ address }) => address))];
+    const addresses = services.flatMap(listServingAddresses);
     return { kind: "addresses", addresses, ttlSeconds: tasksTtlSeconds };
   }
 
@@ -351,7 +348,20 @@ function toAddressResult(found: readonly { readonly address: string }[]): Lookup
 }
 
 function toServiceResult(services: readonly DiscoveryService[]): LookupResult | undefined {
-  return toAddressResult(services.map((service) => ({ address: resolvedAddressOf(service) })));
+  if (services.length === 0) return undefined;
+  const addresses = services.flatMap((service) => {
+    const serving = service.resolvesToTasks ? listServingAddresses(service) : [];
+    // Without a task the name still resolves, so that a client can start first, or wake the service.
+    return serving.length > 0 ? serving : resolvedAddressOf(service);
+  });
+  const followsTasks = services.some(({ resolvesToTasks }) => resolvesToTasks);
+  return { kind: "addresses", addresses, ttlSeconds: followsTasks ? tasksTtlSeconds : ttlSeconds };
+}
+
+function listServingAddresses({ tasks }: DiscoveryService): readonly string[] {
+  const isUp = ({ rank = ranks.suspect }: DiscoveryTask) =>
+    rank < ranks.starting && !(rank & ranks.suspect);
+  return [...new Set(selectBestRanked(tasks.filter(isUp)).map(({ address }) => address))];
 }
 
 function prefer<T>(all: readonly T[], isPreferred: (each: T) => boolean): readonly T[] {

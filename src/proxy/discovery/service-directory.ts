@@ -205,10 +205,15 @@ export function listEntries(service: DiscoveryService): readonly DirectoryEntry[
   ];
 }
 
-/** The address to which a service's names resolve. */
+/** The address to which a service's names resolve, unless they list its tasks. */
 export function resolvedAddressOf({ address, places, resolvesToSlot }: DiscoveryService): string {
   const [slot, ...others] = places;
   return resolvesToSlot && slot !== undefined && others.length === 0 ? slot.address : address;
+}
+
+/** Whether the address is the service's own, or that of one of its slots. */
+export function hasAddress(service: DiscoveryService, address: string): boolean {
+  return service.address === address || service.places.some((slot) => slot.address === address);
 }
 
 /** Lists the tasks that may receive connections. */

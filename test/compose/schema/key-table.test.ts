@@ -157,11 +157,7 @@ function source(values: Values): Values {
 }
 
 /** The examples of these keys do not change the result. */
-const onlyDefaults = [
-  "deploy.endpoint_mode",
-
-  "top.volumes",
-];
+const onlyDefaults = ["top.volumes"];
 
 const envFiles: Readonly<Record<string, string>> = {
   "./base.env": "A='1'",

@@ -69,6 +69,16 @@ t.test("services and slots resolve by short and full names, case-insensitively",
   t.match(resolve(cluster, "API", "tasks.web"), { ttlSeconds: 1 });
 });
 
+t.test("with dnsrr, a service's names list its serving tasks, or else its address", async (t) => {
+  const network = { resolvesToTasks: true as const, aliases: ["www"] };
+  const cluster = new DiscoveryFixture().add("web", ["n1", "n2"], { network }).add("api");
+  const both = "web.1 web.2";
+  assertResolves(t, cluster, "api", { web: both, www: both, "web.shop": both, shop_web: both });
+  t.match(resolve(cluster, "api", "web"), { ttlSeconds: 1 });
+  assertResolves(t, cluster.stop("web1"), "api", { web: "web.2" });
+  assertResolves(t, cluster.stop("web2"), "api", { web: "web" });
+});
+
 t.test("an exact name wins over a slot, and a slot over a namespace", async (t) => {
   const shared = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
   const cluster = new DiscoveryFixture()

@@ -6,7 +6,6 @@ import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import {
-  endpointModes,
   failureActions,
   modes,
   placementStrategies,
@@ -37,13 +36,6 @@ export function compileMode(
 ): ServiceSpec["mode"] {
   const replicas = deploy?.integer("replicas");
   const scale = service.integer("scale");
-  if (deploy?.choice("endpoint_mode", endpointModes) === "dnsrr") {
-    diagnostics.remark(
-      deploy.positionOf("endpoint_mode"),
-      "`deploy.endpoint_mode: dnsrr` is read as `vip`: the service name resolves to one virtual address",
-      "resolve `tasks.NAME` to get the address of each task",
-    );
-  }
   if (replicas !== undefined && scale !== undefined && replicas !== scale) {
     diagnostics.problem(
       service.positionOf("scale"),

@@ -7,6 +7,7 @@ import { isLoopback } from "../../../model/spec/network/port-address.ts";
 import { withPublicPorts } from "../../../model/spec/network/public-ports.ts";
 import { servicePattern } from "../../../model/spec/service-name.ts";
 import type { PositionedText, Section } from "../../load/section.ts";
+import { endpointModes } from "../../schema/deploy-keys.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { compileExternals } from "../compile-externals.ts";
 import type { CompiledService } from "../compile-service.ts";
@@ -66,11 +67,15 @@ function readNetwork({ name, members }: PodGroup, context: Context) {
   const links = sections.flatMap((each) => compileLinks(each, context.known));
   const renamed = links.flatMap(({ alias, target }) => (alias ? [[alias, target] as const] : []));
   const allow = compileAllow(sections, context);
+  const modes = sections.map((each) =>
+    each.child("deploy")?.choice("endpoint_mode", endpointModes),
+  );
   const network: NetworkSpec = {
     ...(attachments.length > 0 && { attachments }),
     ...(aliases.length > 0 && { aliases }),
     ...(renamed.length > 0 && { links: Object.fromEntries(renamed) }),
     ...(allow && { allow }),
+    ...(modes.includes("dnsrr") && { resolvesToTasks: true }),
   };
   const names = [
     name,

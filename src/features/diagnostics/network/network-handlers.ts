@@ -28,7 +28,7 @@ import {
   ServiceDirectory,
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
-import { resolvedAddressOf } from "../../../proxy/discovery/service-directory.ts";
+import { hasAddress } from "../../../proxy/discovery/service-directory.ts";
 import { discoveryOf, planTable } from "../../../proxy/index.ts";
 
 /** Checks that must run on the nodes of the tasks. */
@@ -109,7 +109,7 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {
     const found = resolveDnsName(directory, service, each);
-    return found.kind === "addresses" && found.addresses.includes(resolvedAddressOf(service));
+    return found.kind === "addresses" && found.addresses.some((one) => hasAddress(service, one));
   };
   return {
     address,

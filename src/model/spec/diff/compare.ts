@@ -229,6 +229,7 @@ function addNetworkFields(
   }
   flatten(fields, "other names", aliases?.join(", "));
   flatten(fields, "allowed callers", allow && (allow.join(", ") || "(none)"));
+  flatten(fields, "endpoint mode", network.resolvesToTasks && "dnsrr");
   each(fields, "link", Object.entries(links));
   each(fields, "external name", Object.entries(externals));
 }
