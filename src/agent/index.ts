@@ -11,5 +11,4 @@ export type { TaskIncident } from "./incident.ts";
 export {
   findNetworkHolder,
   findTaskSocketOwner,
-  firstEphemeralPort,
 } from "./network/task-network.ts";

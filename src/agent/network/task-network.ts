@@ -1,11 +1,10 @@
 // Derives a task's reported address and ports from its containers and their listening sockets.
 
+import { firstEphemeralPort } from "../../model/spec/limits.ts";
 import { compareText, maxListeningPorts, type TaskNetwork } from "../../model/state/index.ts";
 import type { ListeningSocket, SocketOwner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
 
-/** The start of the ephemeral port range. UDP clients in this range look like servers. */
-export const firstEphemeralPort = 32_768;
 const anyAddress = "0.0.0.0";
 
 /** The container that owns its task's network namespace. */

@@ -3,6 +3,9 @@
 /** Maximum number of containers in a pod, excluding the main container. */
 export const maxPodContainers = 20;
 
+/** The start of the ephemeral port range. UDP clients in this range look like servers. */
+export const firstEphemeralPort = 32_768;
+
 /** Priorities range from `-maxPriority` to `maxPriority`. */
 export const maxPriority = 1_000;
 

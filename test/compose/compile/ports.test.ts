@@ -72,3 +72,10 @@ t.test("endpoint_mode dnsrr is stored outside the template, and exported", async
   const exported = renderManifestText({ namespace: spec.namespace, services: [spec] });
   t.strictSame(parseValid(exported).services, [spec]);
 });
+
+t.test("a long range in expose is refused if its ports cannot be detected", async (t) => {
+  const problemsOf = (range: string) => findProblems(webFile(`expose: ["${range}"]`)).join();
+  t.match(problemsOf("30000-40000/udp"), /30000-40000\/udp.*from 32768 up.*shorten the range/);
+  for (const range of ["40000-40999/udp", "10000-20000/udp", "30000-40000"])
+    t.equal(problemsOf(range), "", range);
+});

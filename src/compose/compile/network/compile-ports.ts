@@ -1,5 +1,6 @@
 // Compiles `ports` and `expose`.
 
+import { firstEphemeralPort } from "../../../model/spec/limits.ts";
 import { anyAddress, parseBindAddress } from "../../../model/spec/network/port-address.ts";
 import { formatPortSpec } from "../../../model/spec/network/port-claims.ts";
 import { readPort, readPortRange } from "../../../model/spec/scalars.ts";
@@ -277,12 +278,19 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
       return [];
     }
     if (range.last - range.first >= maxPorts) {
-      const message = `\`${text}\` has more than ${maxPorts} ports and is ignored`;
-      diagnostics.notice(
-        position,
-        message,
-        "other services can still reach every port that it listens on, so you can remove it",
-      );
+      const message = `\`${text}\` has more than ${maxPorts} ports`;
+      if (text.endsWith("/udp") && range.last >= firstEphemeralPort)
+        diagnostics.problem(
+          position,
+          `${message}, so other services could not reach those from ${firstEphemeralPort} up`,
+          "shorten the range, or publish it in `ports`",
+        );
+      else
+        diagnostics.notice(
+          position,
+          `${message} and is ignored`,
+          "other services can still reach the ports that it listens on, so you can remove it",
+        );
       return [];
     }
     const length = range.last - range.first + 1;

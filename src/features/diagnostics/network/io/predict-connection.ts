@@ -1,10 +1,10 @@
 // Predicts from the discovery table whether a service can connect to a target, and if not, why.
 
-import { firstEphemeralPort } from "../../../../agent/index.ts";
 import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { formatListeningPorts } from "../../../../api/views/task-network.ts";
 import { findClosestMatch } from "../../../../lib/did-you-mean.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
+import { firstEphemeralPort } from "../../../../model/spec/limits.ts";
 import { frontendKey, parseFrontendKey } from "../../../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
