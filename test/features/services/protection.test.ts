@@ -123,6 +123,10 @@ t.test("protection that cannot work is refused, also in a dry run", async (t) =>
   }
   const bound = file("x-copies: 2, driver_opts: {type: none, o: bind, device: ./a}");
   matchWhole(t, findProblems(bound), ["binds a directory"]);
+  for (const value of ["false", "{stop: true}"]) {
+    const text = file(`x-backup: ${value}, driver_opts: {type: none, o: bind, device: ./a}`);
+    matchWhole(t, findProblems(text), [/binds a directory.*--exclude PATH/]);
+  }
 });
 
 t.test("a service with a pooled volume scales only if each slot has its own", async (t) => {

@@ -56,12 +56,11 @@ export function compileVolumes(
         "use a plain named volume",
       );
     if (policy.coverage && storageKind(driver) === "directory")
-      section.diagnostics.notice(
+      section.diagnostics.problem(
         section.positionOf("x-backup"),
-        `the volume \`${key}\` binds a directory, for which \`x-backup\` is ignored`,
-        "an admin can include or exclude the directory by its path",
+        `the volume \`${key}\` binds a directory, whose backups \`x-backup\` cannot change`,
+        "use a plain named volume; or remove the key, and run `skein backup --include PATH` or `--exclude PATH`",
       );
-    if (storageKind(driver) === "directory") delete policy.coverage;
     volumes.set(key, { name, mount, policy });
   }
   return volumes;
