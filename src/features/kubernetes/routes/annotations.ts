@@ -80,6 +80,8 @@ const protection =
 /** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
 const behavior =
   /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
+/** The controllers that read restrictions from a Service too. */
+const readsServices = /^(?:haproxy[^/]*|konghq\.com|alb\.ingress\.kubernetes\.io)\//;
 const disabled = /^(?:false|off|none)$/;
 const allAddresses = /^0\.0\.0\.0\/0(?:, ?::\/0)?$/;
 const unenforced =
@@ -159,8 +161,9 @@ export function asksForRestriction(kind: string, key: string, text: string): boo
 }
 
 /**
- * Reports restrictions on a kind that does not read them. Only a new one on a route or gateway is
- * refused: earlier releases stored them, and charts copy common annotations to all their objects.
+ * Reports restrictions on a kind that does not read them. Only a new one that its controller would
+ * enforce is refused: earlier releases stored them, and charts copy common annotations to all
+ * their objects.
  */
 export function checkStrayRestrictions(
   findings: Findings,
@@ -174,7 +177,8 @@ export function checkStrayRestrictions(
     const at = `metadata.annotations[${key}]`;
     const detail = `it keeps out no client on this ${kind}. Restrict an Ingress, or use a Gateway of a private class`;
     const isNew = !asksForRestriction(kind, key, previous?.metadata?.annotations?.[key] ?? "");
-    if (isRouting && isNew) findings.forbidden(at, detail);
+    const isEnforcedElsewhere = isRouting || (kind === "Service" && readsServices.test(key));
+    if (isEnforcedElsewhere && isNew) findings.forbidden(at, detail);
     else findings.alert(at, detail);
   }
 }

@@ -7,13 +7,14 @@ import { automationsOf } from "../../../model/state/automation/records.ts";
 import { recordsOf, type StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { attachRoute } from "../../../model/state/routes/attachment.ts";
 import { listStoredClasses } from "../../../model/state/routes/record-restrictions.ts";
+import { allowedByClasses } from "../../../model/state/routes/route-classes.ts";
 import type { GatewayListener } from "../../../model/state/routes/route-record.ts";
 import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import { namespaceOf } from "../object.ts";
-import type { InspectContext, Resource, View } from "../resource.ts";
+import type { InspectContext, Resource, View, WriteContext } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
 import { closeRefusedGateway } from "./close-refused.ts";
@@ -21,6 +22,8 @@ import { withClasses } from "./compile-classes.ts";
 import { buildCondition, findClassFailure } from "./conditions.ts";
 import { keepRestricted } from "./keep-restricted.ts";
 import { removeObsoletePlaceholders, reportPlaceholder } from "./placeholders.ts";
+import { areAllPrivate } from "./private-addresses.ts";
+import { isConfirmedPublic, publicAnnotation } from "./public-annotation.ts";
 import { checkHost } from "./route-support.ts";
 
 type Listener = IGateway["spec"]["listeners"][number];
@@ -74,7 +77,10 @@ export const gateways: Resource<IGateway> = {
       const listeners = gateway.spec.listeners.flatMap(
         (listener) => compileListener(listener, namespaceOf(gateway)) ?? [],
       );
-      return { record: withClasses({ type: "gateway", listeners }, gateway, context) };
+      const record = withClasses({ type: "gateway", listeners }, gateway, context);
+      if (allowedByClasses(context.view.state, listStoredClasses(record)) === undefined)
+        checkPrivateAddresses(gateway, context);
+      return { record };
     },
     present: presentGateway,
     inputs: (_stored, { state }) => [
@@ -85,6 +91,18 @@ export const gateways: Resource<IGateway> = {
     ],
   },
 };
+
+/** Only a new request is refused: earlier releases stored them. */
+function checkPrivateAddresses(gateway: IGateway, { findings, previous }: WriteContext<IGateway>) {
+  const isPrivate = ({ spec }: IGateway) =>
+    areAllPrivate(spec.addresses?.map(({ value = "" }) => value) ?? []);
+  if (!isPrivate(gateway) || isConfirmedPublic(gateway) || (previous && isPrivate(previous)))
+    return;
+  findings.forbidden(
+    "spec.addresses",
+    `they are private, but every node would serve the routes to everyone. Use a class that \`skein route class set\` restricts, or annotate the Gateway with ${publicAnnotation}: "true"`,
+  );
+}
 
 function validateGateway(gateway: IGateway, { findings }: InspectContext): void {
   const { gatewayClassName, listeners = [] } = gateway.spec;

@@ -1,12 +1,17 @@
 import type { IService } from "kubernetes-models/v1/Service";
+import { privateRanges } from "../../../model/spec/network/address-ranges.ts";
 import { intersectRanges } from "../../../model/spec/network/allow-list.ts";
 import type { Findings } from "../findings.ts";
+import { areAllPrivate } from "../routes/private-addresses.ts";
+import { isConfirmedPublic, publicAnnotation } from "../routes/public-annotation.ts";
 import { namesClass } from "../routes/read-classes.ts";
 import { readSourceRanges } from "../routes/source-ranges.ts";
 
 /** Names of the clouds' annotations that filter clients in other ways. */
 const filterAnnotation =
   /allow-rules|deny-rules|allowed-(?:ip-ranges|service-tags)|firewall-(?:acl|id)|acl-id|security-group(?:s|-prefix-lists)$/;
+
+const addressAnnotation = /loadbalancerips$|lb-?ipam.*ips$/i;
 
 /** Reads the client addresses that a load balancer allows, and reports the annotations it ignores. */
 export function readBalancerSources(
@@ -28,10 +33,41 @@ export function readBalancerSources(
   return allowed;
 }
 
+/**
+ * For a Service that nothing else restricts, returns the clients that its ignored settings imply.
+ * A new filter is refused, because its rules are kept at the cloud provider.
+ */
+export function inferBalancerSources(
+  findings: Findings,
+  service: IService,
+  previous: IService | undefined,
+): string[] | undefined {
+  const { spec = {}, metadata } = service;
+  if (spec.type !== "LoadBalancer" || isConfirmedPublic(service)) return undefined;
+  const toOpen = `annotate the Service with ${publicAnnotation}: "true"`;
+  const earlier = previous?.spec?.type === "LoadBalancer" ? previous.metadata?.annotations : {};
+  const addresses = spec.loadBalancerIP ? [spec.loadBalancerIP] : [];
+  for (const [key, text] of Object.entries(metadata?.annotations ?? {})) {
+    if (text.trim() === "") continue;
+    if (addressAnnotation.test(key)) addresses.push(...text.split(",").map((each) => each.trim()));
+    if (filterAnnotation.test(key) && !earlier?.[key]?.trim())
+      findings.forbidden(
+        `metadata.annotations[${key}]`,
+        `Skein would not enforce this, and would open the ports to everyone. Set spec.loadBalancerSourceRanges, or ${toOpen}`,
+      );
+  }
+  if (!areAllPrivate(addresses)) return undefined;
+  findings.warn(
+    "",
+    `the ports answer only private networks, because the Service asks for the address ${addresses.join(", ")}. To open them to everyone, ${toOpen}`,
+  );
+  return [...privateRanges];
+}
+
 function reportIgnored(findings: Findings, at: string, key: string): void {
   if (filterAnnotation.test(key))
     findings.alert(at, "it keeps out no client. Set spec.loadBalancerSourceRanges instead");
-  else if (/loadbalancerips$|lb-?ipam.*ips$/i.test(key))
+  else if (addressAnnotation.test(key))
     findings.alert(at, "it has no effect: the ports are published on all addresses of every node");
   else if (/load-?balancer|metallb/i.test(key))
     findings.warn(at, "it has no effect, since the nodes' own proxies are the load balancer");

@@ -5,7 +5,7 @@ import { parseBindAddress } from "./port-address.ts";
 export const privateKeyword = "private";
 
 /** The ranges that `private` expands to. */
-const privateRanges = [
+export const privateRanges: readonly string[] = [
   "10.0.0.0/8",
   "172.16.0.0/12",
   "192.168.0.0/16",

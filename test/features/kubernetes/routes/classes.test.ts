@@ -14,6 +14,7 @@ import {
   canHaveClasses,
   withClassNames,
 } from "../../../../src/model/state/routes/route-classes.ts";
+import { planRoutes } from "../../../../src/proxy/index.ts";
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
 import {
@@ -23,6 +24,7 @@ import {
   ingress,
   manifest,
   namespace,
+  refusedFields,
   rule,
   startRoutes,
 } from "./fixture.ts";
@@ -353,20 +355,32 @@ t.test("restored objects admit nobody while their class or Gateway is missing", 
   t.same(listAudiences(restored), office);
 });
 
-t.test("restricting a class closes the proxy's port where it bypasses the class", async (t) => {
+t.test("restricting a class warns of a published port that bypasses it", async (t) => {
   await using kube = await KubeHarness.start();
   const rules = [rule("shop.test", "/", "lb")];
   await kube.apply(
-    ...application("a"),
-    balancer({ ports: [{ port: 80, targetPort: 8000 }] }),
+    balancer({ ports: [{ port: 80 }] }),
     ingress("web", { ingressClassName: "edge", rules }),
   );
   const outcome = await decide(kube, "edge", office);
   t.match(
     outcome.kind === "accepted" && outcome.warnings?.join(),
-    "is closed, because it bypasses the restrictions of shop.test/",
+    "bypasses the restrictions of shop.test/",
   );
-  t.notMatch(outcome.kind === "accepted" && outcome.warnings?.join(), "Stop publishing it");
+});
+
+t.test("an Ingress with a password closes a LoadBalancer on the proxy's port", async (t) => {
+  await using kube = await KubeHarness.start();
+  const nginx = "nginx.ingress.kubernetes.io";
+  const password = { [`${nginx}/auth-type`]: "basic", [`${nginx}/auth-secret`]: "users" };
+  await kube.apply(...application("a"), balancer({ ports: [{ port: 80, targetPort: 8080 }] }));
+  kube.cluster.run(10);
+  kube.sync();
+  const { warnings } = await kube.tryApply(site(undefined, password));
+  t.match(warnings, "Port 80/tcp of Service default/lb is closed, because it bypasses");
+  t.notMatch(warnings, "Stop publishing it");
+  const { publishedPorts } = planRoutes(kube.deps.facts());
+  t.strictSame(publishedPorts.find(({ port }) => port === 80)?.allow, []);
 });
 
 t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {
@@ -395,4 +409,47 @@ t.test("an empty or miscapitalized restriction does not pass unnoticed", async (
     kube.tryApply(site("nginx", { [`nginx.ingress.kubernetes.io/${name}`]: value }));
   t.has(await annotate("Auth-URL", "http://auth/"), { status: 422 });
   t.match((await annotate("allowlist-source-range", "")).warnings, "restricts nobody");
+});
+
+const confirmed = { "skein.internal/public": "true" };
+
+t.test(
+  "a LoadBalancer that asks for a private address answers only private networks",
+  async (t) => {
+    await using kube = await KubeHarness.start();
+    const applyAndList = async (object: ReturnType<typeof balancer>) => {
+      await kube.apply(object);
+      const [frontend] = recordsOf(kube.cluster.state, "frontend").values();
+      const allowed = frontend && allowedSourcesOf(kube.cluster.state, frontend);
+      await kube.delete("Service", "lb");
+      return allowed;
+    };
+    const lan = { loadBalancerIP: "192.168.1.50" };
+    const pool = { "metallb.io/loadBalancerIPs": "10.0.0.5, fd00::5" };
+    t.ok((await applyAndList(balancer(lan)))?.includes("192.168.0.0/16"));
+    t.ok((await applyAndList(balancer({}, pool)))?.includes("fc00::/7"));
+    t.strictSame(
+      await applyAndList(balancer({ ...lan, loadBalancerSourceRanges: office })),
+      office,
+    );
+    t.equal(await applyAndList(balancer(lan, confirmed)), undefined);
+    t.equal(await applyAndList(balancer({ loadBalancerIP: "192.0.2.7" })), undefined);
+  },
+);
+
+t.test("an ignored setting is refused if it would leave an object open to everyone", async (t) => {
+  await using kube = await KubeHarness.start();
+  const filter = { [`${cloud}/do-loadbalancer-allow-rules`]: "cidr:192.0.2.0/24" };
+  const plugin = { "konghq.com/plugins": "key-auth" };
+  const lanGateway = (annotations: object) => {
+    const listeners = [{ name: "web", port: 80, protocol: "HTTP" }];
+    const spec = { gatewayClassName: "skein", listeners, addresses: [{ value: "10.0.0.5" }] };
+    return manifest(gatewayApi, "Gateway", "edge", spec, { annotations });
+  };
+  for (const annotations of [filter, plugin]) {
+    const fields = Object.keys(annotations).map((key) => `metadata.annotations[${key}]`);
+    t.strictSame(refusedFields(await kube.tryApply(balancer({}, annotations))), fields);
+  }
+  t.strictSame(refusedFields(await kube.tryApply(lanGateway({}))), ["spec.addresses"]);
+  await kube.apply(lanGateway(confirmed), balancer({ loadBalancerSourceRanges: office }, filter));
 });
