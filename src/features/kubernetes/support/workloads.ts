@@ -1,4 +1,4 @@
-import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
+import { refused, type Verdicts, warns, works } from "./verdict.ts";
 
 const replicated = "replicas selector template minReadySeconds";
 const historyNote = "At most 20 revisions are kept";
@@ -32,11 +32,15 @@ export const workloadVerdicts: Verdicts = {
   ...works("JobSpec", "template selector manualSelector parallelism completionMode suspend"),
   ...works("JobSpec", "backoffLimit activeDeadlineSeconds ttlSecondsAfterFinished"),
   ...works("JobSpec", "completions", "It is at least 1, and cannot change"),
-  ...alerts("JobSpec", "podFailurePolicy", "every failure counts towards backoffLimit"),
-  ...warns(
+  ...refused(
+    "JobSpec",
+    "podFailurePolicy",
+    "every failure would be retried up to backoffLimit. Remove it, and set backoffLimit to 0 if the Job must not run again",
+  ),
+  ...refused(
     "JobSpec",
     "podReplacementPolicy",
-    "a deleted pod may be replaced before it has exited",
+    "a deleted pod may be replaced before it has exited. Remove it",
     ["TerminatingOrFailed"],
   ),
   ...refused(

@@ -9,7 +9,7 @@ import { createNamespaces } from "../conformance/sequences.ts";
 import { samples } from "../conformance/variants.ts";
 import { type Document, KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
-import { ingress, manifest, rule } from "../routes/fixture.ts";
+import { ingress, manifest, refusedFields, rule } from "../routes/fixture.ts";
 
 const gatewayApi = "gateway.networking.k8s.io/v1";
 const labels = { app: "web" };
@@ -175,4 +175,15 @@ t.test("a policy is an alert while its pod runs on a node that cannot enforce it
   kube.cluster.withoutPodFilter.add(nodeId("n1"));
   kube.run(1_000);
   t.match(await listCauses(kube), "n1 cannot enforce it");
+});
+
+t.test("a Job is refused if it forbids a run that Skein would start", async (t) => {
+  await using kube = await KubeHarness.start();
+  const template = { spec: { ...podSpec({}), restartPolicy: "Never" } };
+  const rules = [{ action: "FailJob", onExitCodes: { operator: "In", values: [42] } }];
+  const policies = { podFailurePolicy: { rules }, podReplacementPolicy: "Failed" };
+  for (const [field, value] of Object.entries(policies)) {
+    const job = manifest("batch/v1", "Job", "import", { template, [field]: value });
+    t.ok(refusedFields(await kube.tryApply(job)).includes(`spec.${field}`), field);
+  }
 });
