@@ -25,7 +25,7 @@ type Deps = Pick<NodeContext, "state" | "isReady" | "clock" | "logger"> & {
 /** Bounds how long replaced passwords stay valid, and how long the first route table waits. */
 const openTimeoutMs = 3_000;
 /** Each rule of the route table holds a copy. */
-const maxUsers = 1_000;
+export const maxUsers = 1_000;
 
 /** Keeps `routeUsers` current. A Secret that is missing or cannot be opened has no users. */
 export function startRouteUsers(deps: Deps): Controller {

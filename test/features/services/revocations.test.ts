@@ -7,11 +7,12 @@ import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.
 import type { ClusterState } from "../../../src/model/state/index.ts";
 import { activeRules } from "../../../src/model/state/routes/active-rules.ts";
 import { readClientList } from "../../../src/model/state/routes/revocation.ts";
+import { findValueSet } from "../../../src/model/state/secrets/value-sets.ts";
 import { sync } from "../../automation/gitops/sync/compose-project.ts";
 import { SyncedCluster } from "../../automation/gitops/sync/synced-cluster.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
-import { ingress, namespace, rule } from "../kubernetes/routes/fixture.ts";
+import { ingress, namespace, refusedFields, rule } from "../kubernetes/routes/fixture.ts";
 
 const [office, home, branch] = ["192.0.2.0/24", "198.51.100.7", "203.0.113.0/24"];
 const user = (name: string, password = "A") => `${name}:{SHA}${password.repeat(27)}=`;
@@ -235,6 +236,55 @@ for (const type of ["auth-file", "auth-map"]) {
     t.strictSame(await listUsers(kube), [newAnn], "an earlier value still removes a user");
     await kube.tryApply(toSecret(ann, oldEve), { query: "keepNewerValues=true&readmit=true" });
     t.strictSame(await listUsers(kube), [ann, oldEve]);
+  });
+
+  const [salAnn, salEve] = ["ann", "eve"].map(
+    (name) => `${name}:$apr1$${name}$${"A".repeat(22)}`,
+  ) as [string, string];
+
+  t.test(`a deleted ${type} Secret readmits no user when it returns`, async (t) => {
+    await using kube = await KubeHarness.start();
+    await kube.apply(namespace("shop"), toSecret(salAnn, salEve), locked);
+    await kube.delete("Secret", "users", "shop");
+    await kube.apply(toSecret(salAnn));
+    await kube.delete("Secret", "users", "shop");
+    t.match((await kube.tryApply(toSecret(salAnn, salEve))).warnings, "was removed from a route");
+    t.strictSame(await listUsers(kube), [salAnn]);
+    await kube.tryApply(toSecret(salAnn, salEve), { query: "readmit=true" });
+    await kube.apply(toSecret(salAnn, salEve), locked);
+    t.strictSame(await listUsers(kube), [salAnn, salEve]);
+  });
+
+  t.test(`an Ingress cannot return to an ${type} Secret with a removed user`, async (t) => {
+    await using kube = await KubeHarness.start();
+    const generate = (name: string, ...users: readonly string[]) => ({
+      secret: { ...toSecret(...users), metadata: { name, namespace: "shop" } },
+      route: ingress(
+        "shop/web",
+        { rules },
+        { ...Object.fromEntries(entries), [`${nginx}/auth-secret`]: name },
+      ),
+    });
+    const [first, second] = [generate("users-1", salAnn, salEve), generate("users-2", salAnn)];
+    const findSecretName = () =>
+      activeRules(kube.cluster.state).get("shop.test/")?.usersSecret?.name;
+    await kube.apply(namespace("shop"), first.secret, first.route, second.secret, second.route);
+    const refusal = await kube.tryApply(first.route);
+    t.strictSame(refusedFields(refusal), ["metadata.annotations"]);
+    t.match(refusal.body.message, "the Secret users-1 holds a user or password that was removed");
+    t.equal(findSecretName(), "users-2");
+    await kube.delete("Ingress", "web", "shop");
+    t.strictSame(refusedFields(await kube.tryApply(first.route)), ["metadata.annotations"]);
+    await kube.tryApply(first.route, { query: "readmit=true" });
+    t.equal(findSecretName(), "users-1");
+  });
+
+  t.test(`an ${type} Secret stores no digest of a hash without a salt`, async (t) => {
+    await using kube = await KubeHarness.start();
+    await kube.apply(namespace("shop"), toSecret(salAnn, eve));
+    const name = { kind: "Secret", namespace: "shop", name: "users" };
+    const users = findValueSet(kube.cluster.state, name)?.record.users;
+    t.equal(users?.flatMap(({ digests }) => digests).length, 1);
   });
 
   t.test(`a reverted commit readmits no user of an ${type} Secret`, async (t) => {

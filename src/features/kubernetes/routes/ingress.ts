@@ -14,6 +14,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource, WriteContext } from "../resource.ts";
+import { checkRevokedUsers } from "./check-revoked-users.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
 import { closeRefusedIngress } from "./close-refused.ts";
 import { withClasses } from "./compile-classes.ts";
@@ -57,7 +58,10 @@ export const ingresses: Resource<IIngress> = {
       cleanUp: removeObsoletePlaceholders,
     },
     prepare: setDefaultClass,
-    keepRevocations: keepRevokedRanges,
+    async keepRevocations(ingress, context) {
+      await keepRevokedRanges(ingress, context);
+      checkRevokedUsers(ingress, context);
+    },
     validate(ingress, { findings, previous }) {
       validateIngress(findings, ingress);
       const legacy = ingress.metadata?.annotations?.[classAnnotation];

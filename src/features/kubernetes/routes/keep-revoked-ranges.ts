@@ -3,7 +3,7 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import {
-  formatListName,
+  findRevocation,
   nameIngressList,
   readIngressOptions,
 } from "../../../model/state/routes/revocation.ts";
@@ -17,10 +17,8 @@ export async function keepRevokedRanges(
   ingress: IIngress,
   { view, stored, findings }: WriteContext<IIngress>,
 ): Promise<void> {
-  const list = nameIngressList({ namespace: namespaceOf(ingress), name: nameOf(ingress) });
-  const record = view.state.revocations?.find(
-    (each) => formatListName(each) === formatListName(list),
-  );
+  const name = { namespace: namespaceOf(ingress), name: nameOf(ingress) };
+  const record = findRevocation(view.state.revocations, nameIngressList(name, "allow"));
   const annotations = ingress.metadata?.annotations;
   if (record === undefined || annotations === undefined) return;
   const deployed = hasRecord(stored, "route")

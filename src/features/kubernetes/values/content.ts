@@ -1,11 +1,16 @@
 // What ConfigMaps and Secrets share: their data and annotations are stored in a value set.
 
+import {
+  clusterVersionOf,
+  revocationsMinVersion,
+} from "../../../model/state/fsm/cluster-version.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { checkName } from "../names.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Column, StoredKind, WriteContext } from "../resource.ts";
+import { digestUsers } from "./user-digests.ts";
 
 type Texts = Record<string, string>;
 type WithContent = KubeObject & { data?: Texts; binaryData?: Texts; immutable?: boolean };
@@ -67,7 +72,7 @@ export function storeContent<T extends WithContent>(
   valueSets: ValueSets,
 ): Required<Pick<StoredKind<T>, "compile" | "load">> {
   return {
-    async compile(object, { previous, stored, caller: { signal, proof }, isDryRun }) {
+    async compile(object, { view, previous, stored, caller: { signal, proof }, isDryRun }) {
       const { content, document } = splitContent(object);
       if (previous && stored?.record && sameValue(splitContent(previous).content, content))
         return { document, record: stored.record };
@@ -82,7 +87,10 @@ export function storeContent<T extends WithContent>(
       };
       const replaces = previous && hasRecord(stored, "values") ? stored : undefined;
       const options = { signal, proof, isDryRun, replaces };
-      return { document, record: await valueSets.write(name, { values, ...rest }, options) };
+      const record = await valueSets.write(name, { values, ...rest }, options);
+      const hasRevocations = clusterVersionOf(view.state) >= revocationsMinVersion;
+      const users = object.kind === "Secret" && hasRevocations ? digestUsers(values) : undefined;
+      return { document, record: { ...record, ...(users && { users }) } };
     },
     async load(object, stored, caller) {
       if (!hasRecord(stored, "values")) return object;

@@ -2,7 +2,12 @@
 
 import type { ISecret } from "kubernetes-models/v1/Secret";
 import type { ClusterState } from "../../../model/state/index.ts";
-import { hasRecord } from "../../../model/state/objects/stored-object.ts";
+import { hasRecord, recordsOf } from "../../../model/state/objects/stored-object.ts";
+import {
+  digestEntry,
+  findRevocation,
+  nameIngressList,
+} from "../../../model/state/routes/revocation.ts";
 import {
   listUsersSecrets,
   type Users,
@@ -12,11 +17,25 @@ import { parseUsers } from "../../secrets/route-users.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
+import { digestUser } from "./user-digests.ts";
 
 type Values = ReadonlyMap<string, Buffer>;
 
-/** Changes the data in place, and says so. An earlier value that only lacks users removes them. */
+const staysOut =
+  "holds a user or password that was removed from a route, and stays out. Update the manifest; or, to let the user in again, give them a new password hash";
+
+/** Changes the data in place, and says so. */
 export async function keepRevokedUsers(
+  valueSets: ValueSets,
+  secret: ISecret,
+  context: WriteContext<ISecret>,
+): Promise<void> {
+  await undoEarlierValues(valueSets, secret, context);
+  dropRemovedUsers(secret, context);
+}
+
+/** Needs no digests of users. An earlier value that only lacks users removes them. */
+async function undoEarlierValues(
   valueSets: ValueSets,
   secret: ISecret,
   { view, previous, stored, caller, findings }: WriteContext<ISecret>,
@@ -34,16 +53,49 @@ export async function keepRevokedUsers(
     if (kept === changed.get(key)) continue;
     if (kept === undefined) delete data[key];
     else data[key] = kept.toString("base64");
-    findings.warn(
-      `data[${key}]`,
-      "holds a user or password that was removed from a route, and stays out. Update the manifest; or, to let the user in again, give them a new password hash",
-    );
+    findings.warn(`data[${key}]`, staysOut);
   }
+}
+
+/** Goes by what the Ingresses have lost, which also holds for a new Secret. */
+function dropRemovedUsers(secret: ISecret, context: WriteContext<ISecret>): void {
+  const { view, previous, findings } = context;
+  const { data = {} } = secret;
+  for (const ingress of recordsOf(view.state, "route").values()) {
+    const use = ingress.record.rules[0]?.usersSecret;
+    if (ingress.namespace !== namespaceOf(secret) || use?.name !== nameOf(secret)) continue;
+    const list = nameIngressList(ingress, "basic_auth");
+    const removed = new Set(findRevocation(view.state.revocations, list)?.removed);
+    const isRemoved = (user: Users[number]) => {
+      const digest = digestUser(user);
+      return digest !== undefined && removed.has(digestEntry(digest));
+    };
+    const wanted = parseUsers(decodeValues(data), use.key);
+    const outdated = new Set(wanted.filter(isRemoved).map(({ name }) => name));
+    if (outdated.size === 0) continue;
+    // A user whose password was changed keeps the new one.
+    const current = parseUsers(decodeValues(previous?.data), use.key);
+    const kept = [
+      ...wanted.filter((user) => !isRemoved(user)),
+      ...current.filter(({ name }) => outdated.has(name)),
+    ];
+    if (use.key === undefined) {
+      for (const name of outdated) delete data[name];
+      for (const { name, hash } of kept) data[name] ??= Buffer.from(hash).toString("base64");
+    } else {
+      data[use.key] = Buffer.from([...new Set(kept.map(formatLine))].join("")).toString("base64");
+    }
+    for (const key of use.key === undefined ? outdated : [use.key])
+      findings.warn(`data[${key}]`, staysOut);
+  }
+}
+
+function formatLine({ name, hash }: Users[number]): string {
+  return `${name}:${hash}\n`;
 }
 
 /** Returns the submitted htpasswd file itself if the deployed one has all of its entries. */
 function withoutRevokedUsers(key: string, submitted: Values, deployed: Values): Buffer | undefined {
-  const formatLine = ({ name, hash }: Users[number]) => `${name}:${hash}\n`;
   const [wanted, current] = [parseUsers(submitted, key), parseUsers(deployed, key)];
   const lines = new Set(current.map(formatLine));
   if (wanted.every((user) => lines.has(formatLine(user)))) return submitted.get(key);

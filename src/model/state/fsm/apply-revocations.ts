@@ -16,6 +16,7 @@ import {
   readClientList,
   readIngressOptions,
 } from "../routes/revocation.ts";
+import { readUserDigests } from "../routes/users-secrets.ts";
 import { sameValue } from "../same-value.ts";
 import { clusterVersionOf, revocationsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
@@ -45,7 +46,11 @@ export function reconcileRevocations(
     const others = state.revocations?.filter(({ namespace }) => namespace !== command.namespace);
     return others ? { outcome, state: withRecords(state, others) } : applied;
   }
-  const changes = [...listServiceChanges(before, state), ...listIngressChanges(before, state)];
+  const changes = [
+    ...listServiceChanges(before, state),
+    ...listIngressChanges(before, state),
+    ...listIngressUserChanges(before, state),
+  ];
   if (changes.length === 0) return applied;
   const records = new Map(state.revocations?.map((record) => [formatListName(record), record]));
   // A route that moves to another service ends before it begins.
@@ -86,11 +91,34 @@ function listIngressChanges(before: ClusterState, after: ClusterState): readonly
   if (before.objects === after.objects) return [];
   const toList = (object: ObjectWith<"route"> | undefined): ClientList | undefined =>
     object?.kind === "Ingress"
-      ? { name: nameIngressList(object), entries: readIngressOptions(object.record)?.allow }
+      ? {
+          name: nameIngressList(object, "allow"),
+          entries: readIngressOptions(object.record)?.allow,
+        }
       : undefined;
   return diffMaps(recordsOf(before, "route"), recordsOf(after, "route"))
     .toSorted((a, b) => compareText(a.key, b.key))
     .map((each) => ({ before: toList(each.before), after: toList(each.after) }))
+    .filter((change) => !sameValue(change.before, change.after));
+}
+
+/** The users belong to the Ingress, so that they outlast a Secret that is deleted or renamed. */
+function listIngressUserChanges(before: ClusterState, after: ClusterState): readonly ListChange[] {
+  if (before.objects === after.objects) return [];
+  const [was, is] = [recordsOf(before, "route"), recordsOf(after, "route")];
+  const hasNewUsers = diffMaps(recordsOf(before, "values"), recordsOf(after, "values")).some(
+    (each) => !sameValue(each.before?.record.users, each.after?.record.users),
+  );
+  const keys = new Set(diffMaps(was, is).map(({ key }) => key));
+  if (hasNewUsers) for (const key of is.keys()) keys.add(key);
+  const toList = (state: ClusterState, object: ObjectWith<"route"> | undefined) => {
+    if (object?.kind !== "Ingress") return undefined;
+    const entries = readUserDigests(state, object.namespace, object.record.rules[0]?.usersSecret);
+    return entries && { name: nameIngressList(object, "basic_auth"), entries };
+  };
+  return [...keys]
+    .sort(compareText)
+    .map((key) => ({ before: toList(before, was.get(key)), after: toList(after, is.get(key)) }))
     .filter((change) => !sameValue(change.before, change.after));
 }
 

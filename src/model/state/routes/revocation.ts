@@ -28,6 +28,13 @@ export function formatListName({ namespace, route, key }: ClientListName): strin
   return `${namespace} ${route} ${key}`;
 }
 
+export function findRevocation(
+  records: readonly Revocation[] | undefined,
+  list: ClientListName,
+): Revocation | undefined {
+  return records?.find((record) => formatListName(record) === formatListName(list));
+}
+
 /** Returns networks, or users as `NAME:HASH`. Undefined if the route has no such list. */
 export function readClientList(
   options: ProxyOptions | undefined,
@@ -38,8 +45,11 @@ export function readClientList(
 }
 
 /** All rules of an Ingress share one list. */
-export function nameIngressList({ namespace, name }: IngressName): ClientListName {
-  return { namespace, route: `Ingress ${name}`, key: "allow" };
+export function nameIngressList(
+  { namespace, name }: IngressName,
+  key: Revocation["key"],
+): ClientListName {
+  return { namespace, route: `Ingress ${name}`, key };
 }
 
 export function readIngressOptions({ rules }: RouteRecord): ProxyOptions | undefined {
