@@ -7,6 +7,7 @@ import { messageOf } from "../../lib/index.ts";
 import { awaitsUpgrade } from "../../lib/releases.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import type { Session } from "../session/session.ts";
+import { privateBalancerDefault } from "./private-balancers.ts";
 
 type ReportSession = Pick<Session, "client" | "note" | "signal">;
 
@@ -47,7 +48,7 @@ async function findAffectingDefaults({ client, signal }: ReportSession) {
   const services = await client.call("listServices", { query: {}, signal });
   const specs = services.map(({ spec }) => spec);
   const found: AffectingDefault[] = [];
-  for (const row of changedDefaults) {
+  for (const row of [...changedDefaults, privateBalancerDefault]) {
     const affected =
       row.when === "deploy" && row.listAffected === undefined
         ? specs.filter(row.hasOldDefault).map(serviceKeyOf)

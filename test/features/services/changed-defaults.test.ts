@@ -10,7 +10,7 @@ import { findObject, hasRecord } from "../../../src/model/state/objects/stored-o
 import { nodeDetail, quietSession } from "../../cli/views.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
-import { ingress, rule } from "../kubernetes/routes/fixture.ts";
+import { ingress, manifest, rule } from "../kubernetes/routes/fixture.ts";
 
 const toThisRelease = [{ from: "0.5.0", to: "0.6.0+1a2b3c4d" }];
 const reader = { image: "app:1", restart: "always", volumes: ["data:/www:ro"] };
@@ -232,4 +232,19 @@ t.test("an upgrade lists each Ingress with a password, and its next change says 
     (await kube.tryApply(site("default", { "proxy-body-size": size }))).warnings;
   t.match(await change("1m"), /a new default applies.*ssl-redirect/);
   t.notMatch(await change("2m"), "new default");
+});
+
+t.test("an upgrade lists the open LoadBalancers that ask for a private address", async (t) => {
+  await using kube = await KubeHarness.start();
+  const spec = { type: "LoadBalancer", selector: { app: "a" }, ports: [{ port: 8097 }] };
+  const lan = manifest("v1", "Service", "lan", { ...spec, loadBalancerIP: "192.168.1.50" });
+  await kube.apply(lan, manifest("v1", "Service", "other", spec));
+  // Release 0.5 has stored no limit.
+  const objects = exportObjects(kube.cluster.state).map((saved) => ({
+    ...saved,
+    record: saved.record && { ...saved.record, allow: undefined },
+  }));
+  const { session, notes } = connect([], 1, { backupObjects: { objects } });
+  await reportChangedDefaults(session, toThisRelease);
+  t.match(notes.join(""), /\n {2}Service default\/lan\n.*asks for a private address/);
 });

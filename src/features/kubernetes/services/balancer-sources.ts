@@ -2,7 +2,11 @@ import type { IService } from "kubernetes-models/v1/Service";
 import { privateRanges } from "../../../model/spec/network/address-ranges.ts";
 import { intersectRanges } from "../../../model/spec/network/allow-list.ts";
 import type { Findings } from "../findings.ts";
-import { areAllPrivate } from "../routes/private-addresses.ts";
+import {
+  addressAnnotation,
+  areAllPrivate,
+  listRequestedAddresses,
+} from "../routes/private-addresses.ts";
 import { isConfirmedPublic, publicAnnotation } from "../routes/public-annotation.ts";
 import { namesClass } from "../routes/read-classes.ts";
 import { readSourceRanges } from "../routes/source-ranges.ts";
@@ -10,8 +14,6 @@ import { readSourceRanges } from "../routes/source-ranges.ts";
 /** Names of the clouds' annotations that filter clients in other ways. */
 const filterAnnotation =
   /allow-rules|deny-rules|allowed-(?:ip-ranges|service-tags)|firewall-(?:acl|id)|acl-id|security-group(?:s|-prefix-lists)$/;
-
-const addressAnnotation = /loadbalancerips$|lb-?ipam.*ips$/i;
 
 /** Reads the client addresses that a load balancer allows, and reports the annotations it ignores. */
 export function readBalancerSources(
@@ -46,16 +48,14 @@ export function inferBalancerSources(
   if (spec.type !== "LoadBalancer" || isConfirmedPublic(service)) return undefined;
   const toOpen = `annotate the Service with ${publicAnnotation}: "true"`;
   const earlier = previous?.spec?.type === "LoadBalancer" ? previous.metadata?.annotations : {};
-  const addresses = spec.loadBalancerIP ? [spec.loadBalancerIP] : [];
   for (const [key, text] of Object.entries(metadata?.annotations ?? {})) {
-    if (text.trim() === "") continue;
-    if (addressAnnotation.test(key)) addresses.push(...text.split(",").map((each) => each.trim()));
-    if (filterAnnotation.test(key) && !earlier?.[key]?.trim())
+    if (text.trim() !== "" && filterAnnotation.test(key) && !earlier?.[key]?.trim())
       findings.forbidden(
         `metadata.annotations[${key}]`,
         `Skein would not enforce this, and would open the ports to everyone. Set spec.loadBalancerSourceRanges, or ${toOpen}`,
       );
   }
+  const addresses = listRequestedAddresses(service);
   if (!areAllPrivate(addresses)) return undefined;
   findings.warn(
     "",

@@ -59,7 +59,7 @@ async function listOwnersOfPrivatePorts(cluster: PreviousCluster): Promise<reado
   ];
 }
 
-async function readState({ specs, client, signal }: PreviousCluster): Promise<ClusterState> {
+export async function readState({ specs, client, signal }: PreviousCluster): Promise<ClusterState> {
   const saved = await client.call("backupObjects", { body: {}, signal });
   const { records } = await client.call("backupAutomations", { body: {}, signal });
   const objects = new Map<string, StoredObject>();
