@@ -18,6 +18,7 @@ export function formatRevisionFailure({ failedService }: Pick<Release, "failedSe
 const exceptionTexts = {
   database: "is a database and stayed",
   failure_action: "stayed by its failure_action",
+  store: "stayed with its store",
   changed: "was rolled back alone",
 };
 
