@@ -90,10 +90,23 @@ t.test(
     t.teardown(() => unsubscribe("child_process", count));
     const [directory, verified] = [t.testdir(), new Set<string>()];
     for (const task of ["a", "b"])
-      await prepareResolverNamespace(discovery, join(directory, task), verified);
+      await prepareResolverNamespace(
+        discovery,
+        join(directory, task),
+        verified,
+        new AbortController(),
+      );
     t.equal(spawned, process.geteuid?.() === 0 ? 1 : 2);
   },
 );
+
+t.test("a test run that times out does not cost a process its resolver", { skip }, async (t) => {
+  const verified = new Set<string>();
+  const signal = AbortSignal.abort();
+  const names = await prepareResolverNamespace(discovery, t.testdir(), verified, { signal });
+  t.match(names?.create[0], /unshare$/);
+  t.equal(verified.size, 0);
+});
 
 t.test("a connection counts as inbound only at the listener's end", { skip }, async (t) => {
   await using listener = createServer((socket) => socket.resume()).listen(0);

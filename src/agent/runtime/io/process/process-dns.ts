@@ -2,8 +2,8 @@
 
 import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import type { Abortable } from "../../../../lib/index.ts";
 import { findProgram } from "../../../../lib/io/find-program.ts";
-import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { clientDomainNdots } from "../../discovery-settings.ts";
 import { defaultPath, isFolder } from "./process-command.ts";
@@ -14,7 +14,6 @@ import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
 type DiscoverySettings = NonNullable<ContainerRequest["discovery"]>;
 type Mount = readonly [source: string, target: string];
 
-const verifyTimeoutMs = 5_000;
 const nsswitchPath = "/etc/nsswitch.conf";
 const nscdFolder = "/var/run/nscd";
 
@@ -28,12 +27,14 @@ shift; exec "$@"
  * Writes the resolver files into `folder`, and returns the commands that create and enter the mount
  * namespace. A test run verifies that the host allows this. Root needs one per set of mount
  * targets, which `verifiedMounts` records. Other users can lose user namespaces at any time.
+ * A test run that `signal` ends shows only that the host is busy, so the namespace is used.
  * @throws with the failing tool's output if it does not.
  */
 export async function prepareResolverNamespace(
   discovery: DiscoverySettings,
   folder: string,
   verifiedMounts: Set<string>,
+  { signal }: Abortable,
 ): Promise<ProcessRecord["names"]> {
   const isRoot = process.geteuid?.() === 0;
   const mounts = await writeSettings(discovery, join(folder, "names"));
@@ -50,13 +51,17 @@ export async function prepareResolverNamespace(
   const env = findTool("env");
   const targets = mounts.map(([, target]) => target).join(":");
   if (verifiedMounts.has(targets)) return { create, enter, env };
-  const { exitCode, output } = await execOnHost(
-    [...create, env, "--chdir=/", env],
-    { workingDirectory: folder, environment: {} },
-    { signal: timeoutSignal(verifyTimeoutMs) },
-  );
-  if (exitCode !== 0) throw new Error(output.trim());
-  if (isRoot) verifiedMounts.add(targets);
+  try {
+    const { exitCode, output } = await execOnHost(
+      [...create, env, "--chdir=/", env],
+      { workingDirectory: folder, environment: {} },
+      { signal },
+    );
+    if (exitCode !== 0) throw new Error(output.trim());
+    if (isRoot) verifiedMounts.add(targets);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
   return { create, enter, env };
 }
 

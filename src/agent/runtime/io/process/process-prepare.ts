@@ -2,6 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { type Logger, messageOf, type NodeId } from "../../../../lib/index.ts";
 import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
+import { timeoutSignal } from "../../../../lib/io/system.ts";
 import { containerLabels, mergeContainerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { discoveryEnvironment } from "../../discovery-settings.ts";
@@ -15,6 +16,8 @@ import {
 import { prepareResolverNamespace } from "./process-dns.ts";
 import type { AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
 import { type ProcessRecord, writeProcessRecord } from "./process-record.ts";
+
+const verifyResolverMs = 5_000;
 
 /**
  * Resolves a process's ports, environment and command, and writes them as a record to its
@@ -80,8 +83,10 @@ async function tryPrepareResolver(
   { discovery, name }: ContainerRequest,
   { folder, logger, verifiedMounts }: Parameters<typeof prepareContainer>[1],
 ): Promise<ProcessRecord["names"]> {
+  if (discovery === undefined) return undefined;
+  const signal = timeoutSignal(verifyResolverMs);
   try {
-    return discovery && (await prepareResolverNamespace(discovery, folder, verifiedMounts));
+    return await prepareResolverNamespace(discovery, folder, verifiedMounts, { signal });
   } catch (error) {
     logger.warn(
       { container: name, reason: messageOf(error) },
