@@ -67,7 +67,7 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   if (!readmitsClients(operation)) await kind.keepRevocations?.(object, context);
   kind.validate?.(object, context);
   findings.throwIfInvalid(resource, name);
-  checkSupport(resource, object, findings);
+  checkSupport(resource, object, findings, stored && previous);
   checkStrayRestrictions(findings, object, previous);
   findings.throwIfInvalid(resource, name);
   if (previous && sameValue(comparablePart(previous), comparablePart(object))) return previous;

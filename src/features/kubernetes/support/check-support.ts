@@ -15,8 +15,24 @@ const unsupported: Verdict = {
 
 const reportByLevel = { warns: "warn", alerts: "alert", refused: "forbidden" } as const;
 
-export function checkSupport(type: GroupVersionKind, object: KubeObject, findings: Findings): void {
-  check(shapeOf(type), object, "", findings);
+/**
+ * A refused field that `previous` has too was stored by an earlier release. It is only an alert, so
+ * that the object can still be suspended or scaled.
+ */
+export function checkSupport(
+  type: GroupVersionKind,
+  object: KubeObject,
+  findings: Findings,
+  previous?: KubeObject,
+): void {
+  const shape = shapeOf(type);
+  let stored: ReadonlySet<string> | undefined;
+  const wasStored = (path: string) => {
+    stored ??= new Set(listUnsupported(shape, previous, "").map(({ at }) => at));
+    return stored.has(path);
+  };
+  for (const { at, level, note } of listUnsupported(shape, object, ""))
+    findings[level === "refused" && wasStored(at) ? "alert" : reportByLevel[level]](at, note);
 }
 
 /** Whether the generic server handles a field, with all that is inside it. */
@@ -31,19 +47,25 @@ export function findVerdict(struct: Struct, name: string): Verdict | undefined {
   return verdicts[`${struct.name}.${name}`] ?? (name === "spec" ? { level: "works" } : undefined);
 }
 
-function check(shape: Shape, value: unknown, path: string, findings: Findings): void {
+type Unsupported = {
+  readonly at: string;
+  readonly level: keyof typeof reportByLevel;
+  readonly note: string;
+};
+
+function* listUnsupported(shape: Shape, value: unknown, path: string): Generator<Unsupported> {
   if (shape.kind === "list")
     for (const [i, item] of asList(value).entries())
-      check(shape.item, item, `${path}[${i}]`, findings);
+      yield* listUnsupported(shape.item, item, `${path}[${i}]`);
   if (shape.kind !== "struct") return;
   for (const [name, child] of Object.entries(asObject(value))) {
     const field = shape.fields.get(name);
     if (!field || isGenericField(shape, name)) continue;
     const at = joinPath(path, name);
     const { level, note = "", except = [false, 0] } = findVerdict(shape, name) ?? unsupported;
-    if (level === "works") check(field.shape, child, at, findings);
+    if (level === "works") yield* listUnsupported(field.shape, child, at);
     else if (isEmpty(field, child) || except.some((allowed) => sameValue(allowed, child))) continue;
-    else findings[reportByLevel[level]](at, note);
+    else yield { at, level, note };
   }
 }
 

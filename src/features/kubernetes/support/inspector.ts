@@ -74,7 +74,7 @@ export class Inspector {
 function inspect(resource: Resource, stored: StoredObject, view: View): Inspection | undefined {
   const findings = new Findings();
   const document = presentStored(resource, stored, view);
-  checkSupport(resource, document, findings);
+  checkSupport(resource, document, findings, document);
   checkStrayRestrictions(findings, document, document);
   resource.stored?.inspect?.(document, { view, findings });
   const problems = [...findings.problems]

@@ -1,4 +1,6 @@
 import t from "tap";
+import { Findings } from "../../../../src/features/kubernetes/findings.ts";
+import { checkSupport } from "../../../../src/features/kubernetes/support/check-support.ts";
 import { nodeId, serviceKey, silentLogger } from "../../../../src/lib/index.ts";
 import {
   exportObjects,
@@ -186,4 +188,13 @@ t.test("a Job is refused if it forbids a run that Skein would start", async (t) 
     const job = manifest("batch/v1", "Job", "import", { template, [field]: value });
     t.ok(refusedFields(await kube.tryApply(job)).includes(`spec.${field}`), field);
   }
+});
+
+t.test("a refused field that an earlier release has stored is an alert", async (t) => {
+  const type = { group: "batch", version: "v1", kind: "Job" };
+  const stored = manifest("batch/v1", "Job", "import", { podReplacementPolicy: "Failed" });
+  const findings = new Findings();
+  checkSupport(type, stored, findings, stored);
+  t.strictSame(findings.errors, []);
+  t.match([...findings.problems].join(), /^spec\.podReplacementPolicy: /);
 });
