@@ -44,7 +44,9 @@ export async function findFormerData(
   const found: FormerData[] = [];
   for (const former of similar) {
     const { namespace } = former;
+    const countsAnonymous = hasMostServices(manifest, former, servicesIn(namespace));
     const names = [...volumes, ...unreachable]
+      .filter(({ labels }) => countsAnonymous || labels["skein.service"] === undefined)
       .filter((volume) => isLeftBehind(manifest, namespace, volume))
       .map(({ name }) => name);
     // A node that is down lists no volumes, so the deployed services have to tell.
@@ -83,6 +85,21 @@ function mayBeSame(
   const isUnchanged = (old: ServiceImage) =>
     services.some((spec) => spec.name === old.name && hasImageOf(old, spec));
   return namesakes.length > 0 && namesakes.every(isUnchanged);
+}
+
+/**
+ * An anonymous volume has no name to compare, and unrelated projects often share one service, such
+ * as a Redis named `cache`. So for a folder that is gone, most services must have the same names.
+ */
+function hasMostServices(
+  { services }: Manifest,
+  { gone }: FormerName,
+  deployed: readonly ServiceView[],
+): boolean {
+  if (gone === undefined) return true;
+  const former: readonly ServiceImage[] = deployed.length === 0 ? gone.services : deployed;
+  const namesakes = former.filter((old) => services.some(({ name }) => name === old.name));
+  return 2 * namesakes.length > Math.min(former.length, services.length);
 }
 
 /** Whether the volume belongs to the former namespace, and the manifest would start a new one. */

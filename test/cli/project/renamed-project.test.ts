@@ -108,6 +108,17 @@ t.test("a project that was taken down and deleted does not hold up unrelated one
   t.equal(await deploy("wiki"), "wiki", "although both have a service db with a volume data");
 });
 
+t.test("a cache's anonymous volume holds up a moved project, and no other", async (t) => {
+  const file = (app: string) => `services: {${app}: {image: '${app}:1'}, cache: {image: redis}}`;
+  const { deploy, root, write, cluster } = openProject(t, file("web"));
+  await deploy();
+  cluster.volumes = [{ name: "4f1c", labels: { "skein.service": "shop/cache" } }];
+  renameSync(join(root, "shop"), join(root, "wiki"));
+  await t.rejects(deploy("wiki"), { message: /has data in 4f1c/ });
+  write("wiki/compose.yaml", file("wiki"));
+  t.equal(await deploy("wiki"), "wiki");
+});
+
 t.test("a fresh checkout deploys its own project, and on a CI runner any other", async (t) => {
   const { deploy, root, write } = openProject(t, `name: shop\n${database}`);
   await deploy();
