@@ -11,6 +11,8 @@ const refused = [
   [{ service: "x-netwrk: {}" }, /did you mean `x-network`/],
   [{ service: "x-fail-over: {fence: true}" }, /did you mean `x-failover`/],
   [{ service: "x-copies: 2" }, /it belongs on the volume, under the top-level `volumes`\./],
+  [{ service: "x-backup: false" }, /`x-backup` would protect nothing; it belongs on the volume/],
+  [{ service: "x-backup: {to: /b, secret: key}" }, /it belongs on the volume/],
   [{ service: "deploy: {x-network: {}}" }, /it belongs in a service/],
   [{ service: "deploy: {x-machines: n1}" }, /it belongs in a service/],
   [
@@ -46,3 +48,9 @@ for (const keys of accepted) {
     t.equal(parseValid(file(keys)).services.length, 1);
   });
 }
+
+t.test("`x-backup: false` on a mount is an error", async (t) => {
+  const mount = "{type: bind, source: /srv, target: /data, x-backup: false}";
+  const problems = findProblems(`services: {db: {image: db, volumes: [${mount}]}}`);
+  t.match(problems.join("\n"), /would protect nothing.*skein backup --exclude/);
+});

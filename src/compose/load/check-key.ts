@@ -56,7 +56,7 @@ export function checkKey(
       diagnostics.remark(position, `${name} has no effect`, hint ?? "you can remove it");
     }
   } else if (schema === undefined && key.startsWith("x-")) {
-    const miss = findNearMiss(section, key);
+    const miss = findNearMiss(section, key, value);
     if (miss?.isProtective) {
       const hint = `${miss.hint.replace(/[^?]$/, "$&.")} If the key is your own, rename it`;
       diagnostics.problem(position, `\`${prefix}${key}\` would protect nothing`, hint);

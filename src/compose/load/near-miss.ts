@@ -2,8 +2,10 @@
 // the user or to another tool.
 
 import { editDistance } from "../../lib/did-you-mean.ts";
+import { readBoolean } from "../../model/spec/scalars.ts";
 import type { SectionName } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
+import type { Tree } from "../schema/tree.ts";
 
 type NearMiss = {
   readonly hint: string;
@@ -16,10 +18,12 @@ const protectiveKeys: ReadonlySet<string> = new Set([
   ...["x-network", "x-failover", "x-machines", "x-context", "x-namespace"],
 ]);
 
+const onVolume = "on the volume, under the top-level `volumes`";
+
 /** The keys that mean nothing to other tools, as `x-backup` does, and where each belongs. */
 const placesByKey: ReadonlyMap<string, string> = new Map([
-  ["x-copies", "on the volume, under the top-level `volumes`"],
-  ["x-snapshots", "on the volume, under the top-level `volumes`"],
+  ["x-copies", onVolume],
+  ["x-snapshots", onVolume],
   ["x-network", "in a service"],
   ["x-failover", "in a service"],
   ["x-machines", "in a service"],
@@ -30,11 +34,15 @@ const accessKeys: readonly string[] = ["allow", "basic_auth", "forward_auth"];
 
 const maxEdits = 2;
 
-export function findNearMiss(section: SectionName, key: string): NearMiss | undefined {
+export function findNearMiss(section: SectionName, key: string, value: Tree): NearMiss | undefined {
   // Users name their own anchors and notes at the top level, such as `x-network` or `x-contact`.
   const isTop = section === "top";
   const place = isTop ? undefined : placesByKey.get(key);
   if (place !== undefined) return { hint: `it belongs ${place}`, isProtective: true };
+  if (!isTop && key === "x-backup" && decidesUpload(value)) {
+    const hint = `it belongs ${onVolume}. To leave out a folder, see \`skein backup --exclude\``;
+    return { hint, isProtective: true };
+  }
   for (const known of Object.keys(keyTable[section])) {
     if (accessKeys.includes(known) && countEdits(key, `x-${known}`) < maxEdits)
       return { hint: `did you mean \`${known}\`?`, isProtective: true };
@@ -45,6 +53,12 @@ export function findNearMiss(section: SectionName, key: string): NearMiss | unde
     return { hint: `did you mean \`${known}\`?`, isProtective };
   }
   return undefined;
+}
+
+/** Whether a value of `x-backup` keeps data out of backups, or names a repository as Skein does. */
+function decidesUpload(value: Tree): boolean {
+  if (value.kind === "map") return value.entries.has("to") && value.entries.has("secret");
+  return value.kind === "scalar" && readBoolean(value.text) === false;
 }
 
 function countEdits(key: string, known: string): number {
