@@ -237,7 +237,7 @@ t.test("docker-compose", { skip: findSkipReason(), timeout: 120_000 }, async (t)
     const folder = new URL("corpus/", import.meta.url);
     const exported: Record<string, string> = {};
     // These use keys that docker-compose 1.29 does not know.
-    const newer = /^spec-(?:configs-inline|ports-long|post-start|secrets-short|volumes-long)/;
+    const newer = /^spec-(?:configs-inline|gpus|ports-long|post-start|secrets-short|volumes-long)/;
     for (const file of readdirSync(folder).filter((name) => !newer.test(name))) {
       const text = readFileSync(new URL(file, folder), "utf8");
       const parsed = parseManifest({
