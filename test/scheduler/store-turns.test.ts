@@ -190,6 +190,10 @@ t.test("an updated member stays and is named if the one that fails does not go b
     ["store", "failure_action", undefined],
   );
   t.equal(store.waitOf("db1"), undefined);
+
+  store.submit({ kind: "roll_back_service", service: keyOf("db1"), nowMs: store.now });
+  t.equal(store.fewestUp(), 2);
+  t.match(store.waitOf("db1")?.message, "Roll it back: skein rollback shop/db2.");
   t.end();
 });
 
@@ -295,7 +299,7 @@ t.test("a member on a lost node holds an update until it is stopped", (t) => {
   t.equal(store.fewestUp(), 2);
   t.match(store.waitOf("db1"), {
     reason: "member_down",
-    message: `shop/db1.1 keeps running, because db3 is a member of the same store and is on ${lost}, which is down. Bring that node back, or go on without it: skein stop shop/db3`,
+    message: `shop/db1.1 keeps running, because db3 is a member of the same store and is on ${lost}, which is down. Bring that node back. To go on without it, which may cost the store its majority: skein stop shop/db3`,
   });
   store.deploy({ image: "db:2", spec: { isStopped: true } }, ["db3"]);
   t.equal(store.fewestUp(), 1);

@@ -40,9 +40,14 @@ export function describeRollback(namespace: string, release: ReleaseView): strin
   return [summary, ...listExceptions(namespace, release), ...removed].join("\n  ");
 }
 
-/** Names each member that is not on the same side as the others, with its remedy. */
-export function listExceptions(namespace: string, { services }: ReleaseView): readonly string[] {
-  return services
+/**
+ * Names each member that is not on the same side as the others, with its remedy. The one that has
+ * failed comes first, because the other members of its store wait for it.
+ */
+export function listExceptions(namespace: string, release: ReleaseView): readonly string[] {
+  const rank = ({ name }: { readonly name: string }) => Number(name !== release.failedService);
+  return release.services
+    .toSorted((a, b) => rank(a) - rank(b))
     .map((member) => describeException(namespace, member))
     .filter((line) => line !== undefined);
 }

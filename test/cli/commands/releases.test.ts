@@ -180,7 +180,7 @@ t.test("going back further skips the release that a rollback abandoned", async (
 });
 
 t.test("rollback changes nothing after an automatic one, and names the next steps", async (t) => {
-  const { deploy, rollBack, audited } = await start(t);
+  const { cluster, deploy, rollBack, audited } = await start(t);
   const pauses = "deploy: {update_config: {failure_action: pause}}";
   for (const tag of [1, 2, "bad"])
     deploy("shop", `${image("web", tag, pauses)}, ${image("worker", `v${tag}`)}`);
@@ -189,6 +189,8 @@ t.test("rollback changes nothing after an automatic one, and names the next step
     /^notice: release 3 of shop was already rolled back\. .*\n {2}web did not .* --to 2 -n shop\n {2}To go back further: .* --to 1 -n shop\n$/,
   );
   t.strictSame(audited, []);
+  cluster.submit({ kind: "roll_back_service", service: "shop/web", nowMs: cluster.now });
+  t.notMatch(await rollBack({ dryRun: true }), "web did not go back");
 });
 
 t.test("rollback after a change of replicas says what it does not restore", async (t) => {

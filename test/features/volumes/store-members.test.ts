@@ -61,7 +61,7 @@ t.test("a stopping backup fails while another member is down", async (t) => {
   await using held = await lock("db1");
   const refused = t.rejects(held.waitUntilStopped(), {
     message:
-      "shop/db1 keeps running, because db3 is a member of the same store and is down. Repair it, or go on without it: skein stop shop/db3",
+      "shop/db1 keeps running, because db3 is a member of the same store and is down. Repair it. To go on without it, which may cost the store its majority: skein stop shop/db3",
   });
   await run(15);
   await refused;

@@ -59,7 +59,8 @@ async function noteUndone(session: Session, namespace: string, number: number): 
   const further = origin && findBefore(origin.number);
   const lines = [`release ${number} of ${namespace} was already rolled back. Nothing is changed.`];
   const members = releases.find((each) => each.number === number)?.services ?? [];
-  for (const { name, exception, previous } of members) {
+  for (const { name, exception, previous, wasRolledBack } of members) {
+    if (wasRolledBack) continue;
     if (exception === "database" && previous !== undefined)
       lines.push(describeKeptDatabase(namespace, { name, revision: previous }));
     if ((exception === "failure_action" || exception === "store") && current?.isRestorable) {

@@ -125,10 +125,12 @@ export function describeMemberWait({ reason, member, lostNode }: MemberWait): st
     case "awaiting_member":
       return `waits until ${name} serves again, because the members of a store take turns.`;
     case "member_down": {
+      const repair =
+        member.pauseCause === "failed" ? `Roll it back: skein rollback ${key}` : "Repair it";
       const problem = lostNode
         ? `is on ${lostNode}, which is down. Bring that node back`
-        : `is down. Repair it`;
-      return `keeps running, because ${name} is a member of the same store and ${problem}, or go on without it: skein stop ${key}`;
+        : `is down. ${repair}`;
+      return `keeps running, because ${name} is a member of the same store and ${problem}. To go on without it, which may cost the store its majority: skein stop ${key}`;
     }
     case "member_update_failed":
       return `is not updated, because the same update failed on ${name}, a member of the same store. Deploy a fix, or roll back.`;
