@@ -189,7 +189,11 @@ t.test("rollback changes nothing after an automatic one, and names the next step
     /^notice: release 3 of shop was already rolled back\. .*\n {2}web did not .* --to 2 -n shop\n {2}To go back further: .* --to 1 -n shop\n$/,
   );
   t.strictSame(audited, []);
-  cluster.submit({ kind: "roll_back_service", service: "shop/web", nowMs: cluster.now });
+  cluster.submit({
+    kind: "roll_back_service",
+    service: serviceKey("shop", "web"),
+    nowMs: cluster.now,
+  });
   t.notMatch(await rollBack({ dryRun: true }), "web did not go back");
 });
 

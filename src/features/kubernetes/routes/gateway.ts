@@ -100,7 +100,7 @@ function checkPrivateAddresses(gateway: IGateway, { findings, previous }: WriteC
     return;
   findings.forbidden(
     "spec.addresses",
-    `they are private, but every node would serve the routes to everyone. Use a class that \`skein route class set\` restricts, or annotate the Gateway with ${publicAnnotation}: "true"`,
+    `they are private, but every node would serve the routes to everyone. Use a class that \`skein route class set NAME --allow CIDR\` restricts, or annotate the Gateway with ${publicAnnotation}: "true"`,
   );
 }
 
