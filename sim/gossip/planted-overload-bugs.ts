@@ -12,7 +12,7 @@ export const plantedOverloadBugs: readonly PlantedGossipBug[] = [
   {
     name: "reconnects to every member that turns suspect",
     section: "safety",
-    seeds: 10,
+    seeds: 60,
     file: "gossip/gossip-runner.ts",
     find: '      if (change.status === "failed") ',
     replace: `      if (wasSeen && change.status === "suspect") this.#options.network.drop(change.member);

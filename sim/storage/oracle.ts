@@ -90,6 +90,7 @@ export class Oracle implements ClusterObserver {
   isSteady(host: StorageHost): boolean {
     return (
       isReachable(host) &&
+      !this.operations.values().some((each) => each.host === host) &&
       this.#context.now - Math.max(host.changedAtMs, this.#movedAtMs) > claimWithinMs
     );
   }
