@@ -85,7 +85,7 @@ t.test(
       one.up(web({ image: testImage }), "--dry-run"),
       /not known to come from a registry/,
     );
-    await refuses(skein("rollback kinds/web"), asRoot);
+    await refuses(skein("rollback kinds/web --to 1"), asRoot);
     await refuses(skein("promote kinds/web --to prod --yes"), asRoot);
     await refuses(skein(`once -f ${join(directory, "compose-1.yaml")} web true`), asRoot);
     await refuses(kube(`run new --image ${root} --dry-run=server`), asRoot);
