@@ -47,7 +47,7 @@ t.test(
       gone: { image: `${registry.host}/gone:1` },
       big: { image: testImage, deploy: { resources: { reservations: { cpus: "1000" } } } },
       crash: { image: testImage, ...shell("exit 3"), environment: { PIN: "7-7-7" } },
-      once: { image: testImage, ...shell("exit 0") },
+      once: { image: testImage, ...shell("exit 0"), restart: "always" },
     };
     writeFileSync(file, JSON.stringify({ name: "progress", services }));
 
