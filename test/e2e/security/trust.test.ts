@@ -139,6 +139,8 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
       timeoutMs: 20_000,
     });
     t.notOk(holdsKey(n3), "the removed node has deleted the cluster key");
+    // Otherwise the second of two nodes keeps the key.
+    t.equal((await n1.skein("voters", "1")).status, 0);
     await until(
       "the demoted voter has deleted it too",
       async () => [n1, n2].filter(holdsKey).length === 1,
@@ -175,6 +177,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     const removed = await n1.skein("node", "rm", "--force", "n4");
     t.equal(removed.status, 0, removed.stderr);
     rmSync(n4.dataDirectory, { recursive: true });
+    t.equal((await n1.skein("voters", "5")).status, 0);
     await reinstalled.start({ seed, token: text });
     await until(
       "n4 is ready again",
