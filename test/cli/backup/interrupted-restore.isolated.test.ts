@@ -117,7 +117,11 @@ t.test("an unfinished restore holds its clients, its backups and other restores"
   t.strictSame(listHalted(), ["shop/report", "shop/web", "shop/worker"], "a deploy starts nothing");
   t.throws(() => deploy(project("shop").replace("postgres:17", "postgres:17.1")), unfinished);
   t.throws(() => steer("shop/web", "start"), unfinished);
+  const [restoreBeforeStop] = world.state.restores ?? [];
   steer("shop/worker", "stop");
+  // A step that was proposed before the stop must not undo it.
+  if (restoreBeforeStop === undefined) throw new Error("The restore is not recorded.");
+  world.submit({ kind: "record_restore", restore: restoreBeforeStop, nowMs: world.now });
   const service = serviceKey("shop", "report");
   t.throws(() => world.submit({ kind: "trigger_job", service, nowMs: 0 }), unfinished);
   await t.rejects(daemon.backups.backUp("shop_data", options), unfinished);

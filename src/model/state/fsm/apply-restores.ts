@@ -22,10 +22,11 @@ const maxRestores = 100;
 
 export function recordRestore(
   state: ClusterState,
-  { restore, hasEnded, nowMs }: CommandOf<"record_restore">,
+  { restore: proposed, hasEnded, nowMs }: CommandOf<"record_restore">,
 ): ApplyResult {
   const { restores = [] } = state;
-  const before = restores.find(({ id }) => id === restore.id);
+  const before = restores.find(({ id }) => id === proposed.id);
+  const restore = before ? withStopsOf(before, proposed) : proposed;
   const others = restores.filter((other) => other !== before);
   if (before ? before.attempt > restore.attempt : restore.phase !== "downloading")
     return rejected(state, "stale", "Another command has taken over this restore.");
@@ -45,6 +46,15 @@ export function recordRestore(
   const isUndone =
     hasEnded && restore.isReverted && restore.databases.some(({ revision }) => revision);
   return accepted(isUndone ? withoutRecordedImages(next, restore) : next);
+}
+
+/** A client may have been stopped since the proposer read the record. */
+function withStopsOf(before: Restore, restore: Restore): Restore {
+  const stopped = new Set(before.clients.filter((each) => each.staysStopped).map(({ key }) => key));
+  const clients = restore.clients.map((client) =>
+    stopped.has(client.key) ? { ...client, staysStopped: true as const } : client,
+  );
+  return { ...restore, clients };
 }
 
 /** The image that has started on the restored files has not run on those that are back. */
