@@ -25,7 +25,7 @@ t.test("rotations under faults end, and leave every secret readable", async (t) 
 t.test("a rotation run is determined by its seed", async (t) => {
   const traces: string[][] = [[], []];
   for (const trace of traces)
-    await runRotationWorld({ seed: 1, print: (line) => trace.push(line) });
+    await runRotationWorld({ seed: 2, print: (line) => trace.push(line) });
   t.ok((traces[0]?.length ?? 0) > 100);
   t.strictSame(traces[0], traces[1]);
 });
