@@ -26,7 +26,7 @@ export function recordRestore(
 ): ApplyResult {
   const { restores = [] } = state;
   const before = restores.find(({ id }) => id === proposed.id);
-  const restore = before ? withStopsOf(before, proposed) : proposed;
+  const restore = before ? withEarlierStops(before, proposed) : proposed;
   const others = restores.filter((other) => other !== before);
   if (before ? before.attempt > restore.attempt : restore.phase !== "downloading")
     return rejected(state, "stale", "Another command has taken over this restore.");
@@ -49,8 +49,12 @@ export function recordRestore(
 }
 
 /** A client may have been stopped since the proposer read the record. */
-function withStopsOf(before: Restore, restore: Restore): Restore {
-  const stopped = new Set(before.clients.filter((each) => each.staysStopped).map(({ key }) => key));
+function withEarlierStops(before: Restore, restore: Restore): Restore {
+  const stopped = before.clients.filter((each) => each.staysStopped).map(({ key }) => key);
+  return withStoppedClients(restore, new Set(stopped));
+}
+
+function withStoppedClients(restore: Restore, stopped: ReadonlySet<string>): Restore {
   const clients = restore.clients.map((client) =>
     stopped.has(client.key) ? { ...client, staysStopped: true as const } : client,
   );
@@ -99,11 +103,7 @@ function withStopOf(command: Command, restore: Restore): Restore {
   const isStop =
     (command.kind === "steer_service" && command.action === "stop") ||
     (command.kind === "suspend_schedule" && command.isSuspended);
-  if (!isStop) return restore;
-  const clients = restore.clients.map((client) =>
-    client.key === command.service ? { ...client, staysStopped: true as const } : client,
-  );
-  return { ...restore, clients };
+  return isStop ? withStoppedClients(restore, new Set([command.service])) : restore;
 }
 
 function isRefused(restore: Restore, command: Command, before: ClusterState, after: ClusterState) {
