@@ -72,16 +72,14 @@ function mayBeSame(
     [repositoryOf(template.image), builtImageName(namespace, name)].includes(
       repositoryOf(old.image),
     );
-  const wasRemoved = deployed.length === 0;
   if (gone === undefined)
     return (
-      wasRemoved ||
+      deployed.length === 0 ||
       deployed.some((old) =>
         services.some((spec) => spec.name === old.name || hasImageOf(old, spec)),
       )
     );
-  const former: readonly ServiceImage[] = wasRemoved ? gone.services : deployed;
-  const namesakes = former.filter((old) => services.some(({ name }) => name === old.name));
+  const { namesakes } = compareServices(services, gone, deployed);
   const isUnchanged = (old: ServiceImage) =>
     services.some((spec) => spec.name === old.name && hasImageOf(old, spec));
   return namesakes.length > 0 && namesakes.every(isUnchanged);
@@ -97,9 +95,19 @@ function hasMostServices(
   deployed: readonly ServiceView[],
 ): boolean {
   if (gone === undefined) return true;
+  const { former, namesakes } = compareServices(services, gone, deployed);
+  return 2 * namesakes.length > Math.min(former.length, services.length);
+}
+
+/** Lists the services of a folder that is gone, and those whose names the manifest has too. */
+function compareServices(
+  services: readonly ServiceSpec[],
+  gone: NonNullable<FormerName["gone"]>,
+  deployed: readonly ServiceView[],
+) {
   const former: readonly ServiceImage[] = deployed.length === 0 ? gone.services : deployed;
   const namesakes = former.filter((old) => services.some(({ name }) => name === old.name));
-  return 2 * namesakes.length > Math.min(former.length, services.length);
+  return { former, namesakes };
 }
 
 /** Whether the volume belongs to the former namespace, and the manifest would start a new one. */
