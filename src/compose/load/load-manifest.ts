@@ -22,6 +22,8 @@ import { readYaml } from "./yaml-tree.ts";
 /** Maximum number of files in a project, including extended and included ones. */
 export const maxFiles = 100;
 const maxIncludeDepth = 20;
+/** An included file's services rely on these, so they hold unless the including file sets them. */
+const projectKeys = ["x-context", "x-ingress-from"];
 
 export type LoadContext = FileContext & { readonly environment: Environment };
 
@@ -134,8 +136,16 @@ class Loader {
     let isComplete = true;
     for (const item of section.items("include")) {
       const included = this.#includeOne(item, scope);
-      if (included === undefined) isComplete = false;
-      else this.#mergeIncluded(entries, included, item.position);
+      if (included === undefined) {
+        isComplete = false;
+        continue;
+      }
+      this.#mergeIncluded(entries, included, item.position);
+      for (const key of projectKeys) {
+        const theirs = included.entries.get(key);
+        if (theirs !== undefined && !tree.entries.has(key))
+          this.#addIncluded(entries, [key, theirs], key, "set it in the file that includes both");
+      }
     }
     return isComplete ? { ...tree, entries } : undefined;
   }
@@ -214,15 +224,10 @@ class Loader {
       if (theirs === undefined) continue;
       const ours = entries.get(group);
       const merged = new Map(asNamedMap(group, ours?.value)?.entries);
+      const remedy = "rename one of them, or override it in a separate file with `-f`";
       for (const [name, entry] of theirs.entries) {
-        const own = merged.get(name);
-        if (own !== undefined && !isSame(own.value, entry.value)) {
-          this.#context.diagnostics.problem(
-            own.keyPosition,
-            `\`${group}.${name}\` conflicts with its definition in the included ${entry.keyPosition.file}:${entry.keyPosition.line}`,
-            "rename one of them, or override it in a separate file with `-f`",
-          );
-        } else merged.set(name, entry);
+        const own = group === "services" ? withBehaviorOf(included, entry) : entry;
+        this.#addIncluded(merged, [name, own], `${group}.${name}`, remedy);
       }
       const value: MapTree = {
         kind: "map",
@@ -232,6 +237,31 @@ class Loader {
       entries.set(group, { keyPosition: ours?.keyPosition ?? position, value });
     }
   }
+
+  #addIncluded(
+    entries: Map<string, MapEntry>,
+    [name, entry]: readonly [string, MapEntry],
+    path: string,
+    remedy: string,
+  ): void {
+    const own = entries.get(name);
+    if (own === undefined || isSame(own.value, entry.value)) entries.set(name, entry);
+    else
+      this.#context.diagnostics.problem(
+        own.keyPosition,
+        `\`${path}\` conflicts with its definition in the included ${entry.keyPosition.file}:${entry.keyPosition.line}`,
+        remedy,
+      );
+  }
+}
+
+/** Gives an included service the top-level `x-behavior` of its file, unless it has its own. */
+function withBehaviorOf(file: MapTree, service: MapEntry): MapEntry {
+  const behavior = file.entries.get("x-behavior");
+  const { value } = service;
+  if (behavior === undefined || value.kind !== "map") return service;
+  const entries = new Map([["x-behavior", behavior], ...value.entries]);
+  return { ...service, value: { ...value, entries } };
 }
 
 const top = { kind: "section", section: "top" } as const;

@@ -96,7 +96,7 @@ const topKeys: SectionSchema = {
   include: supported(
     { kind: "items", section: "include", shape: "PATH", isPath: true },
     "[./other.yaml]",
-    "Other manifests whose services, networks, volumes, configs and secrets are added. Their paths are relative to their own directories.",
+    "Other manifests whose services, networks, volumes, configs and secrets are added. Their paths are relative to their own directories. A file's `x-behavior` applies to its services, and its `x-context` and `x-ingress-from` to the project, unless that has its own.",
   ),
   "x-namespace": supported(
     text,

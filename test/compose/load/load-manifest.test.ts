@@ -313,6 +313,37 @@ t.test("include", async (t) => {
     ]);
   });
 
+  t.test("gives a file's x-behavior to its own services only", async (t) => {
+    const store =
+      "x-behavior: compose\nservices: {a: {image: a}, b: {image: b, x-behavior: skein}}";
+    const services = loadServices(`include: [store.yaml]\n${web}`, { "store.yaml": store });
+    const reporting = [...services.values()].filter(({ onlyReportsHealth }) => onlyReportsHealth);
+    t.strictSame(
+      reporting.map(({ name }) => name),
+      ["a"],
+    );
+  });
+
+  t.test("keeps a file's x-context, unless the including file names its own", async (t) => {
+    const pinned = withFiles({
+      "prod.yaml": "x-context: prod\nservices: {a: {image: a}}",
+      "test.yaml": "x-context: test\nservices: {b: {image: b}}",
+    });
+    const both = "include: [prod.yaml, test.yaml]";
+    t.equal(parseValid("include: [prod.yaml]", pinned).context, "prod");
+    t.equal(parseValid(`x-context: staging\n${both}`, pinned).context, "staging");
+    matchWhole(t, findProblems(both, pinned), [
+      /^prod\.yaml:1:1: `x-context` conflicts with .* test\.yaml:1; set it in the file that includes both$/,
+    ]);
+  });
+
+  t.test("routes by labels if a file asks for that", async (t) => {
+    const labels = "{traefik.enable: 'true', traefik.http.routers.a.rule: 'Host(`a.test`)'}";
+    const site = `x-ingress-from: traefik\nservices: {a: {image: a, expose: [80], labels: ${labels}}}`;
+    const services = loadServices("include: [site.yaml]", { "site.yaml": site });
+    matchWhole(t, services.get("a")?.ingress, [{ host: "a.test" }]);
+  });
+
   t.test("rejects cycles, missing files and entries without a path", async (t) => {
     matchWhole(t, findProblems(`include: [circle.yaml]\n${web}`, withFiles(files)), [
       /^circle2\.yaml:1:11: files include each other in a cycle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`; remove one `include`$/,
