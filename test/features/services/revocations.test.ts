@@ -1,12 +1,14 @@
+import assert from "node:assert/strict";
 import t from "tap";
 import { planPromotion } from "../../../src/api/views/promotion-plan.ts";
+import { startUserDigestBackfill } from "../../../src/features/kubernetes/values/backfill-user-digests.ts";
 import { withoutRevokedClients } from "../../../src/features/services/keep-revocations.ts";
-import { serviceKey } from "../../../src/lib/index.ts";
+import { serviceKey, whenCell } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import type { ClusterState } from "../../../src/model/state/index.ts";
 import { activeRules } from "../../../src/model/state/routes/active-rules.ts";
-import { readClientList } from "../../../src/model/state/routes/revocation.ts";
+import { digestEntry, readClientList } from "../../../src/model/state/routes/revocation.ts";
 import { findValueSet } from "../../../src/model/state/secrets/value-sets.ts";
 import { sync } from "../../automation/gitops/sync/compose-project.ts";
 import { SyncedCluster } from "../../automation/gitops/sync/synced-cluster.ts";
@@ -238,21 +240,22 @@ for (const type of ["auth-file", "auth-map"]) {
     t.strictSame(await listUsers(kube), [ann, oldEve]);
   });
 
-  const [salAnn, salEve] = ["ann", "eve"].map(
-    (name) => `${name}:$apr1$${name}$${"A".repeat(22)}`,
-  ) as [string, string];
+  const saltedBob = `bob:$apr1$bob$${"A".repeat(22)}`;
 
   t.test(`a deleted ${type} Secret readmits no user when it returns`, async (t) => {
     await using kube = await KubeHarness.start();
-    await kube.apply(namespace("shop"), toSecret(salAnn, salEve), locked);
+    await kube.apply(namespace("shop"), toSecret(ann, saltedBob, eve), locked);
     await kube.delete("Secret", "users", "shop");
-    await kube.apply(toSecret(salAnn));
+    await kube.apply(toSecret(ann));
     await kube.delete("Secret", "users", "shop");
-    t.match((await kube.tryApply(toSecret(salAnn, salEve))).warnings, "was removed from a route");
-    t.strictSame(await listUsers(kube), [salAnn]);
-    await kube.tryApply(toSecret(salAnn, salEve), { query: "readmit=true" });
-    await kube.apply(toSecret(salAnn, salEve), locked);
-    t.strictSame(await listUsers(kube), [salAnn, salEve]);
+    t.match(
+      (await kube.tryApply(toSecret(ann, saltedBob, eve))).warnings,
+      "was removed from a route",
+    );
+    t.strictSame(await listUsers(kube), [ann]);
+    await kube.tryApply(toSecret(ann, saltedBob, eve), { query: "readmit=true" });
+    await kube.apply(toSecret(ann, saltedBob, eve), locked);
+    t.strictSame(await listUsers(kube), [ann, saltedBob, eve]);
   });
 
   t.test(`an Ingress cannot return to an ${type} Secret with a removed user`, async (t) => {
@@ -265,7 +268,7 @@ for (const type of ["auth-file", "auth-map"]) {
         { ...Object.fromEntries(entries), [`${nginx}/auth-secret`]: name },
       ),
     });
-    const [first, second] = [generate("users-1", salAnn, salEve), generate("users-2", salAnn)];
+    const [first, second] = [generate("users-1", ann, eve), generate("users-2", ann)];
     const findSecretName = () =>
       activeRules(kube.cluster.state).get("shop.test/")?.usersSecret?.name;
     await kube.apply(namespace("shop"), first.secret, first.route, second.secret, second.route);
@@ -279,12 +282,40 @@ for (const type of ["auth-file", "auth-map"]) {
     t.equal(findSecretName(), "users-1");
   });
 
-  t.test(`an ${type} Secret stores no digest of a hash without a salt`, async (t) => {
+  const findSecret = (kube: KubeHarness) =>
+    findValueSet(kube.cluster.state, { kind: "Secret", namespace: "shop", name: "users" });
+
+  t.test(`an ${type} Secret stores no quick digest of a hash without a salt`, async (t) => {
     await using kube = await KubeHarness.start();
-    await kube.apply(namespace("shop"), toSecret(salAnn, eve));
-    const name = { kind: "Secret", namespace: "shop", name: "users" };
-    const users = findValueSet(kube.cluster.state, name)?.record.users;
-    t.equal(users?.flatMap(({ digests }) => digests).length, 1);
+    await kube.apply(namespace("shop"), toSecret(eve));
+    const digests = findSecret(kube)?.record.users?.flatMap(({ digests }) => digests);
+    t.equal(digests?.length, 1);
+    t.not(digests?.[0], digestEntry(eve));
+  });
+
+  t.test(`an ${type} Secret that was emptied and deleted readmits nobody`, async (t) => {
+    await using kube = await KubeHarness.start();
+    await kube.apply(namespace("shop"), toSecret(eve), locked, toSecret());
+    await kube.delete("Secret", "users", "shop");
+    await kube.tryApply(toSecret(ann, eve));
+    t.strictSame(await listUsers(kube), [ann]);
+  });
+
+  t.test(`a user who is removed from an ${type} Secret of 0.5 stays out`, async (t) => {
+    await using kube = await KubeHarness.start();
+    await kube.apply(namespace("shop"), toSecret(ann, eve));
+    const stored = findSecret(kube);
+    assert(stored !== undefined, "the Secret is stored");
+    const { users: _users, ...record } = stored.record;
+    const { version: basedOn } = stored;
+    kube.cluster.submit({ kind: "put_object", object: stored, record, basedOn, nowMs: 0 });
+    await kube.apply(locked);
+    await using _backfill = startUserDigestBackfill(kube.deps);
+    await whenCell(kube.deps.state, () => findSecret(kube)?.record.users !== undefined, kube.deps);
+    await kube.apply(toSecret(ann));
+    await kube.delete("Secret", "users", "shop");
+    await kube.tryApply(toSecret(ann, eve));
+    t.strictSame(await listUsers(kube), [ann]);
   });
 
   t.test(`a reverted commit readmits no user of an ${type} Secret`, async (t) => {

@@ -10,7 +10,7 @@ import type { ValueSets } from "../../secrets/value-sets.ts";
 import { checkName } from "../names.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Column, StoredKind, WriteContext } from "../resource.ts";
-import { digestUsers } from "./user-digests.ts";
+import { digestSecret } from "./user-digests.ts";
 
 type Texts = Record<string, string>;
 type WithContent = KubeObject & { data?: Texts; binaryData?: Texts; immutable?: boolean };
@@ -89,7 +89,10 @@ export function storeContent<T extends WithContent>(
       const options = { signal, proof, isDryRun, replaces };
       const record = await valueSets.write(name, { values, ...rest }, options);
       const hasRevocations = clusterVersionOf(view.state) >= revocationsMinVersion;
-      const users = object.kind === "Secret" && hasRevocations ? digestUsers(values) : undefined;
+      if (object.kind !== "Secret" || !hasRevocations) return { document, record };
+      // A Secret that loses its last user must still record that removal.
+      const users =
+        (await digestSecret(valueSets, values, options)) ?? (replaces?.record.users && []);
       return { document, record: { ...record, ...(users && { users }) } };
     },
     async load(object, stored, caller) {

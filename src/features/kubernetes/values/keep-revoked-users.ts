@@ -17,7 +17,6 @@ import { parseUsers } from "../../secrets/route-users.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
-import { digestUser } from "./user-digests.ts";
 
 type Values = ReadonlyMap<string, Buffer>;
 
@@ -31,7 +30,7 @@ export async function keepRevokedUsers(
   context: WriteContext<ISecret>,
 ): Promise<void> {
   await undoEarlierValues(valueSets, secret, context);
-  dropRemovedUsers(secret, context);
+  await dropRemovedUsers(valueSets, secret, context);
 }
 
 /** Needs no digests of users. An earlier value that only lacks users removes them. */
@@ -58,19 +57,25 @@ async function undoEarlierValues(
 }
 
 /** Goes by what the Ingresses have lost, which also holds for a new Secret. */
-function dropRemovedUsers(secret: ISecret, context: WriteContext<ISecret>): void {
-  const { view, previous, findings } = context;
+async function dropRemovedUsers(
+  valueSets: ValueSets,
+  secret: ISecret,
+  context: WriteContext<ISecret>,
+): Promise<void> {
+  const { view, previous, caller, findings } = context;
   const { data = {} } = secret;
   for (const ingress of recordsOf(view.state, "route").values()) {
     const use = ingress.record.rules[0]?.usersSecret;
     if (ingress.namespace !== namespaceOf(secret) || use?.name !== nameOf(secret)) continue;
     const list = nameIngressList(ingress, "basic_auth");
     const removed = new Set(findRevocation(view.state.revocations, list)?.removed);
+    if (removed.size === 0) continue;
+    const wanted = parseUsers(decodeValues(data), use.key);
+    const digests = await valueSets.digestUsers(wanted, caller);
     const isRemoved = (user: Users[number]) => {
-      const digest = digestUser(user);
+      const digest = digests.get(user);
       return digest !== undefined && removed.has(digestEntry(digest));
     };
-    const wanted = parseUsers(decodeValues(data), use.key);
     const outdated = new Set(wanted.filter(isRemoved).map(({ name }) => name));
     if (outdated.size === 0) continue;
     // A user whose password was changed keeps the new one.
