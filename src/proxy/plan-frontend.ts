@@ -50,7 +50,7 @@ export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePla
   if (frontend === undefined)
     return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
   const { record } = frontend;
-  const findClients = createFrontendClientFinder(inputs.state, frontend);
+  const findClients = createFrontendClientFinder(inputs, frontend);
   const discovery = planFrontendEntry(inputs, key);
   const ports = listPublishedPorts(record)
     .filter(isRoutedPort)

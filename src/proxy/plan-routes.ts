@@ -113,7 +113,7 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
   if (service === undefined) return discovery && { key, ports: [], hostRoutes: [], discovery };
   const { spec } = service;
   const planBackend = createBackendPlanner(inputs, key, service);
-  const findClients = createClientFinder(state, service);
+  const findClients = createClientFinder(inputs, service);
   const ports = spec.ports
     .filter((port) => isRoutedPort(port) && findClients(port)?.length !== 0)
     .map((port) => {
@@ -212,7 +212,7 @@ export function planHostModeHttpPorts(inputs: RoutingInputs): readonly PortRoute
             .map(({ endpoint }) => endpoint)
             .filter(({ target }) => target === port.target);
           const service = state.services.get(task.service);
-          const allow = service && createClientFinder(state, service, [port])(port);
+          const allow = service && createClientFinder(inputs, service, [port])(port);
           return {
             ...planPortRoute(port, { service: task.service, endpoints }, allow),
             isNarrow: true,

@@ -162,9 +162,10 @@ function listEverything(versions: readonly RoutingInputs[]): RouteChanges {
 }
 
 /** Selects the inputs on which any service may depend. They rarely change. */
-function selectSharedInputs({ state, self, httpsPort }: RoutingInputs) {
+function selectSharedInputs({ state, self, httpPort, httpsPort }: RoutingInputs) {
   return {
     self,
+    httpPort,
     httpsPort,
     zone: state.nodes.get(self)?.labels["zone"],
     range: state.addresses?.range,

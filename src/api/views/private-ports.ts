@@ -1,5 +1,10 @@
 import { listCandidateFrontends } from "../../model/state/frontends/select-pods.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../../model/state/index.ts";
+import {
+  type ClusterState,
+  type Observations,
+  type Service,
+  serviceKeyOf,
+} from "../../model/state/index.ts";
 import {
   isClosed,
   listLimitedFrontendPorts,
@@ -9,7 +14,7 @@ import type { ServiceView } from "../contract/index.ts";
 
 /** Lists the fixed ports that lead to a service, and that are not open to everyone. */
 export function listPrivatePorts(
-  state: ClusterState,
+  { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
   service: Service,
 ): NonNullable<ServiceView["privatePorts"]> {
   const ofFrontends = listCandidateFrontends(state, serviceKeyOf(service.spec)).flatMap(
@@ -19,7 +24,7 @@ export function listPrivatePorts(
   for (const limited of [...listLimitedPorts(state, service), ...ofFrontends]) {
     const { protocol, published } = limited.port;
     if (published === undefined) continue;
-    ports.push({ protocol, published, isClosed: isClosed(limited) });
+    ports.push({ protocol, published, isClosed: isClosed(limited, observations.reports.values()) });
   }
   return ports;
 }

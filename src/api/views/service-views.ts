@@ -113,7 +113,7 @@ export function serviceView(
     ).length + (spec.isStopped ? 0 : listCompletedSlots(service).length);
   const isUpdated = createUpdatedTest(facts, service, desired);
   const servicePorts = listPortsPublishedFor(state, service);
-  const privatePorts = listPrivatePorts(state, service);
+  const privatePorts = listPrivatePorts(facts, service);
   const newerImages = listNewerImages(state, service);
   const isPaused = service.pausedAtRevision !== undefined;
   const view: ServiceView = {

@@ -41,7 +41,7 @@ export function planOpenPorts(
     tcpPort(inputs.clusterPort, "cluster"),
     ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),
     ...(hasHosts && inputs.httpsPort !== undefined ? [tcpPort(inputs.httpsPort, "https")] : []),
-    ...listIngressModePorts(inputs.state).filter(({ purpose }) => isIncluded(purpose)),
+    ...listIngressModePorts(inputs).filter(({ purpose }) => isIncluded(purpose)),
     ...(omitsHostMode
       ? []
       : listHostModePorts(inputs).filter(({ purpose }) => isIncluded(purpose))),
@@ -67,9 +67,10 @@ function listHostModePorts(inputs: PortInputs): readonly FirewallPort[] {
     .flatMap((port) => toOpenPorts(port, port.task.service, port.allow));
 }
 
-function listIngressModePorts(state: ClusterState): readonly FirewallPort[] {
+function listIngressModePorts(inputs: PortInputs): readonly FirewallPort[] {
+  const { state } = inputs;
   const ofServices = [...state.services].flatMap(([key, service]) => {
-    const findClients = createClientFinder(state, service);
+    const findClients = createClientFinder(inputs, service);
     return service.spec.ports.flatMap((port) => toOpenPorts(port, key, findClients(port)));
   });
   const ofFrontends = publishedByFrontends(state).flatMap(({ key, frontend, port }) => {
@@ -77,7 +78,7 @@ function listIngressModePorts(state: ClusterState): readonly FirewallPort[] {
       portsConflict(each.port, port),
     );
     if (limited === undefined) return toOpenPorts(port, key, undefined);
-    return isClosed(limited) ? [] : toOpenPorts(port, key, listPrivateClients(state));
+    return isClosed(limited, [inputs]) ? [] : toOpenPorts(port, key, listPrivateClients(state));
   });
   return [...ofServices, ...ofFrontends];
 }

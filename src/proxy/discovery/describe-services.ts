@@ -225,6 +225,6 @@ function describeSpec(
     resolved?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {
     ...(dnsServers.length > 0 && { dnsServers }),
-    ...planPublishedRanges(ports, createClientFinder(state, service)),
+    ...planPublishedRanges(ports, createClientFinder({ state }, service)),
   };
 }

@@ -70,7 +70,10 @@ export function planFrontendEntry(
       ...(isSticky && { isSticky }),
       ...(affinityTimeoutMs && { affinityTimeoutMs }),
     },
-    ...planPublishedRanges(listPublishedPorts(record), createFrontendClientFinder(state, frontend)),
+    ...planPublishedRanges(
+      listPublishedPorts(record),
+      createFrontendClientFinder({ state }, frontend),
+    ),
     ...(tiers && { tiers }),
     places: [],
     tasks,

@@ -52,6 +52,22 @@ t.test("the proxy's own ports are closed beside a route with only a password", a
   t.match(warnings, /port 80 .* bypasses/);
 });
 
+t.test("a port that the proxy was moved to is closed beside a password too", async (t) => {
+  await using api = await KubeHarness.start();
+  const routes = [{ host: "web.test", port: 80, basic_auth: [`ann:{SHA}${"A".repeat(27)}=`] }];
+  await deploy(api, { ports: ["8080:80", "8443:80", "9000:80"], "x-ingress": routes });
+  const inputs = { ...api.deps.facts(), clusterPort: 7946, httpPort: 8080, httpsPort: 8443 };
+  t.strictSame(
+    planRoutes(inputs).publishedPorts.map(({ port }) => port),
+    [9000],
+  );
+  const ofService = planOpenPorts(inputs).filter(({ purpose }) => purpose === "shop/web");
+  t.strictSame(
+    ofService.map(({ first }) => first),
+    [9000],
+  );
+});
+
 t.test("a public port stays public when a rollback restores its earlier target", async (t) => {
   await using api = await KubeHarness.start();
   await deploy(api, { ports: ["0.0.0.0:15432:5432"] });
@@ -90,7 +106,7 @@ t.test("in the range of Tailscale and carrier NAT, only nodes reach a private po
   );
   const service = state.services.get(serviceKey("shop", "web"));
   assert(service !== undefined, "web is deployed");
-  const findClients = createClientFinder({ ...state, nodes }, service);
+  const findClients = createClientFinder({ state: { ...state, nodes } }, service);
   const admitted = service.spec.ports.map((port) => {
     const clients = new AllowList(findClients(port) ?? ["0.0.0.0/0"]);
     return [port.published, ["100.64.0.1", "100.64.0.9"].filter((each) => clients.has(each))];

@@ -16,6 +16,8 @@ import { listServicesWithChangedRoutes } from "../../../model/state/routes/chang
 import { type Finding, toWarnings } from "./finding.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
+type AddedLimit = LimitedPort & { readonly admitsNobody: boolean };
+
 /** Only the change that limits a port mentions it, which may be that of a route elsewhere. */
 export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
   const { before, after } = change;
@@ -33,22 +35,25 @@ export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
   return toWarnings(mayAffectFrontends ? [...notices, ...describeFrontends(change)] : notices);
 }
 
-function describeService({ before, after }: ProposedChange, service: Service): readonly string[] {
+function describeService(change: ProposedChange, service: Service): readonly string[] {
+  const { before, after } = change;
   const { spec } = service;
   const key = serviceKeyOf(spec);
   const old = before.services.get(key);
   const added = listAdded(
+    change,
     old ? listLimitedPorts(before, old) : [],
     listLimitedPorts(after, service),
   );
   // The Compose compiler reports a service whose own file makes its networks internal.
   if (spec.network?.attachments?.every(({ isInternal }) => isInternal)) return [];
-  return added.map(({ port, limit }) => {
+  return added.map((each) => {
+    const { port, limit } = each;
     const remedy =
       limit.kind === "internal"
         ? "To publish it, add a network that is not internal."
         : `To open it to everyone, write \`${formatPublicEntry(spec, port)}\`.`;
-    return `${describeLimit({ port, limit }, key)} ${remedy}`;
+    return `${describeLimit(each, key)} ${remedy}`;
   });
 }
 
@@ -60,6 +65,7 @@ function describeFrontends(change: ProposedChange): readonly string[] {
     if (!isVisible(change, frontend)) return [];
     const old = earlier.get(key);
     const added = listAdded(
+      change,
       old ? listLimitedFrontendPorts(change.before, old) : [],
       listLimitedFrontendPorts(change.after, frontend),
     );
@@ -70,17 +76,26 @@ function describeFrontends(change: ProposedChange): readonly string[] {
   });
 }
 
-function listAdded(before: readonly LimitedPort[], after: readonly LimitedPort[]) {
-  const identify = (limited: LimitedPort) => `${formatPortSpec(limited.port)} ${isClosed(limited)}`;
-  const known = new Set(before.map(identify));
-  return after.filter((limited) => !known.has(identify(limited)));
+function listAdded(
+  { observations }: ProposedChange,
+  before: readonly LimitedPort[],
+  after: readonly LimitedPort[],
+): readonly AddedLimit[] {
+  const judge = (limited: LimitedPort) => ({
+    ...limited,
+    admitsNobody: isClosed(limited, observations.reports.values()),
+  });
+  const identify = ({ port, admitsNobody }: AddedLimit) =>
+    `${formatPortSpec(port)} ${admitsNobody}`;
+  const known = new Set(before.map(judge).map(identify));
+  return after.map(judge).filter((limited) => !known.has(identify(limited)));
 }
 
-function describeLimit({ port, limit }: LimitedPort, owner: string): string {
+function describeLimit({ port, limit, admitsNobody }: AddedLimit, owner: string): string {
   const subject = `Port ${port.published ?? port.target}/${port.protocol} of ${owner}`;
   if (limit.kind === "internal")
     return `${subject} is closed, because all networks of the service are internal.`;
-  if (limit.kind === "route" && isClosed({ port, limit }))
+  if (limit.kind === "route" && admitsNobody)
     return `${subject} is closed, because it bypasses the restrictions of ${limit.route}, which needs no published port.`;
   const reason =
     limit.kind === "database"

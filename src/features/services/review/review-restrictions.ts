@@ -63,7 +63,7 @@ export function reviewRestrictions(
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
     ...toWarnings(describeMissingHttps(reviewed, deps)),
-    ...reviewed.flatMap((route) => reviewPorts(change.after, route, deps)),
+    ...reviewed.flatMap((route) => reviewPorts(change, route, deps)),
   ];
 }
 
@@ -178,13 +178,14 @@ function describeAuthenticator(
 /**
  * On the proxy's own ports, another Host header or TLS passthrough would avoid the route. Making
  * such a port private is not enough, since a tunnel or load balancer gives its clients a private
- * address. The usual ones, 80 and 443, are closed by default.
+ * address. So it is closed by default.
  */
 function reviewPorts(
-  state: ClusterState,
+  change: ProposedChange,
   { key, rule }: Route,
   deps: ProtectionDeps,
 ): readonly Finding[] {
+  const { after: state } = change;
   const isIngressPort = (port: PortSpec, scheme: "http" | "https") =>
     servingPorts(deps.facts(), scheme).some((number) => coversPort(port, number));
   return listUnrestrictedPorts(state, key).flatMap((port): Finding[] => {
@@ -196,7 +197,7 @@ function reviewPorts(
     if (!isProxyPort) return [];
     // A file or backup with only a password stays valid. An object cannot be refused here.
     const isAlwaysRefused = hasNewerRestriction(rule) && rule.object === undefined;
-    if (!isAlwaysRefused && isClosedPort(state, key, port)) return [];
+    if (!isAlwaysRefused && isClosedPort(change, key, port)) return [];
     const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
     return !hasNewerRestriction(rule) && staysPublic(state, key, port)
       ? [{ kind: "warning", message }]
@@ -204,7 +205,11 @@ function reviewPorts(
   });
 }
 
-function isClosedPort(state: ClusterState, key: ServiceKey, port: PortSpec): boolean {
+function isClosedPort(
+  { after: state, observations }: ProposedChange,
+  key: ServiceKey,
+  port: PortSpec,
+): boolean {
   const frontend = findFrontend(state, key);
   const service = state.services.get(key) ?? findServiceBackend(state, key);
   const frontends = service ? listCandidateFrontends(state, serviceKeyOf(service.spec)) : [];
@@ -212,7 +217,9 @@ function isClosedPort(state: ClusterState, key: ServiceKey, port: PortSpec): boo
     ...(service ? listLimitedPorts(state, service) : []),
     ...(frontend ? [frontend] : frontends).flatMap((each) => listLimitedFrontendPorts(state, each)),
   ];
-  return limited.some((each) => isClosed(each) && portsConflict(each.port, port));
+  return limited.some(
+    (each) => isClosed(each, observations.reports.values()) && portsConflict(each.port, port),
+  );
 }
 
 /** Whether the port's entry asks for everyone, or an upgrade must leave the port as it is. */

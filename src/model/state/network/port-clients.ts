@@ -13,32 +13,35 @@ import {
   type LimitedPort,
   listLimitedFrontendPorts,
   listLimitedPorts,
+  type ProxyPorts,
 } from "./private-ports.ts";
 
 /** Returns a port's clients as CIDR networks: undefined for everyone, and empty for nobody. */
 export type FindClients = (port: PortSpec) => readonly string[] | undefined;
 
+type NodeInputs = ProxyPorts & { readonly state: ClusterState };
+
 /** For a service's own ports: by default, those of its current spec. */
 export function createClientFinder(
-  state: ClusterState,
+  node: NodeInputs,
   service: Service,
   ports?: readonly PortSpec[],
 ): FindClients {
-  return toFinder(state, listLimitedPorts(state, service, ports));
+  return toFinder(node, listLimitedPorts(node.state, service, ports));
 }
 
-export function createFrontendClientFinder(state: ClusterState, frontend: Frontend): FindClients {
-  const findClients = toFinder(state, listLimitedFrontendPorts(state, frontend));
-  const allowed = allowedSourcesOf(state, frontend);
+export function createFrontendClientFinder(node: NodeInputs, frontend: Frontend): FindClients {
+  const findClients = toFinder(node, listLimitedFrontendPorts(node.state, frontend));
+  const allowed = allowedSourcesOf(node.state, frontend);
   return (port) => findClients(port) ?? allowed;
 }
 
-function toFinder(state: ClusterState, limited: readonly LimitedPort[]): FindClients {
+function toFinder(node: NodeInputs, limited: readonly LimitedPort[]): FindClients {
   const byPort = new Map(limited.map((each) => [formatPortSpec(each.port), each]));
   return (port) => {
     const found = byPort.size > 0 ? byPort.get(formatPortSpec(port)) : undefined;
     if (found === undefined) return undefined;
-    return isClosed(found) ? [] : listPrivateClients(state);
+    return isClosed(found, [node]) ? [] : listPrivateClients(node.state);
   };
 }
 

@@ -28,16 +28,28 @@ export type LimitedPort = { readonly port: PortSpec; readonly limit: PortLimit }
 /** A route that turns some clients away, and the container port behind it. */
 type RestrictedRoute = { readonly name: string; readonly port: number };
 
+/** The ports on which a node's proxy serves routes. */
+export type ProxyPorts = {
+  readonly httpPort?: number | undefined;
+  readonly httpsPort?: number | undefined;
+};
+
 const httpPort = 80;
 const httpsPort = 443;
 
 /**
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
  * gives its clients a private address, so a private port there would still lead around the route.
+ * The usual ports count even if the proxies have moved.
  */
-export function isClosed({ port, limit }: LimitedPort): boolean {
-  if (limit.kind === "internal") return true;
-  return limit.kind === "route" && (coversPort(port, httpPort) || coversPort(port, httpsPort));
+export function isClosed({ port, limit }: LimitedPort, proxies: Iterable<ProxyPorts>): boolean {
+  if (limit.kind !== "route") return limit.kind === "internal";
+  if (coversPort(port, httpPort) || coversPort(port, httpsPort)) return true;
+  // A proxy shares no port with a range.
+  if (port.published === undefined || port.count !== undefined) return false;
+  return Iterator.from(proxies).some((each) =>
+    [each.httpPort, each.httpsPort].includes(port.published),
+  );
 }
 
 /** Lists the limited ones among a service's own ports: by default, those of its current spec. */

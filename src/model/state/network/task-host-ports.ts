@@ -7,7 +7,7 @@ import { type Observations, statusOf } from "../observations.ts";
 import { isFinal, type Task, type TaskStatus } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
 import { createClientFinder, listPrivateClients } from "./port-clients.ts";
-import { hasPrivatePorts } from "./private-ports.ts";
+import { hasPrivatePorts, type ProxyPorts } from "./private-ports.ts";
 
 type TaskHostPort = Pick<PortSpec, "protocol" | "address"> & {
   readonly published: number;
@@ -16,26 +16,28 @@ type TaskHostPort = Pick<PortSpec, "protocol" | "address"> & {
   readonly allow: readonly string[] | undefined;
 };
 
-type Inputs = {
+type Inputs = ProxyPorts & {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly self: NodeId;
 };
 
 /** A fixed port is listed before its container starts, and a free one once the engine has chosen it. */
-export function listTaskHostPorts({ state, observations, self }: Inputs): readonly TaskHostPort[] {
+export function listTaskHostPorts(inputs: Inputs): readonly TaskHostPort[] {
+  const { state, observations, self } = inputs;
   return tasksOnNode(state, self).flatMap((task) => {
     const status = statusOf(observations, task);
     if (status === undefined ? task.desired !== "running" : isFinal(status)) return [];
-    return listPortsOf(state, task, status?.hostPorts ?? []);
+    return listPortsOf(inputs, task, status?.hostPorts ?? []);
   });
 }
 
 function listPortsOf(
-  state: ClusterState,
+  inputs: Inputs,
   task: Task,
   bound: TaskStatus["hostPorts"],
 ): readonly TaskHostPort[] {
+  const { state } = inputs;
   const service = state.services.get(task.service);
   const ports = templateOf(state, task)?.hostPorts;
   if (service === undefined || ports === undefined) {
@@ -48,7 +50,7 @@ function listPortsOf(
     ({ hostPort, protocol }) =>
       !ports.some((port) => port.published === hostPort && port.protocol === protocol),
   );
-  const findClients = createClientFinder(state, service, ports);
+  const findClients = createClientFinder(inputs, service, ports);
   return ports.flatMap((port) => {
     const { protocol, address } = port;
     const numbers =

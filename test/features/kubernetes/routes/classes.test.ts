@@ -383,6 +383,20 @@ t.test("an Ingress with a password closes a LoadBalancer on the proxy's port", a
   t.strictSame(publishedPorts.find(({ port }) => port === 80)?.allow, []);
 });
 
+t.test("an Ingress with a password closes a LoadBalancer on a moved proxy's port", async (t) => {
+  await using kube = await KubeHarness.start();
+  const nginx = "nginx.ingress.kubernetes.io";
+  const password = { [`${nginx}/auth-type`]: "basic", [`${nginx}/auth-secret`]: "users" };
+  await kube.apply(...application("a"), balancer({ ports: [{ port: 8080, targetPort: 8080 }] }));
+  kube.cluster.run(10);
+  await kube.apply(site(undefined, password));
+  const findClients = (httpPort: number) =>
+    planRoutes({ ...kube.deps.facts(), httpPort }).publishedPorts.find(({ port }) => port === 8080)
+      ?.allow;
+  t.strictSame(findClients(8080), []);
+  t.ok(findClients(80)?.includes("10.0.0.0/8"));
+});
+
 t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {
   await using kube = await KubeHarness.start();
   await decide(kube, "internal", office);
