@@ -79,7 +79,7 @@ const protection =
   /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/i;
 /** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
 const behavior =
-  /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
+  /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|path-prefix|konghq\.com\/path$|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
 /** The controllers that read restrictions from a Service too. */
 const readsServices = /^(?:haproxy[^/]*|konghq\.com|alb\.ingress\.kubernetes\.io)\//;
 const disabled = /^(?:false|off|none)$/;

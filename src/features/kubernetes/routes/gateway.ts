@@ -30,6 +30,8 @@ type Listener = IGateway["spec"]["listeners"][number];
 
 export const gatewayApi = { group: "gateway.networking.k8s.io", version: "v1" };
 const maxListeners = 64;
+/** A listener of Traefik names the port of its container, which its chart publishes as the usual one. */
+const listenerPorts = { HTTP: { usual: 80, traefik: 8000 }, HTTPS: { usual: 443, traefik: 8443 } };
 
 export const gateways: Resource<IGateway> = {
   ...gatewayApi,
@@ -71,8 +73,14 @@ export const gateways: Resource<IGateway> = {
           }));
       }
     },
-    validate: validateGateway,
-    inspect: validateGateway,
+    validate(gateway, context) {
+      validateGateway(gateway, context);
+      checkListenerPorts(gateway, context.previous, context.findings);
+    },
+    inspect(gateway, context) {
+      validateGateway(gateway, context);
+      checkListenerPorts(gateway, gateway, context.findings);
+    },
     compile(gateway, context) {
       const listeners = gateway.spec.listeners.flatMap(
         (listener) => compileListener(listener, namespaceOf(gateway)) ?? [],
@@ -129,16 +137,32 @@ function checkListener(findings: Findings, at: string, listener: Listener): void
       `${at}.protocol`,
       `a Gateway serves HTTP and HTTPS, not "${protocol}". Use a Service of type LoadBalancer`,
     );
-  else if (port !== (protocol === "HTTP" ? 80 : 443))
-    findings.alert(
-      `${at}.port`,
-      `port ${port} is not opened: the routes are served on the ${protocol} port of every node`,
-    );
   const { from, selector } = allowedRoutes?.namespaces ?? {};
   findings.oneOf(`${at}.allowedRoutes.namespaces.from`, from, ["All", "Selector", "Same"]);
   if (from === "Selector" && !selector)
     findings.required(`${at}.allowedRoutes.namespaces.selector`);
   checkSelector(findings, `${at}.allowedRoutes.namespaces.selector`, selector);
+}
+
+/**
+ * A firewall may guard the port of a listener, but not that of the proxy. Only a new port is
+ * refused: earlier releases stored them.
+ */
+function checkListenerPorts(
+  { spec }: IGateway,
+  previous: IGateway | undefined,
+  findings: Findings,
+) {
+  for (const [i, { name, port, protocol }] of (spec.listeners ?? []).entries()) {
+    if (protocol !== "HTTP" && protocol !== "HTTPS") continue;
+    const { usual, traefik } = listenerPorts[protocol];
+    if (port === usual || (port === traefik && spec.gatewayClassName === "traefik")) continue;
+    const at = `spec.listeners[${i}].port`;
+    const detail = `port ${port} is not opened: every node serves all routes on its ${protocol} port. Write ${usual}, and keep routes apart by host name or class`;
+    if (previous?.spec.listeners.some((old) => old.name === name && old.port === port))
+      findings.alert(at, detail);
+    else findings.forbidden(at, detail);
+  }
 }
 
 function checkCertificates(

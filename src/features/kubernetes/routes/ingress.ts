@@ -14,6 +14,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource, WriteContext } from "../resource.ts";
+import { checkMisrouting } from "./check-misrouting.ts";
 import { checkRevokedUsers } from "./check-revoked-users.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
 import { closeRefusedIngress } from "./close-refused.ts";
@@ -64,6 +65,7 @@ export const ingresses: Resource<IIngress> = {
     },
     validate(ingress, { findings, previous }) {
       validateIngress(findings, ingress);
+      checkMisrouting(ingress, { findings, previous });
       const legacy = ingress.metadata?.annotations?.[classAnnotation];
       if (
         !previous &&

@@ -42,7 +42,11 @@ export const routeVerdicts: Verdicts = {
     "the proxy neither checks nor sends client certificates. Use a Service of type LoadBalancer",
   ),
   ...works("Listener", "name hostname tls allowedRoutes"),
-  ...works("Listener", "protocol port", "HTTP and HTTPS, on the nodes' own ports"),
+  ...works(
+    "Listener",
+    "protocol port",
+    "HTTP with port 80 and HTTPS with 443, or 8000 and 8443 in the class `traefik`. They are served on the nodes' own ports",
+  ),
   ...works("ListenerTLSConfig", "mode", "Terminate"),
   ...works("ListenerTLSConfig", "certificateRefs", "One Secret in the Gateway's namespace"),
   ...refused(

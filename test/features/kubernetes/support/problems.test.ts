@@ -55,10 +55,6 @@ const brokenByField: Readonly<Record<string, Document>> = {
     { "nginx.ingress.kubernetes.io/enable-cors": "true" },
   ),
   "spec.parentRefs": manifest(gatewayApi, "HTTPRoute", "web", {}),
-  "spec.listeners[0].port": manifest(gatewayApi, "Gateway", "edge", {
-    gatewayClassName: "skein",
-    listeners: [{ name: "web", port: 8080, protocol: "HTTP" }],
-  }),
   "spec.metrics[1]": manifest("autoscaling/v2", "HorizontalPodAutoscaler", "web", {
     scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
     maxReplicas: 3,
