@@ -256,4 +256,21 @@ testWays([
     },
     expected: { first: 1, afterSecret: 1, afterDeploy: 1 },
   },
+  {
+    situation: "a new value of its Secret starts no finished Job",
+    format: "objects",
+    run: async (deploy, kube) => {
+      const main = { name: "main", image: "completes", envFrom: [{ secretRef: { name: "key" } }] };
+      const template = { spec: { restartPolicy: "Never", containers: [main] } };
+      const starts = [];
+      for (const value of ["first", "second"]) {
+        const metadata = { name: "key", namespace: "shop" };
+        const secret = { apiVersion: "v1", kind: "Secret", metadata, stringData: { value } };
+        await deploy({ objects: [secret, manifest("batch/v1", "Job", "shop/seed", { template })] });
+        starts.push(countStarts(kube));
+      }
+      return starts;
+    },
+    expected: [1, 1],
+  },
 ]);

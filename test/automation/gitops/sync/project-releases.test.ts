@@ -1,5 +1,7 @@
 import t from "tap";
+import { selectFinished } from "../../../../src/client/backup/batches.ts";
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { listFinishedServices } from "../../../../src/model/state/backups/finished-services.ts";
 import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
 import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
 import { listSpecsToSave } from "../../../../src/model/state/releases/saved-specs.ts";
@@ -140,6 +142,27 @@ t.test("a running migration is neither pruned nor replaced", async (t) => {
     code: "conflict",
     reason: "migration_running",
   });
+});
+
+t.test("after a restore, a sync starts no finished job", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  const services = { web: `web:1 ${afterMigration}`, migrate: "job:1" };
+  const countRuns = () =>
+    cluster.commands
+      .flatMap(({ create }) => create)
+      .filter(({ service }) => service === serviceKey("shop", "migrate")).length;
+  await commit(shop, services);
+  t.equal(countRuns(), 1);
+  shop.restoreInventory();
+  const { specs } = listSpecsToSave(cluster.state);
+  const finished = selectFinished(specs, listFinishedServices(cluster.state, specs));
+  cluster.submit({ kind: "remove_services", services: [...cluster.state.services.keys()] });
+  cluster.submit({ kind: "put_services", specs, finished, nowMs: cluster.now });
+  shop.kube.run(60_000);
+  t.strictSame(await sync(shop, project(services), { corrects: "all" }), []);
+  shop.kube.run(60_000);
+  t.equal(countRuns(), 1);
 });
 
 t.test("after a restore, what went back is not healed, and joins the next commit", async (t) => {
