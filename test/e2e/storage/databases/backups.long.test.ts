@@ -107,6 +107,8 @@ t.test("PostgreSQL is restored from a dump that 0.5 has made", optionsFor("0.5")
   const { id, rows } = await db.backUp();
   await stopRelease();
   await host.startDaemon();
+  // Below the new cluster version, a restore brings back only the files.
+  await until("the upgrade", () => host.hosts.daemonLog(1).includes("all nodes are upgraded"));
   await db.damage();
   const { status, stderr } = await host.hosts.skein(1, ...db.restore, "--snapshot", id);
   t.equal(status, 0, "it is restored", { stderr });
