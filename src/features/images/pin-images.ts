@@ -25,6 +25,8 @@ export type PinOptions = {
   readonly policy?: string | undefined;
   /** The pinned image that the service currently runs under this tag. */
   readonly running?: string | undefined;
+  /** No task needs the image now, so it may be missing. */
+  readonly isUnused?: boolean;
   /** Credentials to try before the stored ones. */
   readonly logins?: readonly RegistryLogin[];
   /**
@@ -57,7 +59,7 @@ export async function withPinnedImages(
   const pins = new Map<string, Promise<string | undefined>>();
   /** Resolves one container's image. `before` is the image that it runs now. */
   const resolveImage = async (
-    { namespace }: ServiceSpec,
+    { namespace, mode, autoscale }: ServiceSpec,
     { image, pullPolicy }: Pick<TaskTemplate, "image" | "pullPolicy">,
     before: string | undefined,
   ) => {
@@ -66,7 +68,8 @@ export async function withPinnedImages(
     const policy = neverPulls(pullPolicy) ? pullPolicy : (options.policy ?? pullPolicy);
     if (running && policy === undefined && parseImageFingerprint(running) === undefined)
       return running;
-    const request = { namespace, policy, running };
+    const isUnused = mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;
+    const request = { namespace, policy, running, ...(isUnused && { isUnused }) };
     const pinned = pins.getOrInsertComputed(JSON.stringify([image, request]), () =>
       pin(image, { ...options, ...request }),
     );

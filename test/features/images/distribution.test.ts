@@ -11,7 +11,7 @@ import { ImagePeers } from "../../../src/features/images/io/image-peers.ts";
 import { LocalImages } from "../../../src/features/images/io/local-images.ts";
 import { pinImage } from "../../../src/features/images/io/resolve-pin.ts";
 import { startImages } from "../../../src/features/images/io/start-images.ts";
-import type { PinOptions } from "../../../src/features/images/pin-images.ts";
+import { type PinOptions, withPinnedImages } from "../../../src/features/images/pin-images.ts";
 import { Cell, silentLogger as logger, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../../src/lib/io/system.ts";
 import { toEngineTag } from "../../../src/model/spec/index.ts";
@@ -140,6 +140,23 @@ t.test("a pin follows a local rebuild, but not back to an older pushed image", a
   t.equal(await pin({ running: built("1") }), built("2"));
   await deps.localImages.name(built("1"), { signal });
   t.equal(await pin({ running: built("2") }), built("2"));
+});
+
+t.test("a service without replicas needs no image, even if it never pulls", async (t) => {
+  const { deps, signal } = await createNode(t);
+  deps.peers.holders = async () => ({ holders: [], errorText: "" }) as never;
+  deps.peers.nodes = () => [{ id: deps.self, name: "a", platform: "linux/amd64" }];
+  const deploy = (replicas: number) => {
+    const mode = { kind: "replicated", replicas } as const;
+    const spec = serviceSpec({ mode, template: template({ image: "web:1", pullPolicy: "never" }) });
+    return withPinnedImages([spec], deps.state.get(), {
+      pin: (image, options) => pinImage(deps, image, options),
+      isDryRun: false,
+      signal,
+    });
+  };
+  t.equal((await deploy(0))[0]?.template.image, "web:1");
+  await t.rejects(deploy(1), /No node has the image web:1/);
 });
 
 t.test("pinImage warns if the engine cannot be checked for a newer build", async (t) => {
