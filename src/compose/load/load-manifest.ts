@@ -3,6 +3,7 @@
 import type { Position } from "../../model/spec/service-spec.ts";
 import { directoryOf, joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import { type MapEntry, type MapTree, pairsAsMap, type Tree } from "../schema/tree.ts";
+import { checkKey } from "./check-key.ts";
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
 import { toComparable } from "./item-identity.ts";
@@ -130,7 +131,7 @@ class Loader {
     if (entry === undefined) return tree;
     const { diagnostics } = this.#context;
     const only = { ...tree, entries: new Map([["include", entry]]) };
-    const section = new Section(only, { section: "top", where: "", prefix: "", diagnostics });
+    const section = new Section(only, { ...topLevel, diagnostics });
     const entries = new Map(tree.entries);
     entries.delete("include");
     let isComplete = true;
@@ -181,6 +182,10 @@ class Loader {
       directory,
       chain: [...scope.chain, ...names],
     });
+    // The top level is dropped in the merge, so a misspelt key of Skein's would go unnoticed.
+    for (const [key, entry] of included?.entries ?? [])
+      if (key.startsWith("x-"))
+        checkKey(key, entry, { ...topLevel, diagnostics: this.#context.diagnostics });
     for (const group of ["services", "configs", "secrets"]) {
       for (const name of asNamedMap(group, included?.entries.get(group)?.value)?.entries.keys() ??
         []) {
@@ -264,6 +269,7 @@ function withBehaviorOf(file: MapTree, service: MapEntry): MapEntry {
   return { ...service, value: { ...value, entries } };
 }
 
+const topLevel = { section: "top", where: "", prefix: "" } as const;
 const top = { kind: "section", section: "top" } as const;
 
 /** Returns a top-level key's value as a map. `x-external` may be written as a list. */

@@ -337,6 +337,13 @@ t.test("include", async (t) => {
     ]);
   });
 
+  t.test("refuses a misspelt protective key at a file's top level", async (t) => {
+    const typo = withFiles({ "a.yaml": "x-contxt: prod\nx-mine: 1\nservices: {a: {image: a}}" });
+    matchWhole(t, findProblems("include: [a.yaml]", typo), [
+      /^a\.yaml:1:1: `x-contxt` would protect nothing/,
+    ]);
+  });
+
   t.test("routes by labels if a file asks for that", async (t) => {
     const labels = "{traefik.enable: 'true', traefik.http.routers.a.rule: 'Host(`a.test`)'}";
     const site = `x-ingress-from: traefik\nservices: {a: {image: a, expose: [80], labels: ${labels}}}`;
