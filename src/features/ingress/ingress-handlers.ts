@@ -16,6 +16,7 @@ import {
 import { formatBalancing } from "../../api/views/format-balancing.ts";
 import { withSecretsHidden } from "../../api/views/hide-secrets.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
+import { listPrivatePorts } from "../../api/views/private-ports.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import { mask } from "../../model/reasons/mask.ts";
@@ -198,7 +199,8 @@ function explainFailingFrontend(facts: ClusterFacts, port: number): Outcome | un
 }
 
 /** Returns undefined if no service publishes the port. */
-function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
+function explainPublishedPort(facts: ClusterFacts, url: URL, port: number) {
+  const { state, observations } = facts;
   const claims = [...state.services].flatMap(([key, service]) =>
     [...listPublishedPortsOf(state, service), ...service.spec.template.hostPorts]
       .filter((each) => isHttpPort(each, port))
@@ -215,11 +217,18 @@ function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, p
       `No route matches, and ${first.key} publishes port ${port} only on ${first.address}. Use that address.`,
     );
   const { key, service, address } = claim;
+  const limit = listPrivatePorts(facts, service).find(
+    ({ protocol, published }) => protocol === "tcp" && published === port,
+  );
+  if (limit?.isClosed)
+    return refused(
+      `No route matches, and port ${port} of ${key} is closed: it would bypass a restricted route, or all networks of the service are internal.`,
+    );
   const isReady = tasksOf(state, key).some((task) => {
     const status = statusOf(observations, task);
     return task.desired === "running" && status !== undefined && isServing(status);
   });
-  const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}`;
+  const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}${limit ? " for private networks" : ""}`;
   return isReady || isScaledToZero(service)
     ? served(`${prefix}. See: skein why ${key}`)
     : refused(`${prefix} and has no ready replica. See: skein why ${key}`);

@@ -1,5 +1,6 @@
 import t from "tap";
 import { planOpenPorts } from "../../../src/features/firewall/open-ports.ts";
+import { explainUrl } from "../../../src/features/ingress/ingress-handlers.ts";
 import { assert, serviceKey } from "../../../src/lib/index.ts";
 import { AllowList } from "../../../src/model/spec/network/allow-list.ts";
 import { createClientFinder } from "../../../src/model/state/network/port-clients.ts";
@@ -47,6 +48,8 @@ t.test("the proxy's own ports are closed beside a route with only a password", a
   await deploy(api, { ports: ["80:80", "443:8443"], "x-ingress": routes });
   const listPorts = () => planRoutes(api.deps.facts()).publishedPorts.map(({ port }) => port);
   t.strictSame(listPorts(), [], "a tunnel's clients have a private address");
+  const { notes } = explainUrl(api.deps.facts(), new URL("http://other.test/"));
+  t.match(notes[0], "port 80 of shop/web is closed");
   const warnings = await deploy(api, { ports: ["0.0.0.0:80:80", "443:8443"], "x-ingress": routes });
   t.strictSame(listPorts(), [80]);
   t.match(warnings, /port 80 .* bypasses/);
