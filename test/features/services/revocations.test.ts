@@ -173,6 +173,20 @@ t.test("a reverted commit readmits no network to an Ingress", async (t) => {
   t.strictSame(await shop.sync([site(office, home)]), [], "that is no drift");
 });
 
+t.test("an Ingress under another name readmits no network", async (t) => {
+  await using kube = await KubeHarness.start();
+  const renamed = (name: string, ...allow: readonly string[]) => {
+    const { metadata, ...rest } = site(...allow);
+    return { ...rest, metadata: { ...metadata, name } };
+  };
+  // The successor comes first, and gets the route with the deletion.
+  await kube.apply(namespace("shop"), site(office, home), renamed("web-2", office));
+  await kube.delete("Ingress", "web", "shop");
+  await kube.delete("Ingress", "web-2", "shop");
+  t.match((await kube.tryApply(renamed("web-3", office, home))).warnings, "does not admit 198");
+  t.strictSame(listAllowed(kube), [office]);
+});
+
 t.test("no way to write an older Ingress readmits a network, but an edit does", async (t) => {
   await using kube = await KubeHarness.start();
   const body = site(office, home);
@@ -280,6 +294,16 @@ for (const type of ["auth-file", "auth-map"]) {
     t.strictSame(refusedFields(await kube.tryApply(first.route)), ["metadata.annotations"]);
     await kube.tryApply(first.route, { query: "readmit=true" });
     t.equal(findSecretName(), "users-1");
+  });
+
+  t.test(`an Ingress under another name readmits no user of an ${type} Secret`, async (t) => {
+    await using kube = await KubeHarness.start();
+    await kube.apply(namespace("shop"), toSecret(ann, eve), locked, toSecret(ann));
+    await kube.delete("Ingress", "web", "shop");
+    await kube.delete("Secret", "users", "shop");
+    await kube.apply(toSecret(ann, eve));
+    const renamed = { ...locked, metadata: { ...locked.metadata, name: "prod-web" } };
+    t.strictSame(refusedFields(await kube.tryApply(renamed)), ["metadata.annotations"]);
   });
 
   const findSecret = (kube: KubeHarness) =>

@@ -73,7 +73,7 @@ const translations: Readonly<Record<string, Translation>> = {
 };
 
 const controllerKey =
-  /^kubernetes\.io\/(?:ingress|tls-acme)|^[^/]*(?:ingress|nginx|traefik|haproxy|konghq|contour|apisix|cert-?manager|external-dns|gke\.io)[^/]*\//;
+  /^kubernetes\.io\/(?:ingress|tls-acme)|^[^/]*(?:ingress|nginx|traefik|haproxy|konghq|contour|apisix|higress|cert-?manager|external-dns|gke\.io)[^/]*\//;
 /** Names of annotations that restrict access, or can hold configuration that does. */
 const protection =
   /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/i;

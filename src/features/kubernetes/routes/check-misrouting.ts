@@ -6,7 +6,7 @@ import { classAnnotation } from "./read-classes.ts";
 
 const rewriteTarget = "nginx.ingress.kubernetes.io/rewrite-target";
 const rewrites =
-  /^(?:haproxy[^/]*\/(?:path-rewrite|rewrite-target)|konghq\.com\/(?:rewrite|path)|k8s\.apisix\.apache\.org\/rewrite-target(?:-regex)?|nginx\.org\/rewrite(?:s|-target)|appgw\.ingress\.kubernetes\.io\/backend-path-prefix)$/;
+  /^(?:(?:haproxy|higress)[^/]*\/(?:path-rewrite|rewrite-target)|konghq\.com\/(?:rewrite|path)|k8s\.apisix\.apache\.org\/rewrite-target(?:-regex)?|nginx\.org\/rewrite(?:s|-target)|appgw\.ingress\.kubernetes\.io\/backend-path-prefix)$/;
 const stripPath = "konghq.com/strip-path";
 const hashBy = "nginx.ingress.kubernetes.io/upstream-hash-by";
 
@@ -29,7 +29,9 @@ function describeMisrouting({ metadata, spec }: IIngress, key: string, value: st
   const hasPrefix = spec?.rules?.some(({ http }) =>
     http?.paths?.some(({ path = "/" }) => path !== "/"),
   );
-  const changesPath = rewrites.test(key) || (key === stripPath && value === "true" && hasPrefix);
+  const changesPath = rewrites.test(key)
+    ? hasPrefix || value !== "/"
+    : key === stripPath && value === "true" && hasPrefix;
   if (!changesPath || metadata?.annotations?.[rewriteTarget] !== undefined) return undefined;
   return `Skein's proxy would forward the path unchanged, to another part of the application. Use ${rewriteTarget} instead`;
 }
@@ -37,6 +39,8 @@ function describeMisrouting({ metadata, spec }: IIngress, key: string, value: st
 /** Charts set the annotations of several controllers, each of which ignores the others'. */
 function isReadByClass({ metadata, spec }: IIngress, key: string): boolean {
   const name = spec?.ingressClassName ?? metadata?.annotations?.[classAnnotation] ?? "";
-  const controller = /nginx|traefik|haproxy|kong|apisix|contour|istio|cilium|caddy/.exec(name)?.[0];
+  const controller = /nginx|traefik|haproxy|kong|apisix|higress|contour|istio|cilium|caddy/.exec(
+    name,
+  )?.[0];
   return controller === undefined || key.includes(controller);
 }

@@ -3,14 +3,15 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import {
   digestEntry,
-  findRevocation,
-  nameIngressList,
+  findRevocations,
+  nameIngressLists,
 } from "../../../model/state/routes/revocation.ts";
 import { readUserDigests } from "../../../model/state/routes/users-secrets.ts";
 import { Findings } from "../findings.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
 import { translateAnnotations } from "./annotations.ts";
+import { readIngressMatches } from "./read-matches.ts";
 
 /** Refuses, because the write of an Ingress cannot take the user out of another object. */
 export function checkRevokedUsers(
@@ -18,8 +19,12 @@ export function checkRevokedUsers(
   { view: { state }, findings }: WriteContext<IIngress>,
 ): void {
   const namespace = namespaceOf(ingress);
-  const list = nameIngressList({ namespace, name: nameOf(ingress) }, "basic_auth");
-  const removed = new Set(findRevocation(state.revocations, list)?.removed);
+  const lists = nameIngressLists(
+    { namespace, name: nameOf(ingress) },
+    readIngressMatches(ingress),
+    "basic_auth",
+  );
+  const removed = new Set(findRevocations(state.revocations, lists)?.removed);
   if (removed.size === 0) return;
   // The compiler reports the faults of the annotations.
   const { usersSecret } = translateAnnotations(new Findings(), ingress.metadata);
@@ -27,6 +32,6 @@ export function checkRevokedUsers(
   if (!digests.some((digest) => removed.has(digestEntry(digest)))) return;
   findings.forbidden(
     "metadata.annotations",
-    `the Secret ${usersSecret?.name} holds a user or password that was removed from this Ingress. Update the manifest; or, to let the user in again, give them a new password hash, or add --readmit to up`,
+    `the Secret ${usersSecret?.name} holds a user or password that was removed from this Ingress or its routes. Update the manifest; or, to let the user in again, give them a new password hash, or add --readmit to up`,
   );
 }

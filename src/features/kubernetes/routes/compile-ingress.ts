@@ -18,7 +18,7 @@ import {
 import type { Findings } from "../findings.ts";
 import type { WriteContext } from "../resource.ts";
 import { type IngressSettings, selectOptions, translateAnnotations } from "./annotations.ts";
-import { reportPlaceholder, toClosedRule } from "./placeholders.ts";
+import { reportPlaceholder, toClosedRule, toPathMatch } from "./placeholders.ts";
 import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./route-support.ts";
 
 type Spec = NonNullable<IIngress["spec"]>;
@@ -48,7 +48,7 @@ export function compileRules(
       ...compilePath(findings, `spec.rules[${i}].http.paths[${j}].path`, path, settings),
     })),
   );
-  if (reportPlaceholder(findings, metadata)) return paths.map(toClosedRule);
+  if (reportPlaceholder(findings, metadata)) return paths.map(toPathMatch).map(toClosedRule);
   const plain = [
     ...compileAppRoot(findings, spec, settings),
     ...paths,

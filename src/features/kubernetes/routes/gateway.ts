@@ -158,7 +158,7 @@ function checkListenerPorts(
     const { usual, traefik } = listenerPorts[protocol];
     if (port === usual || (port === traefik && spec.gatewayClassName === "traefik")) continue;
     const at = `spec.listeners[${i}].port`;
-    const detail = `port ${port} is not opened: every node serves all routes on its ${protocol} port. Write ${usual}, and keep routes apart by host name or class`;
+    const detail = `a listener gets no port of its own, such as ${port}: every node serves all routes on its ${protocol} port. Write ${usual}, and keep routes apart by host name or class`;
     if (previous?.spec.listeners.some((old) => old.name === name && old.port === port))
       findings.alert(at, detail);
     else findings.forbidden(at, detail);

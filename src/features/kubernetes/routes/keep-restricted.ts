@@ -2,7 +2,11 @@
 
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import { limitsClients } from "../../../model/spec/network/restrictions.ts";
-import { allowedSourcesOf, listPublishedPorts } from "../../../model/state/frontends/frontend.ts";
+import {
+  allowedSourcesOf,
+  listPublishedPorts,
+  parseFrontendKey,
+} from "../../../model/state/frontends/frontend.ts";
 import { apply, type ClusterState } from "../../../model/state/index.ts";
 import { withSameVersion } from "../../../model/state/objects/edit-objects.ts";
 import {
@@ -75,7 +79,10 @@ async function keepRoutesRestricted(
     if (next === undefined || !opensRoute(after, old, next)) continue;
     const name = hostRouteName(old.rule);
     if (isOwn(next) || hostRouteName(next.rule) === name) return refuse(context.findings, name);
-    abandoned.push(old.rule);
+    const { backendPort: port } = old.rule;
+    const frontend = parseFrontendKey(old.key);
+    const backend = frontend && port !== undefined ? { name: frontend.name, port } : undefined;
+    abandoned.push({ ...old.rule, backend });
   }
   await closePaths(command.object, "removed", abandoned, context);
 }

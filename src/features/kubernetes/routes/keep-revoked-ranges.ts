@@ -3,14 +3,15 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import {
-  findRevocation,
-  nameIngressList,
+  findRevocations,
+  nameIngressLists,
   readIngressOptions,
 } from "../../../model/state/routes/revocation.ts";
 import { keepRevocation } from "../../services/keep-revocations.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
 import { allowListAnnotations } from "./access-annotations.ts";
+import { readIngressMatches } from "./read-matches.ts";
 
 /** Changes the annotations in place, and says so. */
 export async function keepRevokedRanges(
@@ -18,7 +19,8 @@ export async function keepRevokedRanges(
   { view, stored, findings }: WriteContext<IIngress>,
 ): Promise<void> {
   const name = { namespace: namespaceOf(ingress), name: nameOf(ingress) };
-  const record = findRevocation(view.state.revocations, nameIngressList(name, "allow"));
+  const lists = nameIngressLists(name, readIngressMatches(ingress), "allow");
+  const record = findRevocations(view.state.revocations, lists);
   const annotations = ingress.metadata?.annotations;
   if (record === undefined || annotations === undefined) return;
   const deployed = hasRecord(stored, "route")

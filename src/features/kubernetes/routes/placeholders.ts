@@ -21,21 +21,33 @@ import {
   placeholderLabel,
   placeholderNameOf,
 } from "../../../model/state/routes/placeholders.ts";
-import type { RouteRule } from "../../../model/state/routes/route-record.ts";
+import type { RouteRule, RouteTarget } from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject, ObjectMeta } from "../object.ts";
 import type { CleanUpScope, GuardContext } from "../resource.ts";
 import { StatusError } from "../status.ts";
 
-export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact">;
+export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact"> & {
+  /** Nothing is forwarded to it, but a published port that leads there stays limited. */
+  readonly backend?: RouteTarget["backend"];
+};
 
 const maxListedPaths = 3;
+/** An Ingress must name a backend. */
+const noBackend = "closed";
 
 /** `users` extends the maintenance mode to other spellings of the URL. */
-export function toClosedRule({ host, path, isExact }: PathMatch): RouteRule {
-  const targets: RouteRule["targets"] = [{ options: { isInMaintenance: true, users: [] } }];
-  return { host, path, ...(isExact && { isExact }), isFallback: true, targets };
+export function toClosedRule({ host, path, isExact, backend }: PathMatch): RouteRule {
+  const target: RouteTarget = {
+    ...(backend && backend.name !== noBackend && { backend }),
+    options: { isInMaintenance: true, users: [] },
+  };
+  return { host, path, ...(isExact && { isExact }), isFallback: true, targets: [target] };
+}
+
+export function toPathMatch(rule: RouteRule): PathMatch {
+  return { ...rule, backend: rule.targets[0]?.backend };
 }
 
 /** Returns whether the object is a placeholder, which is an alert. */
@@ -58,11 +70,12 @@ export async function closePaths(
   if (matches.length === 0) return;
   const name = placeholderNameOf(origin);
   const existing = findObject(context.view.state, name);
-  const all = [...matches, ...(hasRecord(existing, "route") ? existing.record.rules : [])];
+  const earlier = hasRecord(existing, "route") ? existing.record.rules : [];
+  const all = [...matches, ...earlier.map(toPathMatch)];
   const byName = new Map(all.map((match) => [hostRouteName(match), toClosedRule(match)]));
   const rules = [...byName.values()];
   await store(
-    { name, cause, document: toIngress(rules), record: { type: "route", rules } },
+    { name, cause, document: toIngress(rules.map(toPathMatch)), record: { type: "route", rules } },
     context,
   );
   const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
@@ -91,11 +104,17 @@ export async function closeGateway(origin: ObjectName, context: GuardContext): P
 }
 
 function toIngress(matches: readonly PathMatch[]): IIngress {
-  const backend = { service: { name: "closed", port: { number: 80 } } };
-  const rules = matches.map(({ host, path, isExact }) => ({
-    ...(host !== anyHost && { host }),
-    http: { paths: [{ path, pathType: isExact ? "Exact" : "Prefix", backend } as const] },
-  }));
+  const rules = matches.map(
+    ({ host, path, isExact, backend: { name = noBackend, port = 80 } = {} }) => {
+      const backend = {
+        service: { name, port: typeof port === "number" ? { number: port } : { name: port } },
+      };
+      return {
+        ...(host !== anyHost && { host }),
+        http: { paths: [{ path, pathType: isExact ? "Exact" : "Prefix", backend } as const] },
+      };
+    },
+  );
   return { apiVersion: "networking.k8s.io/v1", kind: "Ingress", spec: { rules } };
 }
 

@@ -5,14 +5,15 @@ import type { ClusterState } from "../../../model/state/index.ts";
 import { hasRecord, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import {
   digestEntry,
-  findRevocation,
-  nameIngressList,
+  findRevocations,
+  nameIngressLists,
 } from "../../../model/state/routes/revocation.ts";
 import {
   listUsersSecrets,
   type Users,
   type UsersSecret,
 } from "../../../model/state/routes/users-secrets.ts";
+import { sameValue } from "../../../model/state/same-value.ts";
 import { parseUsers } from "../../secrets/route-users.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { nameOf, namespaceOf } from "../object.ts";
@@ -64,11 +65,12 @@ async function dropRemovedUsers(
 ): Promise<void> {
   const { view, previous, caller, findings } = context;
   const { data = {} } = secret;
+  if (previous && sameValue(previous.data, data)) return;
   for (const ingress of recordsOf(view.state, "route").values()) {
     const use = ingress.record.rules[0]?.usersSecret;
     if (ingress.namespace !== namespaceOf(secret) || use?.name !== nameOf(secret)) continue;
-    const list = nameIngressList(ingress, "basic_auth");
-    const removed = new Set(findRevocation(view.state.revocations, list)?.removed);
+    const lists = nameIngressLists(ingress, ingress.record.rules, "basic_auth");
+    const removed = new Set(findRevocations(view.state.revocations, lists)?.removed);
     if (removed.size === 0) continue;
     const wanted = parseUsers(decodeValues(data), use.key);
     const digests = await valueSets.digestUsers(wanted, caller);

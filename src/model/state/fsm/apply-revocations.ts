@@ -1,17 +1,19 @@
 // The pass of `apply` that records the users and networks that were removed from routes.
 
+import { filterIndex } from "../../../lib/map-index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import type { ApplyResult } from "../apply-result.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
 import { type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { byAge } from "../routes/active-rules.ts";
 import {
   type ClientListName,
   clientListKeys,
   digestEntry,
   digestList,
   formatListName,
-  nameIngressList,
+  nameIngressLists,
   type Revocation,
   readClientList,
   readIngressOptions,
@@ -46,11 +48,7 @@ export function reconcileRevocations(
     const others = state.revocations?.filter(({ namespace }) => namespace !== command.namespace);
     return others ? { outcome, state: withRecords(state, others) } : applied;
   }
-  const changes = [
-    ...listServiceChanges(before, state),
-    ...listIngressChanges(before, state),
-    ...listIngressUserChanges(before, state),
-  ];
+  const changes = [...listServiceChanges(before, state), ...listIngressChanges(before, state)];
   if (changes.length === 0) return applied;
   const records = new Map(state.revocations?.map((record) => [formatListName(record), record]));
   // A route that moves to another service ends before it begins.
@@ -73,52 +71,62 @@ export function withRestoredRevocations(
 }
 
 function listServiceChanges(before: ClusterState, after: ClusterState): readonly ListChange[] {
-  const changes: ListChange[] = [];
-  const services = diffMaps(before.services, after.services)
+  return diffMaps(before.services, after.services)
     .filter((each) => each.before?.spec.ingress !== each.after?.spec.ingress)
-    .sort((a, b) => compareText(a.key, b.key));
-  for (const service of services) {
-    const [was, is] = [indexLists(service.before), indexLists(service.after)];
-    for (const name of new Set([...was.keys(), ...is.keys()])) {
-      const change = { before: was.get(name), after: is.get(name) };
-      if (!sameValue(change.before, change.after)) changes.push(change);
-    }
-  }
-  return changes;
+    .sort((a, b) => compareText(a.key, b.key))
+    .flatMap((service) => diffLists(indexLists(service.before), indexLists(service.after)));
 }
+
+const restrictedIngresses = filterIndex<string, ObjectWith<"route">>(
+  ({ kind, record }) =>
+    kind === "Ingress" &&
+    (readIngressOptions(record)?.allow ?? record.rules[0]?.usersSecret) !== undefined,
+);
 
 function listIngressChanges(before: ClusterState, after: ClusterState): readonly ListChange[] {
   if (before.objects === after.objects) return [];
-  const toList = (object: ObjectWith<"route"> | undefined): ClientList | undefined =>
-    object?.kind === "Ingress"
-      ? {
-          name: nameIngressList(object, "allow"),
-          entries: readIngressOptions(object.record)?.allow,
-        }
-      : undefined;
-  return diffMaps(recordsOf(before, "route"), recordsOf(after, "route"))
-    .toSorted((a, b) => compareText(a.key, b.key))
-    .map((each) => ({ before: toList(each.before), after: toList(each.after) }))
-    .filter((change) => !sameValue(change.before, change.after));
+  const was = restrictedIngresses(recordsOf(before, "route"));
+  const is = restrictedIngresses(recordsOf(after, "route"));
+  const secrets = diffMaps(recordsOf(before, "values"), recordsOf(after, "values")).filter(
+    (each) => !sameValue(each.before?.record.users, each.after?.record.users),
+  );
+  const namespaces = new Set(
+    [...diffMaps(was, is), ...secrets].map((each) => (each.after ?? each.before)?.namespace),
+  );
+  if (namespaces.size === 0) return [];
+  const select = (all: typeof was) =>
+    [...all.values()].filter(({ namespace }) => namespaces.has(namespace));
+  return diffLists(indexIngressLists(before, select(was)), indexIngressLists(after, select(is)));
 }
 
 /** The users belong to the Ingress, so that they outlast a Secret that is deleted or renamed. */
-function listIngressUserChanges(before: ClusterState, after: ClusterState): readonly ListChange[] {
-  if (before.objects === after.objects) return [];
-  const [was, is] = [recordsOf(before, "route"), recordsOf(after, "route")];
-  const hasNewUsers = diffMaps(recordsOf(before, "values"), recordsOf(after, "values")).some(
-    (each) => !sameValue(each.before?.record.users, each.after?.record.users),
-  );
-  const keys = new Set(diffMaps(was, is).map(({ key }) => key));
-  if (hasNewUsers) for (const key of is.keys()) keys.add(key);
-  const toList = (state: ClusterState, object: ObjectWith<"route"> | undefined) => {
-    if (object?.kind !== "Ingress") return undefined;
-    const entries = readUserDigests(state, object.namespace, object.record.rules[0]?.usersSecret);
-    return entries && { name: nameIngressList(object, "basic_auth"), entries };
-  };
-  return [...keys]
-    .sort(compareText)
-    .map((key) => ({ before: toList(before, was.get(key)), after: toList(after, is.get(key)) }))
+function indexIngressLists(
+  state: ClusterState,
+  ingresses: readonly ObjectWith<"route">[],
+): ReadonlyMap<string, ClientList> {
+  const lists = new Map<string, ClientList>();
+  // The oldest object serves a contested route.
+  for (const ingress of ingresses.toSorted(byAge)) {
+    const { namespace, record } = ingress;
+    for (const key of clientListKeys) {
+      const entries =
+        key === "allow"
+          ? readIngressOptions(record)?.allow
+          : readUserDigests(state, namespace, record.rules[0]?.usersSecret);
+      if (entries === undefined) continue;
+      for (const name of nameIngressLists(ingress, record.rules, key))
+        lists.getOrInsert(formatListName(name), { name, entries });
+    }
+  }
+  return lists;
+}
+
+function diffLists(
+  was: ReadonlyMap<string, ClientList>,
+  is: ReadonlyMap<string, ClientList>,
+): readonly ListChange[] {
+  return [...new Set([...was.keys(), ...is.keys()])]
+    .map((name) => ({ before: was.get(name), after: is.get(name) }))
     .filter((change) => !sameValue(change.before, change.after));
 }
 

@@ -2,14 +2,15 @@
 
 import { z } from "zod";
 import { hashText } from "../../../lib/text-hash.ts";
+import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import type { ProxyOptions } from "../../spec/network/ingress-spec.ts";
-import type { RouteRecord } from "./route-record.ts";
+import type { RouteRecord, RouteRule } from "./route-record.ts";
 
 export const clientListKeys = ["allow", "basic_auth"] as const;
 
 export const revocationSchema = z.object({
   namespace: z.string(),
-  /** Its host and path, or `Ingress NAME`. The record outlasts the route and its service. */
+  /** Its host and path, `Ingress NAME` or `Ingress HOST/PATH`. The record outlasts the route and its service. */
   route: z.string(),
   key: z.enum(clientListKeys),
   /** The digests of the removed entries, oldest first. */
@@ -28,13 +29,6 @@ export function formatListName({ namespace, route, key }: ClientListName): strin
   return `${namespace} ${route} ${key}`;
 }
 
-export function findRevocation(
-  records: readonly Revocation[] | undefined,
-  list: ClientListName,
-): Revocation | undefined {
-  return records?.find((record) => formatListName(record) === formatListName(list));
-}
-
 /** Returns networks, or users as `NAME:HASH`. Undefined if the route has no such list. */
 export function readClientList(
   options: ProxyOptions | undefined,
@@ -44,12 +38,33 @@ export function readClientList(
   return options?.users?.map(({ name, hash }) => `${name}:${hash}`);
 }
 
-/** All rules of an Ingress share one list. */
-export function nameIngressList(
+/**
+ * All rules of an Ingress share one list. It is recorded under the name of the Ingress, which comes
+ * first, and under each host and path, so that a removal outlasts a change of either.
+ */
+export function nameIngressLists(
   { namespace, name }: IngressName,
+  rules: readonly Pick<RouteRule, "host" | "path" | "isExact" | "isFallback">[],
   key: Revocation["key"],
-): ClientListName {
-  return { namespace, route: `Ingress ${name}`, key };
+): readonly ClientListName[] {
+  const routes = rules.filter(({ isFallback }) => !isFallback).map(hostRouteName);
+  return [name, ...routes].map((each) => ({ namespace, route: `Ingress ${each}`, key }));
+}
+
+/** Merges the records of several lists, under the name of the first. */
+export function findRevocations(
+  records: readonly Revocation[] = [],
+  lists: readonly ClientListName[],
+): Revocation | undefined {
+  const names = new Set(lists.map(formatListName));
+  const found = records.filter((record) => names.has(formatListName(record)));
+  if (lists[0] === undefined || found.length === 0) return undefined;
+  return {
+    ...lists[0],
+    removed: found.flatMap(({ removed }) => removed),
+    lists: found.flatMap((record) => record.lists),
+    last: found.findLast(({ last }) => last)?.last,
+  };
 }
 
 export function readIngressOptions({ rules }: RouteRecord): ProxyOptions | undefined {

@@ -75,6 +75,29 @@ t.test("the path of a refused restricted route is closed, in either order", asyn
   }
 });
 
+t.test("a published port does not lead around a placeholder", async (t) => {
+  const { kube, plan } = await startRoutes(t);
+  const ports = [{ port: 8088, targetPort: 8080 }];
+  await kube.apply(
+    manifest("v1", "Service", "lb", { type: "LoadBalancer", selector: { app: "a" }, ports }),
+  );
+  const isLimited = () =>
+    plan().publishedPorts.find(({ port }) => port === 8088)?.allow !== undefined;
+  for (const refused of [admin(middleware), adminRoute(office)]) {
+    t.notOk(isLimited());
+    await kube.tryApply(refused);
+    t.ok(isLimited(), refused.kind);
+    const body = await kube.get("Ingress", "admin.closed");
+    body.metadata.labels.team = "shop";
+    t.has(await kube.request("PUT", kube.pathOf(body), { body }), { status: 200 });
+    t.ok(isLimited(), "after an edit of the placeholder");
+    await kube.delete("Ingress", "admin.closed");
+  }
+  await kube.apply(site, admin(office));
+  await kube.delete("Ingress", "admin");
+  t.ok(isLimited(), "after a removal");
+});
+
 t.test("a placeholder is an alert, and lasts until its path has a route", async (t) => {
   const { kube, expect } = await startRoutes(t);
   await kube.apply(site);

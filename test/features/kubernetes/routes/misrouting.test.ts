@@ -46,7 +46,7 @@ t.test("a stored listener keeps its port, with an alert", async (t) => {
   await using kube = await KubeHarness.start();
   t.match(
     await storeUnchecked(kube, gateway("skein", 80), gateway("skein", 9000)),
-    "port 9000 is not opened",
+    "no port of its own, such as 9000",
   );
   t.equal((await kube.tryApply(gateway("skein", 9000, { tier: "edge" }))).status, 200);
 });
@@ -70,6 +70,7 @@ t.test("such an annotation is accepted where it would change nothing", async (t)
   for (const [name, object] of Object.entries({
     "another controller's class": site("nginx", strip),
     "no prefix to strip": site("kong", strip, "/"),
+    "the same path": site(undefined, { "haproxy.org/path-rewrite": "/" }, "/"),
     "turned off": site("kong", { "konghq.com/strip-path": "false" }),
     "beside a rewrite that works": site(undefined, { ...strip, [rewriteTarget]: "/" }),
   }))
