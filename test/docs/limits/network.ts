@@ -4,6 +4,7 @@ import { maxCombinations } from "../../../src/features/kubernetes/policies/compi
 import { maxRanges } from "../../../src/features/kubernetes/routes/source-ranges.ts";
 import { maxConnections as maxForwardedConnections } from "../../../src/features/kubernetes/streams/io/port-forward.ts";
 import { maxConnections as maxPodApiConnections } from "../../../src/features/pod-api/io/start-pod-api.ts";
+import { maxUsers } from "../../../src/features/secrets/route-users.ts";
 import { maxAddressCandidates } from "../../../src/model/state/automation/public-address.ts";
 import { maxOrders, orderWindowMs } from "../../../src/model/state/certificates/schedule.ts";
 import { maxRemovedPerList } from "../../../src/model/state/fsm/apply-revocations.ts";
@@ -67,6 +68,7 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
     "Nodes that can hold the public address",
     `The ${maxAddressCandidates} eligible nodes that joined first`,
   ],
+  ["Basic auth users of an Ingress", `The first ${count(maxUsers)} of its Secret`],
   ["Networks in the allow-list of an Ingress", count(maxRanges)],
   ["Combinations of peer and port in a namespace's NetworkPolicies", count(maxCombinations)],
   ["Kubernetes watches on one node", count(maxWatches)],

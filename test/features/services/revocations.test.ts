@@ -221,6 +221,14 @@ t.test("no way to write an older Ingress readmits a network, but an edit does", 
   }
 });
 
+t.test("a Secret with more users than an Ingress admits says so", async (t) => {
+  await using kube = await KubeHarness.start();
+  const lines = Array.from({ length: 1_001 }, (_, i) => `u${i}:$apr1$salt$${"A".repeat(22)}`);
+  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "users" } };
+  const { warnings } = await kube.tryApply({ ...secret, stringData: { auth: lines.join("\n") } });
+  t.match(warnings, "only the first 1000 users");
+});
+
 for (const type of ["auth-file", "auth-map"]) {
   const annotations = { "auth-type": "basic", "auth-secret": "users", "auth-secret-type": type };
   const entries = Object.entries(annotations).map(([name, value]) => [`${nginx}/${name}`, value]);

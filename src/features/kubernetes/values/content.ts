@@ -6,11 +6,12 @@ import {
 } from "../../../model/state/fsm/cluster-version.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
+import { maxUsers, parseUsers } from "../../secrets/route-users.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { checkName } from "../names.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Column, StoredKind, WriteContext } from "../resource.ts";
-import { digestSecret } from "./user-digests.ts";
+import { digestSecret, usersFileKey } from "./user-digests.ts";
 
 type Texts = Record<string, string>;
 type WithContent = KubeObject & { data?: Texts; binaryData?: Texts; immutable?: boolean };
@@ -72,7 +73,10 @@ export function storeContent<T extends WithContent>(
   valueSets: ValueSets,
 ): Required<Pick<StoredKind<T>, "compile" | "load">> {
   return {
-    async compile(object, { view, previous, stored, caller: { signal, proof }, isDryRun }) {
+    async compile(
+      object,
+      { view, previous, stored, findings, caller: { signal, proof }, isDryRun },
+    ) {
       const { content, document } = splitContent(object);
       if (previous && stored?.record && sameValue(splitContent(previous).content, content))
         return { document, record: stored.record };
@@ -90,6 +94,11 @@ export function storeContent<T extends WithContent>(
       const record = await valueSets.write(name, { values, ...rest }, options);
       const hasRevocations = clusterVersionOf(view.state) >= revocationsMinVersion;
       if (object.kind !== "Secret" || !hasRevocations) return { document, record };
+      if (parseUsers(values, usersFileKey).length > maxUsers)
+        findings.warn(
+          `data[${usersFileKey}]`,
+          `an Ingress admits only the first ${maxUsers} users. For more, use auth-url`,
+        );
       // A Secret that loses its last user must still record that removal.
       const users =
         (await digestSecret(valueSets, values, options)) ?? (replaces?.record.users && []);
