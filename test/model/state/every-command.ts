@@ -288,6 +288,7 @@ const script: Script = {
       object: objectFields({ kind: "Ingress", namespace: staging.name, name: "web" }),
       record: {
         type: "route",
+        heldBackends: [{ name: "web", port: 80 }],
         rules: [
           { host: "staging.test", path: "/", targets: [{ backend: { name: "web", port: 88 } }] },
         ],

@@ -5,6 +5,8 @@ import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import type { IIngressBackend } from "kubernetes-models/networking.k8s.io/v1/IngressBackend";
 import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
 import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
+import { hasRecord } from "../../../model/state/objects/stored-object.ts";
+import { isPlaceholder } from "../../../model/state/routes/placeholders.ts";
 import type {
   RouteRecord,
   RouteRule,
@@ -18,7 +20,7 @@ import {
 import type { Findings } from "../findings.ts";
 import type { WriteContext } from "../resource.ts";
 import { type IngressSettings, selectOptions, translateAnnotations } from "./annotations.ts";
-import { reportPlaceholder, toClosedRule, toPathMatch } from "./placeholders.ts";
+import { reportPlaceholder, toClosedRule } from "./placeholders.ts";
 import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./route-support.ts";
 
 type Spec = NonNullable<IIngress["spec"]>;
@@ -27,8 +29,12 @@ export function compileIngress(ingress: IIngress, context: WriteContext<IIngress
   const mayUseAnyHost = context.caller.grant.namespaces === undefined;
   const rules = compileRules(context.findings, ingress, { mayUseAnyHost });
   warnOfRivals(rules, context);
-  const record = { type: "route", rules } as const;
-  if (hasPasswordOverTls(context.stored?.record, undefined) && hasPasswordOverTls(record, true))
+  const { stored } = context;
+  const staysPlaceholder =
+    hasRecord(stored, "route") && isPlaceholder({ labels: ingress.metadata?.labels ?? {} });
+  const heldBackends = staysPlaceholder ? stored.record.heldBackends : undefined;
+  const record = { type: "route", rules, ...(heldBackends && { heldBackends }) } as const;
+  if (hasPasswordOverTls(stored?.record, undefined) && hasPasswordOverTls(record, true))
     context.findings.warn(
       "spec.tls",
       `a new default applies. ${describeChange(ingressPasswordDefault)}`,
@@ -48,7 +54,7 @@ export function compileRules(
       ...compilePath(findings, `spec.rules[${i}].http.paths[${j}].path`, path, settings),
     })),
   );
-  if (reportPlaceholder(findings, metadata)) return paths.map(toPathMatch).map(toClosedRule);
+  if (reportPlaceholder(findings, metadata)) return paths.map(toClosedRule);
   const plain = [
     ...compileAppRoot(findings, spec, settings),
     ...paths,

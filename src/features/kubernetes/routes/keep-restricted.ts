@@ -23,6 +23,7 @@ import {
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
+import type { RouteBackend } from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
@@ -73,18 +74,18 @@ async function keepRoutesRestricted(
   if (restricted.length === 0) return;
   const after = apply(state, state.index + 1, command).state;
   const findRoute = createRouteFinder(after);
-  const abandoned: PathMatch[] = [];
+  const matches: PathMatch[] = [];
+  const backends: RouteBackend[] = [];
   for (const old of restricted) {
     const next = findRoute(old.rule);
     if (next === undefined || !opensRoute(after, old, next)) continue;
     const name = hostRouteName(old.rule);
     if (isOwn(next) || hostRouteName(next.rule) === name) return refuse(context.findings, name);
-    const { backendPort: port } = old.rule;
-    const frontend = parseFrontendKey(old.key);
-    const backend = frontend && port !== undefined ? { name: frontend.name, port } : undefined;
-    abandoned.push({ ...old.rule, backend });
+    matches.push(old.rule);
+    const [frontend, port] = [parseFrontendKey(old.key), old.rule.backendPort];
+    if (frontend && port !== undefined) backends.push({ name: frontend.name, port });
   }
-  await closePaths(command.object, "removed", abandoned, context);
+  await closePaths(command.object, "removed", { matches, backends }, context);
 }
 
 function listAllowed(state: ClusterState, object: StoredObject): readonly string[] | undefined {

@@ -4,6 +4,7 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
+import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
 import { withoutObject } from "../../../model/state/objects/edit-objects.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
 import {
@@ -21,33 +22,25 @@ import {
   placeholderLabel,
   placeholderNameOf,
 } from "../../../model/state/routes/placeholders.ts";
-import type { RouteRule, RouteTarget } from "../../../model/state/routes/route-record.ts";
+import type {
+  RouteBackend,
+  RouteRecord,
+  RouteRule,
+} from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject, ObjectMeta } from "../object.ts";
 import type { CleanUpScope, GuardContext } from "../resource.ts";
 import { StatusError } from "../status.ts";
 
-export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact"> & {
-  /** Nothing is forwarded to it, but a published port that leads there stays limited. */
-  readonly backend?: RouteTarget["backend"];
-};
+export type PathMatch = Pick<RouteRule, "host" | "path" | "isExact">;
 
 const maxListedPaths = 3;
-/** An Ingress must name a backend. */
-const noBackend = "closed";
 
 /** `users` extends the maintenance mode to other spellings of the URL. */
-export function toClosedRule({ host, path, isExact, backend }: PathMatch): RouteRule {
-  const target: RouteTarget = {
-    ...(backend && backend.name !== noBackend && { backend }),
-    options: { isInMaintenance: true, users: [] },
-  };
-  return { host, path, ...(isExact && { isExact }), isFallback: true, targets: [target] };
-}
-
-export function toPathMatch(rule: RouteRule): PathMatch {
-  return { ...rule, backend: rule.targets[0]?.backend };
+export function toClosedRule({ host, path, isExact }: PathMatch): RouteRule {
+  const targets: RouteRule["targets"] = [{ options: { isInMaintenance: true, users: [] } }];
+  return { host, path, ...(isExact && { isExact }), isFallback: true, targets };
 }
 
 /** Returns whether the object is a placeholder, which is an alert. */
@@ -56,7 +49,7 @@ export function reportPlaceholder(findings: Findings, metadata: ObjectMeta | und
   if (cause === undefined) return false;
   findings.alert(
     `metadata.labels[${placeholderLabel}]`,
-    `it serves nobody, in place of a restricted object that was ${cause}. Apply a valid one, or delete this one to lift the restriction`,
+    `it serves nobody, in place of a restricted object that was ${cause}. Give its paths a valid route, or delete this one to lift the restriction`,
   );
   return true;
 }
@@ -64,20 +57,32 @@ export function reportPlaceholder(findings: Findings, metadata: ObjectMeta | und
 export async function closePaths(
   origin: ObjectName,
   cause: PlaceholderCause,
-  matches: readonly PathMatch[],
+  {
+    matches,
+    backends,
+  }: { readonly matches: readonly PathMatch[]; readonly backends: readonly RouteBackend[] },
   context: GuardContext,
 ): Promise<void> {
-  if (matches.length === 0) return;
+  const { state } = context.view;
+  const added = hasPrivatePorts(state) ? backends : [];
+  if (matches.length === 0 && added.length === 0) return;
   const name = placeholderNameOf(origin);
-  const existing = findObject(context.view.state, name);
-  const earlier = hasRecord(existing, "route") ? existing.record.rules : [];
-  const all = [...matches, ...earlier.map(toPathMatch)];
+  const existing = findObject(state, name);
+  const earlier = hasRecord(existing, "route") ? existing.record : undefined;
+  const all = [...matches, ...(earlier?.rules ?? [])];
   const byName = new Map(all.map((match) => [hostRouteName(match), toClosedRule(match)]));
   const rules = [...byName.values()];
-  await store(
-    { name, cause, document: toIngress(rules.map(toPathMatch)), record: { type: "route", rules } },
-    context,
-  );
+  const held = [...added, ...(earlier?.heldBackends ?? [])];
+  const heldBackends = [
+    ...new Map(held.map((each) => [`${each.name} ${each.port}`, each])).values(),
+  ];
+  const record: RouteRecord = { type: "route", rules, ...(held.length > 0 && { heldBackends }) };
+  await store({ name, cause, document: toIngress(rules), record }, context);
+  if (rules.length === 0)
+    return context.findings.warn(
+      "",
+      `published ports that lead to its backends stay closed to the public until the ${describeObject(origin)} exists. To end that, delete the ${describeObject(name)}`,
+    );
   const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
   context.findings.warn(
     "",
@@ -104,18 +109,13 @@ export async function closeGateway(origin: ObjectName, context: GuardContext): P
 }
 
 function toIngress(matches: readonly PathMatch[]): IIngress {
-  const rules = matches.map(
-    ({ host, path, isExact, backend: { name = noBackend, port = 80 } = {} }) => {
-      const backend = {
-        service: { name, port: typeof port === "number" ? { number: port } : { name: port } },
-      };
-      return {
-        ...(host !== anyHost && { host }),
-        http: { paths: [{ path, pathType: isExact ? "Exact" : "Prefix", backend } as const] },
-      };
-    },
-  );
-  return { apiVersion: "networking.k8s.io/v1", kind: "Ingress", spec: { rules } };
+  const backend = { service: { name: "closed", port: { number: 80 } } };
+  const rules = matches.map(({ host, path, isExact }) => ({
+    ...(host !== anyHost && { host }),
+    http: { paths: [{ path, pathType: isExact ? "Exact" : "Prefix", backend } as const] },
+  }));
+  const spec = rules.length > 0 ? { rules } : { defaultBackend: backend };
+  return { apiVersion: "networking.k8s.io/v1", kind: "Ingress", spec };
 }
 
 type Placeholder = {
@@ -171,9 +171,15 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
   if (placeholders.length === 0) return [];
   const without = placeholders.reduce(withoutObject, state);
   const findRoute = createRouteFinder(without);
-  return placeholders.filter(({ record, labels, version }) => {
+  const origins = new Set(
+    recordsOf(without, "route", scope.namespace)
+      .values()
+      .map((each) => placeholderNameOf(each).name),
+  );
+  return placeholders.filter(({ name, record, labels, version }) => {
     // After a refusal, the rest of the manifest may still bring the broader route.
     const awaitsRoutes = labels[placeholderLabel] === "refused" && !scope.isDeletion;
+    if (record.rules.length === 0) return !awaitsRoutes || origins.has(name);
     return record.rules.every((rule) => {
       if (findRoute(rule) === undefined) return !awaitsRoutes;
       const own = activeRules(without).get(hostRouteName(rule));

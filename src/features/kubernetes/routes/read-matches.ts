@@ -3,36 +3,18 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
 import { Findings } from "../findings.ts";
-import { isName } from "../names.ts";
 import { isPattern, splitPattern } from "./compile-ingress.ts";
 import type { PathMatch } from "./placeholders.ts";
 import { checkHost, checkLiteralPath, compileMatch } from "./route-support.ts";
 
-type WrittenMatch = {
-  readonly host: string | undefined;
-  readonly path: string | undefined;
-  readonly type?: string | undefined;
-  readonly backend:
-    | { readonly name?: string | undefined; readonly port?: number | string | undefined }
-    | undefined;
-};
-
 export function readIngressMatches({ spec }: IIngress): readonly PathMatch[] {
   return (spec?.rules ?? []).flatMap(({ host, http }) =>
-    (http?.paths ?? []).flatMap(({ path, pathType: type, backend: { service } = {} }) => {
-      const backend = { name: service?.name, port: service?.port?.name || service?.port?.number };
-      return readMatches({ host, path, type, backend });
-    }),
+    (http?.paths ?? []).flatMap(({ path, pathType }) => readMatches(host, path, pathType)),
   );
 }
 
 /** Skips a pattern that is no list of prefixes, since a shorter prefix would close public paths. */
-export function readMatches({
-  host,
-  path = "/",
-  type,
-  backend,
-}: WrittenMatch): readonly PathMatch[] {
+export function readMatches(host: string | undefined, path = "/", type = ""): readonly PathMatch[] {
   const isExact = type === "Exact";
   const prefixes = expandAlternatives(splitPattern(path.replace(/^\^/, "")).prefix);
   const literals = isExact ? [path] : prefixes.filter((prefix) => !isPattern(prefix));
@@ -41,13 +23,8 @@ export function readMatches({
     checkHost(findings, "", host);
     checkLiteralPath(findings, "", literal);
     const match = { host: host ?? anyHost, ...compileMatch(findings, "", literal, isExact) };
-    return findings.errors.length === 0 ? { ...match, backend: readBackend(backend) } : [];
+    return findings.errors.length === 0 ? match : [];
   });
-}
-
-function readBackend({ name = "", port }: WrittenMatch["backend"] = {}): PathMatch["backend"] {
-  const isValid = isName("dnsLabel", name) && (typeof port === "string" || Number.isInteger(port));
-  return isValid && port ? { name, port } : undefined;
 }
 
 /** Turns `/(admin|metrics)` into `/admin` and `/metrics`. */

@@ -14,7 +14,7 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
 import { listCandidateServices, resolveTargetPort } from "../frontends/select-pods.ts";
 import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version.ts";
-import { listRulesOf, servicesByHost } from "../routes/backends.ts";
+import { listHeldPorts, listRulesOf, servicesByHost } from "../routes/backends.ts";
 
 type PortLimit =
   /** These two leave the port open to this cluster and private networks, but see {@link isClosed}. */
@@ -143,7 +143,7 @@ function listRestrictedRoutes(state: ClusterState, service: Service): readonly R
       (isShared && hasRestrictedClaim(state, { host: rule.host, name }));
     if (isRestricted) routes.push({ name, port: rule.port });
   }
-  return routes;
+  return [...routes, ...listHeldPorts(state, service)];
 }
 
 /** The services of a weighted route share their restrictions. */

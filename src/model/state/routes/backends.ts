@@ -13,6 +13,7 @@ import {
   parseFrontendKey,
 } from "../frontends/frontend.ts";
 import { listCandidateFrontends, resolveTargetPort } from "../frontends/select-pods.ts";
+import { describeObject, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
 import {
   type ActiveRule,
   activeRules,
@@ -71,6 +72,33 @@ export function listRulesOf(state: ClusterState, { spec }: Service): readonly Se
     }
   }
   return routes;
+}
+
+const holdersByBackend = groupIndex(
+  ({ namespace, record }: ObjectWith<"route">) =>
+    (record.heldBackends ?? []).map(({ name }) => frontendKey(namespace, name)),
+  (a, b) => compareText(a.name, b.name),
+);
+
+/** Groups the placeholders by the frontends that they hold. Cheap to diff. */
+export function placeholdersByBackend(state: ClusterState) {
+  return holdersByBackend(recordsOf(state, "route"));
+}
+
+/** Lists the container ports of a service that a placeholder holds, each with that object's name. */
+export function listHeldPorts(state: ClusterState, { spec }: Service) {
+  const byBackend = placeholdersByBackend(state);
+  const held: { readonly name: string; readonly port: number }[] = [];
+  for (const key of byBackend.size > 0 ? listFrontendKeys(state, serviceKeyOf(spec)) : []) {
+    for (const placeholder of byBackend.get(key) ?? []) {
+      for (const backend of placeholder.record.heldBackends ?? []) {
+        if (frontendKey(placeholder.namespace, backend.name) !== key) continue;
+        const port = findContainerPort(findFrontend(state, key), spec, { backend });
+        if (port !== undefined) held.push({ name: describeObject(placeholder), port });
+      }
+    }
+  }
+  return held;
 }
 
 function findContainerPort(

@@ -7,7 +7,7 @@ import { findFrontend, frontendKey } from "../frontends/frontend.ts";
 import { listCandidateServices } from "../frontends/select-pods.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { activeRules, rulesByBackend } from "./active-rules.ts";
-import { findServiceBackend, servicesByHost } from "./backends.ts";
+import { findServiceBackend, placeholdersByBackend, servicesByHost } from "./backends.ts";
 
 /** Lists the frontends whose records have changed, or the rules that lead to them. */
 export function listEditedFrontends(
@@ -21,6 +21,7 @@ export function listEditedFrontends(
   return [
     ...edited.map(({ namespace, name }) => frontendKey(namespace, name)),
     ...diffMaps(routesOf(before), routesOf(after)).map(({ key }) => key),
+    ...diffMaps(placeholdersByBackend(before), placeholdersByBackend(after)).map(({ key }) => key),
   ];
 }
 

@@ -11,6 +11,9 @@ const optionalTrue = z.literal(true).optional();
 /** The cluster's issuer stands in while the secret is missing, or if none is named. */
 const tlsSchema = z.object({ secret: text.optional(), redirects: z.boolean().optional() });
 
+/** A frontend in the route's namespace, and its port. */
+const backendSchema = z.object({ name: text, port: z.union([z.int(), text]) });
+
 const ruleSchema = z.object({
   /** As in an ingress rule, or `anyHost`. */
   host: text,
@@ -28,8 +31,8 @@ const ruleSchema = z.object({
   /** Several share the requests by weight. */
   targets: z.array(
     z.object({
-      /** A frontend in the route's namespace, and its port. Absent if nothing is forwarded. */
-      backend: z.object({ name: text, port: z.union([z.int(), text]) }).optional(),
+      /** Absent if nothing is forwarded. */
+      backend: backendSchema.optional(),
       options: proxyOptionsSpec.optional(),
     }),
   ),
@@ -52,6 +55,8 @@ export const routeRecordSchema = z.object({
   classes: classUsesSchema.optional(),
   /** If set, the rules get their TLS from these gateways, which may also narrow their hosts. */
   parents: z.array(parentSchema).optional(),
+  /** For a placeholder: the backends of its origin, whose published ports stay limited. */
+  heldBackends: z.array(backendSchema).optional(),
 });
 
 const listenerSchema = z.object({
@@ -72,5 +77,6 @@ export const gatewayRecordSchema = z.object({
 export type RouteRecord = z.infer<typeof routeRecordSchema>;
 export type RouteRule = z.infer<typeof ruleSchema>;
 export type RouteTarget = RouteRule["targets"][number];
+export type RouteBackend = z.infer<typeof backendSchema>;
 export type RouteParent = z.infer<typeof parentSchema>;
 export type GatewayListener = z.infer<typeof listenerSchema>;

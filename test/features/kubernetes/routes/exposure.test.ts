@@ -11,7 +11,15 @@ import { isRestrictedRecord } from "../../../../src/model/state/routes/record-re
 import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
-import { ingress, manifest, namespace, refusedFields, rule, startRoutes } from "./fixture.ts";
+import {
+  backendOf,
+  ingress,
+  manifest,
+  namespace,
+  refusedFields,
+  rule,
+  startRoutes,
+} from "./fixture.ts";
 
 const gatewayApi = "gateway.networking.k8s.io/v1";
 const nginx = "nginx.ingress.kubernetes.io";
@@ -83,7 +91,14 @@ t.test("a published port does not lead around a placeholder", async (t) => {
   );
   const isLimited = () =>
     plan().publishedPorts.find(({ port }) => port === 8088)?.allow !== undefined;
-  for (const refused of [admin(middleware), adminRoute(office)]) {
+  const pattern = rule("shop.test", "/v[0-9]+/.*", "a", "ImplementationSpecific");
+  const onlyDefault = admin(middleware, { rules: undefined, defaultBackend: backendOf("a") });
+  for (const refused of [
+    admin(middleware),
+    adminRoute(office),
+    admin(office, { rules: [pattern] }),
+    onlyDefault,
+  ]) {
     t.notOk(isLimited());
     await kube.tryApply(refused);
     t.ok(isLimited(), refused.kind);
@@ -93,7 +108,11 @@ t.test("a published port does not lead around a placeholder", async (t) => {
     t.ok(isLimited(), "after an edit of the placeholder");
     await kube.delete("Ingress", "admin.closed");
   }
-  await kube.apply(site, admin(office));
+  await kube.tryApply(onlyDefault);
+  await kube.apply(site);
+  t.ok(isLimited(), "after the rest of the manifest");
+  await kube.apply(admin(office));
+  t.same(await listNames(kube), ["admin", "web"]);
   await kube.delete("Ingress", "admin");
   t.ok(isLimited(), "after a removal");
 });
