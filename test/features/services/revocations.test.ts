@@ -187,6 +187,23 @@ t.test("an Ingress under another name readmits no network", async (t) => {
   t.strictSame(listAllowed(kube), [office]);
 });
 
+t.test("an Ingress with many rules displaces no other removal", async (t) => {
+  await using kube = await KubeHarness.start();
+  const many = Array.from({ length: 200 }, (_, i) => rule("wide.test", `/${i}`, "a"));
+  const ranges = Array.from({ length: 30 }, (_, i) => `203.0.113.${i}`);
+  const wide = (allow: readonly string[]) =>
+    ingress("shop/wide", { rules: many }, { [`${nginx}/allowlist-source-range`]: allow.join() });
+  await kube.apply(
+    namespace("shop"),
+    site(office, home),
+    site(office),
+    wide(ranges),
+    wide([office]),
+  );
+  await kube.tryApply(site(office, home));
+  t.strictSame(listAllowed(kube), [office]);
+});
+
 t.test("no way to write an older Ingress readmits a network, but an edit does", async (t) => {
   await using kube = await KubeHarness.start();
   const body = site(office, home);

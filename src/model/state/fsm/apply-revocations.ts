@@ -25,6 +25,8 @@ import type { Command } from "./command.ts";
 
 export const maxRemovedPerList = 1_000;
 const maxLists = 20;
+/** One shared route identifies a renamed Ingress, and more copies would displace other records. */
+const maxRulesPerIngress = 4;
 /** Beyond these numbers of entries, the records that have not changed for longest are dropped. */
 const maxEntries = { namespace: 4_000, cluster: 20_000 };
 
@@ -114,7 +116,7 @@ function indexIngressLists(
           ? readIngressOptions(record)?.allow
           : readUserDigests(state, namespace, record.rules[0]?.usersSecret);
       if (entries === undefined) continue;
-      for (const name of nameIngressLists(ingress, record.rules, key))
+      for (const name of nameIngressLists(ingress, record.rules.slice(0, maxRulesPerIngress), key))
         lists.getOrInsert(formatListName(name), { name, entries });
     }
   }

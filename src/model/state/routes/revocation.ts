@@ -10,7 +10,7 @@ export const clientListKeys = ["allow", "basic_auth"] as const;
 
 export const revocationSchema = z.object({
   namespace: z.string(),
-  /** Its host and path, `Ingress NAME` or `Ingress HOST/PATH`. The record outlasts the route and its service. */
+  /** `HOST/PATH`, `Ingress NAME` or `Ingress HOST/PATH`. The record outlasts what it names. */
   route: z.string(),
   key: z.enum(clientListKeys),
   /** The digests of the removed entries, oldest first. */
@@ -40,7 +40,7 @@ export function readClientList(
 
 /**
  * All rules of an Ingress share one list. It is recorded under the name of the Ingress, which comes
- * first, and under each host and path, so that a removal outlasts a change of either.
+ * first, and under its hosts and paths, so that a removal outlasts a change of either.
  */
 export function nameIngressLists(
   { namespace, name }: IngressName,
