@@ -85,8 +85,8 @@ t.test(
         () => watch.allContainers(others).length === 3,
       );
       await untilAlert(first, /image_check_failed/);
-      t.match((await up(first, "shop", { image: leaky })).stderr, /refuses .*ECONNREFUSED/);
       t.match(await attempt(second, "skein rollback shop/web --detach"), accepted);
+      t.match((await up(first, "shop", { image: leaky })).stderr, /refuses .*ECONNREFUSED/);
       t.match(
         await up(first, "shop", { image: next, environment: { A: "1" } }, "--no-wait"),
         accepted,
