@@ -293,15 +293,15 @@ t.test(
     });
 
     await test("deleting pods removes all their containers", async (t) => {
+      // A host also lists the mounts that other tests had when it was started.
+      const ownLogs = 'for d in /run/skein-pods-*; do grep "$d/.*/termination" /proc/mounts; done';
+      const hasLogs = () => [1, 2].some((host) => hosts.exec(host, ["sh", "-c", ownLogs]).stdout);
+      t.ok(hasLogs(), "running pods have their termination logs mounted");
       await cluster.kubectl("delete pods --all --timeout=120s");
       await watch.until("no container is left", timeoutMs, async () =>
         [1, 2].every((host) => hosts.docker(host, "ps", "-aq").stdout === ""),
       );
-      await watch.until("no termination log is mounted", timeoutMs, async () =>
-        [1, 2].every(
-          (host) => !hosts.exec(host, ["cat", "/proc/mounts"]).stdout.includes("/termination"),
-        ),
-      );
+      await watch.until("no termination log is mounted", timeoutMs, () => !hasLogs());
       t.notMatch(await cluster.skein("events"), "NetworkDegraded");
     });
   },
