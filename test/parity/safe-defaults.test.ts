@@ -111,6 +111,35 @@ testWays([
     expected: [local],
   },
   {
+    situation: "that port stays private when its route is removed",
+    run: async (deploy, kube, t) => {
+      const project = allowing([office], { isPublished: true });
+      await deploy(project);
+      const others = (project.objects ?? []).filter(({ kind }) => kind !== "Ingress");
+      await deploy({ ...withService({ ports: ["9000:8080"] }), objects: others }).catch((error) =>
+        t.match(error.message, "would open it to everyone"),
+      );
+      // kubectl does not prune.
+      await kube.request("DELETE", kube.pathOf(ingress("shop/web", {})));
+      return listAdmitted(kube, 9000);
+    },
+    expected: [local],
+  },
+  {
+    situation: "that port stays private through a rollback",
+    format: "file",
+    run: async (deploy, kube, t) => {
+      await deploy(withService({ image: "web:0", ports: ["9000:8080"] }));
+      kube.run();
+      await deploy(allowing([office], { isPublished: true }));
+      const service = serviceKey("shop", "web");
+      kube.cluster.submit({ kind: "roll_back_service", service, nowMs: kube.cluster.now });
+      t.equal(kube.cluster.state.services.get(service)?.spec.template.image, "web:0");
+      return listAdmitted(kube, 9000);
+    },
+    expected: [local],
+  },
+  {
     situation: "a service with only internal networks publishes nothing",
     format: "file",
     run: async (deploy, kube) => {

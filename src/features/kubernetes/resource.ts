@@ -65,7 +65,7 @@ export type CleanUpScope = { readonly namespace: string; readonly isDeletion: bo
 /** Keeps a write, a deletion or a refusal from exposing what an object restricts. */
 type Guard<T> = {
   /** An error in `findings` refuses the command. */
-  beforeCommit(command: ObjectCommand, object: T, context: GuardContext): Promise<void>;
+  beforeCommit?(command: ObjectCommand, object: T, context: GuardContext): Promise<void>;
   afterRefusal?(object: T, context: GuardContext): Promise<void>;
   /** Removes what the other two have stored, once it is obsolete. */
   cleanUp?(scope: CleanUpScope, context: GuardContext): Promise<void>;

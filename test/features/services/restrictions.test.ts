@@ -55,6 +55,24 @@ t.test("a password beside the proxy's own port closes it, and is not refused", a
   t.match(warnings.join(), /^Port 80\/tcp .* is closed, because it bypasses/);
 });
 
+t.test(
+  "removing a restricted route opens its private port only if that is confirmed",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    api.cluster.submit(put([{ ...open, ...password }], ["9000:8000"]));
+    for (const routes of [[], [{ ...open, ...password, port: 3000 }]])
+      t.match(
+        (await preview(api, put(routes, ["9000:8000"]))).refusal?.message,
+        /^Port 9000\/tcp .* is private because of a.test\/, .* writing `0.0.0.0:9000:8000`/,
+      );
+    for (const ports of [["0.0.0.0:9000:8000"], ["2222:22"]])
+      t.strictSame(await preview(api, put([], ports)), { warnings: [], protection: [] });
+    const { refusal, warnings } = await preview(api, put([everyone], ["9000:8000"]));
+    t.equal(refusal, undefined);
+    t.match(warnings.join(), "is no longer private");
+  },
+);
+
 t.test("a route that is confirmed as public has nothing to bypass", async (t) => {
   await using api = await KubeHarness.start();
   t.strictSame(await preview(api, put([everyone], ["80:8000"])), { warnings: [], protection: [] });

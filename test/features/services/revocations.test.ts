@@ -187,6 +187,22 @@ t.test("an Ingress under another name readmits no network", async (t) => {
   t.strictSame(listAllowed(kube), [office]);
 });
 
+t.test("an Ingress cannot leave its route to one that has a removed network", async (t) => {
+  await using kube = await KubeHarness.start();
+  const second = (...allow: readonly string[]) =>
+    ingress("shop/web-2", { rules }, { [`${nginx}/allowlist-source-range`]: allow.join() });
+  await kube.apply(namespace("shop"), site(office, home), second(office, home), site(office));
+  const moved = { ...site(office), spec: { rules: [rule("new.test", "/", "a")] } };
+  for (const { body } of [
+    await kube.request("DELETE", kube.pathOf(moved)),
+    await kube.tryApply(moved),
+  ])
+    t.match(body.message, /shop\/web-2 would take over shop.test\/, and admit 198.51.100.7/);
+  await kube.apply(second(office, branch));
+  await kube.delete("Ingress", "web", "shop");
+  t.strictSame(listAllowed(kube), [office, branch]);
+});
+
 t.test("an Ingress with many rules displaces no other removal", async (t) => {
   await using kube = await KubeHarness.start();
   const many = Array.from({ length: 200 }, (_, i) => rule("wide.test", `/${i}`, "a"));
@@ -329,6 +345,18 @@ for (const type of ["auth-file", "auth-map"]) {
     await kube.apply(toSecret(ann, eve));
     const renamed = { ...locked, metadata: { ...locked.metadata, name: "prod-web" } };
     t.strictSame(refusedFields(await kube.tryApply(renamed)), ["metadata.annotations"]);
+  });
+
+  t.test(`a second Ingress with its own ${type} Secret readmits no user`, async (t) => {
+    await using kube = await KubeHarness.start();
+    const copy = { ...toSecret(ann, eve), metadata: { name: "copy", namespace: "shop" } };
+    const annotations = { ...Object.fromEntries(entries), [`${nginx}/auth-secret`]: "copy" };
+    const second = ingress("shop/web-2", { rules }, annotations);
+    await kube.apply(namespace("shop"), toSecret(ann, eve), locked, copy, second, toSecret(ann));
+    const { body } = await kube.request("DELETE", kube.pathOf(locked));
+    t.match(body.message, "admit a user or password that was removed");
+    await kube.apply({ ...copy, data: toSecret(ann).data });
+    t.has(await kube.request("DELETE", kube.pathOf(locked)), { status: 200 });
   });
 
   const findSecret = (kube: KubeHarness) =>

@@ -14,7 +14,11 @@ export async function checkGuard(
   object: KubeObject,
 ): Promise<void> {
   const { resource, findings, name } = operation;
-  await resource.stored?.guard?.beforeCommit(command, object, guardContext(operation, transaction));
+  await resource.stored?.guard?.beforeCommit?.(
+    command,
+    object,
+    guardContext(operation, transaction),
+  );
   findings.throwIfInvalid(resource, name);
 }
 

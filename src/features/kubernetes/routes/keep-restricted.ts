@@ -8,11 +8,13 @@ import {
   parseFrontendKey,
 } from "../../../model/state/frontends/frontend.ts";
 import { apply, type ClusterState } from "../../../model/state/index.ts";
+import { listOpenedPorts } from "../../../model/state/network/opened-ports.ts";
 import { withSameVersion } from "../../../model/state/objects/edit-objects.ts";
 import {
   describeObject,
   findObject,
   hasRecord,
+  type ObjectName,
   objectKey,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
@@ -23,12 +25,12 @@ import {
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
-import type { RouteBackend } from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import type { GuardContext, ObjectCommand } from "../resource.ts";
-import { closePaths, type PathMatch } from "./placeholders.ts";
+import { checkSuccessor } from "./check-successor.ts";
+import { closePaths } from "./placeholders.ts";
 import { isConfirmedPublic, publicAnnotation } from "./public-annotation.ts";
 import { readClasses } from "./read-classes.ts";
 
@@ -46,13 +48,25 @@ export async function keepRestricted(
     stored = withoutUndecidedClasses(state, stored);
     state = withSameVersion(state, stored);
   }
-  if (hasRecord(stored, "route")) return await keepRoutesRestricted(state, command, context);
-  if (!limitsClients(listAllowed(state, stored))) return;
+  const restricted = [...listRestrictedRules(state)];
+  const own = restricted.filter((route) => isServedBy(route, command.object));
+  const wasLimited = limitsClients(listAllowed(state, stored));
+  const mayOpen = hasRecord(stored, "route") ? own.length > 0 : wasLimited || restricted.length > 0;
+  if (!mayOpen) return;
   const after = apply(state, state.index + 1, command).state;
   const changed = findObject(after, stored);
-  if (changed === undefined || limitsClients(listAllowed(after, changed))) return;
-  if (hasRecord(changed, "frontend") && listPublishedPorts(changed.record).length === 0) return;
-  refuse(context.findings, `the ${describeObject(stored)}`);
+  if (wasLimited && changed !== undefined && isOpen(after, changed))
+    return refuse(context.findings, `the ${describeObject(stored)}`);
+  await closeOpened(stored, own, { before: state, after }, context);
+}
+
+function isServedBy({ rule }: Route, object: ObjectName): boolean {
+  return rule.object !== undefined && objectKey(rule.object) === objectKey(object);
+}
+
+function isOpen(state: ClusterState, object: StoredObject): boolean {
+  if (limitsClients(listAllowed(state, object))) return false;
+  return !hasRecord(object, "frontend") || listPublishedPorts(object.record).length > 0;
 }
 
 function withoutUndecidedClasses(state: ClusterState, object: StoredObject): StoredObject {
@@ -62,30 +76,53 @@ function withoutUndecidedClasses(state: ClusterState, object: StoredObject): Sto
   return { ...object, record: { ...record, classes } };
 }
 
-/** A path that is left to a broader route is closed, as a refusal would break an uninstall. */
-async function keepRoutesRestricted(
-  state: ClusterState,
-  command: ObjectCommand,
+/**
+ * A path that is left to a broader route is closed, and a published port stays private, as a refusal
+ * would break an uninstall.
+ */
+async function closeOpened(
+  origin: StoredObject,
+  restricted: readonly Route[],
+  { before, after }: { readonly before: ClusterState; readonly after: ClusterState },
   context: GuardContext,
 ): Promise<void> {
-  const isOwn = ({ rule }: Route) =>
-    rule.object !== undefined && objectKey(rule.object) === objectKey(command.object);
-  const restricted = [...listRestrictedRules(state).filter(isOwn)];
-  if (restricted.length === 0) return;
-  const after = apply(state, state.index + 1, command).state;
-  const findRoute = createRouteFinder(after);
-  const matches: PathMatch[] = [];
-  const backends: RouteBackend[] = [];
+  const opened: Route[] = [];
+  const findRoute = restricted.length > 0 ? createRouteFinder(after) : () => undefined;
   for (const old of restricted) {
     const next = findRoute(old.rule);
-    if (next === undefined || !opensRoute(after, old, next)) continue;
+    if (next === undefined) continue;
     const name = hostRouteName(old.rule);
-    if (isOwn(next) || hostRouteName(next.rule) === name) return refuse(context.findings, name);
-    matches.push(old.rule);
-    const [frontend, port] = [parseFrontendKey(old.key), old.rule.backendPort];
-    if (frontend && port !== undefined) backends.push({ name: frontend.name, port });
+    const isSameRoute = hostRouteName(next.rule) === name;
+    const isOwn = isServedBy(next, origin);
+    if (opensRoute(after, old, next)) {
+      if (isOwn || isSameRoute) return refuse(context.findings, name);
+      opened.push(old);
+    } else if (isSameRoute && !isOwn && !checkSuccessor(before, origin, next, context.findings))
+      return;
   }
-  await closePaths(command.object, "removed", { matches, backends }, context);
+  const ports = listOpenedPorts(before, after);
+  // Only a backend leads to a port that its service publishes itself.
+  const held = ports.some(({ frontend }) => frontend === undefined) ? restricted : opened;
+  const backends = [
+    ...held.flatMap(({ key, rule: { backendPort: port } }) => {
+      const frontend = parseFrontendKey(key);
+      return frontend && port !== undefined ? { name: frontend.name, port } : [];
+    }),
+    ...ports.flatMap(({ frontend, port }) =>
+      frontend?.namespace === origin.namespace ? { name: frontend.name, port: port.target } : [],
+    ),
+  ];
+  const matches = opened.map(({ rule }) => rule);
+  // A Service or Gateway often has the name of its route, which has a placeholder of its own.
+  const name = hasRecord(origin, "route")
+    ? origin.name
+    : `${origin.kind.toLowerCase()}.${origin.name}`;
+  await closePaths(
+    { kind: "Ingress", namespace: origin.namespace, name },
+    "removed",
+    { matches, backends },
+    context,
+  );
 }
 
 function listAllowed(state: ClusterState, object: StoredObject): readonly string[] | undefined {

@@ -4,6 +4,7 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
+import { listOpenedPorts } from "../../../model/state/network/opened-ports.ts";
 import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
 import { withoutObject } from "../../../model/state/objects/edit-objects.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
@@ -78,11 +79,14 @@ export async function closePaths(
   ];
   const record: RouteRecord = { type: "route", rules, ...(held.length > 0 && { heldBackends }) };
   await store({ name, cause, document: toIngress(rules), record }, context);
-  if (rules.length === 0)
+  if (rules.length === 0) {
+    const end =
+      cause === "refused" ? `the ${describeObject(origin)} exists` : "another route restricts them";
     return context.findings.warn(
       "",
-      `published ports that lead to its backends stay closed to the public until the ${describeObject(origin)} exists. To end that, delete the ${describeObject(name)}`,
+      `published ports that lead to its backends stay closed to the public until ${end}. To end that, delete the ${describeObject(name)}`,
     );
+  }
   const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
   context.findings.warn(
     "",
@@ -164,6 +168,12 @@ export async function removeObsoletePlaceholders(
     });
 }
 
+/** Pods come and go, so their deletion is no sign that a refused manifest was given up. */
+export const podGuard = {
+  cleanUp: ({ namespace }: CleanUpScope, context: GuardContext) =>
+    removeObsoletePlaceholders({ namespace, isDeletion: false }, context),
+};
+
 function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {
   const placeholders = [...recordsOf(state, "route", scope.namespace).values()].filter(
     isPlaceholder,
@@ -171,20 +181,29 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
   if (placeholders.length === 0) return [];
   const without = placeholders.reduce(withoutObject, state);
   const findRoute = createRouteFinder(without);
-  const origins = new Set(
+  const origins = new Map(
     recordsOf(without, "route", scope.namespace)
       .values()
-      .map((each) => placeholderNameOf(each).name),
+      .map((each) => [placeholderNameOf(each).name, each]),
   );
-  return placeholders.filter(({ name, record, labels, version }) => {
+  const keepsPortPrivate = (placeholder: StoredObject) => {
+    const alone = placeholders.filter((each) => each !== placeholder).reduce(withoutObject, state);
+    return listOpenedPorts(alone, without).length > 0;
+  };
+  return placeholders.filter((placeholder) => {
+    const { name, record, labels, version } = placeholder;
+    const isRefused = labels[placeholderLabel] === "refused";
+    const origin = origins.get(name);
+    // An older object is one whose update was refused, or whose removal is under way.
+    const isWritten = origin !== undefined && origin.version > version;
+    if (!(isRefused && isWritten) && keepsPortPrivate(placeholder)) return false;
     // After a refusal, the rest of the manifest may still bring the broader route.
-    const awaitsRoutes = labels[placeholderLabel] === "refused" && !scope.isDeletion;
-    if (record.rules.length === 0) return !awaitsRoutes || origins.has(name);
+    const awaitsRoutes = isRefused && !scope.isDeletion;
+    if (record.rules.length === 0) return origin === undefined ? !awaitsRoutes : isWritten;
     return record.rules.every((rule) => {
       if (findRoute(rule) === undefined) return !awaitsRoutes;
       const own = activeRules(without).get(hostRouteName(rule));
       const successor = own && !own.isFallback ? findObject(state, own.object) : undefined;
-      // An older object is the one whose removal is under way.
       return successor !== undefined && successor.version > version;
     });
   });

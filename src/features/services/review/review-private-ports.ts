@@ -1,10 +1,12 @@
-// Says which published ports a change keeps from the public, and how to open them.
+// Says which published ports a change keeps from the public or opens, and how to open them.
 
-import { diffMaps } from "../../../lib/persistent-map.ts";
-import { formatPortSpec } from "../../../model/spec/index.ts";
+import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
+import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
+import { turnsClientsAway } from "../../../model/spec/network/restrictions.ts";
 import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
+import { listOpenedPorts, type OpenedPort } from "../../../model/state/network/opened-ports.ts";
 import {
   isClosed,
   type LimitedPort,
@@ -12,6 +14,7 @@ import {
   listLimitedPorts,
 } from "../../../model/state/network/private-ports.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
+import { listRulesOf } from "../../../model/state/routes/backends.ts";
 import { listServicesWithChangedRoutes } from "../../../model/state/routes/changed-routes.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
@@ -21,10 +24,7 @@ type AddedLimit = LimitedPort & { readonly admitsNobody: boolean };
 /** Only the change that limits a port mentions it, which may be that of a route elsewhere. */
 export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
   const { before, after } = change;
-  const keys = new Set([
-    ...diffMaps(before.services, after.services).map(({ key }) => key),
-    ...listServicesWithChangedRoutes(before, after),
-  ]);
+  const keys = new Set(listServicesWithChangedRoutes(before, after));
   const notices: string[] = [];
   for (const key of keys) {
     const service = after.services.get(key);
@@ -32,7 +32,33 @@ export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
     notices.push(...describeService(change, service));
   }
   const mayAffectFrontends = keys.size > 0 || before.objects !== after.objects;
-  return toWarnings(mayAffectFrontends ? [...notices, ...describeFrontends(change)] : notices);
+  if (mayAffectFrontends) notices.push(...describeFrontends(change));
+  const opened = listOpenedPorts(before, after).filter(({ service }) =>
+    isVisible(change, service.spec),
+  );
+  return [...opened.map((each) => reviewOpened(change, each)), ...toWarnings(notices)];
+}
+
+/** Whoever removes a route rarely means to serve everyone. Opening one is confirmed on the route. */
+function reviewOpened({ after, services }: ProposedChange, opened: OpenedPort): Finding {
+  const { port, route, service, frontend } = opened;
+  const key = serviceKeyOf(service.spec);
+  const subject = describePort(port, frontend ? describeObject(frontend) : key);
+  const isConfirmed = listRulesOf(after, service).some(
+    (rule) => hostRouteName(rule) === route && !turnsClientsAway(rule.options),
+  );
+  // The Kubernetes API keeps the ports of its objects private with a placeholder.
+  if (services.has(key) && !service.spec.template.sandbox && !isConfirmed)
+    return {
+      kind: "error",
+      code: "conflict",
+      message: `${subject} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(service.spec, port)}\`.`,
+    };
+  return { kind: "warning", message: `${subject} is no longer private, and answers everyone.` };
+}
+
+function describePort({ published, target, protocol }: PortSpec, owner: string): string {
+  return `Port ${published ?? target}/${protocol} of ${owner}`;
 }
 
 function describeService(change: ProposedChange, service: Service): readonly string[] {
@@ -92,7 +118,7 @@ function listAdded(
 }
 
 function describeLimit({ port, limit, admitsNobody }: AddedLimit, owner: string): string {
-  const subject = `Port ${port.published ?? port.target}/${port.protocol} of ${owner}`;
+  const subject = describePort(port, owner);
   if (limit.kind === "internal")
     return `${subject} is closed, because all networks of the service are internal.`;
   if (limit.kind === "route" && admitsNobody)

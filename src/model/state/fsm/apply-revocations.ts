@@ -18,7 +18,7 @@ import {
   readClientList,
   readIngressOptions,
 } from "../routes/revocation.ts";
-import { readUserDigests } from "../routes/users-secrets.ts";
+import { readIngressList } from "../routes/users-secrets.ts";
 import { sameValue } from "../same-value.ts";
 import { clusterVersionOf, revocationsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
@@ -109,14 +109,11 @@ function indexIngressLists(
   const lists = new Map<string, ClientList>();
   // The oldest object serves a contested route.
   for (const ingress of ingresses.toSorted(byAge)) {
-    const { namespace, record } = ingress;
+    const rules = ingress.record.rules.slice(0, maxRulesPerIngress);
     for (const key of clientListKeys) {
-      const entries =
-        key === "allow"
-          ? readIngressOptions(record)?.allow
-          : readUserDigests(state, namespace, record.rules[0]?.usersSecret);
+      const entries = readIngressList(state, ingress, key);
       if (entries === undefined) continue;
-      for (const name of nameIngressLists(ingress, record.rules.slice(0, maxRulesPerIngress), key))
+      for (const name of nameIngressLists(ingress, rules, key))
         lists.getOrInsert(formatListName(name), { name, entries });
     }
   }

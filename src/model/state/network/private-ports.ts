@@ -25,8 +25,8 @@ type PortLimit =
 
 export type LimitedPort = { readonly port: PortSpec; readonly limit: PortLimit };
 
-/** A route that turns some clients away, and the container port behind it. */
-type RestrictedRoute = { readonly name: string; readonly port: number };
+/** A route that turns some clients away. One that names a missing port may mean any of them. */
+type RestrictedRoute = { readonly name: string; readonly port: number | undefined };
 
 /** The ports on which a node's proxy serves routes. */
 export type ProxyPorts = {
@@ -127,7 +127,8 @@ function findBypassedRoute(
   const { protocol, target, count = 1 } = port;
   if (protocol !== "tcp") return undefined;
   const route = routes.find(
-    (each) => (target <= each.port && each.port < target + count) || coversPort(port, httpsPort),
+    ({ port: routed = target }) =>
+      (target <= routed && routed < target + count) || coversPort(port, httpsPort),
   );
   return route && { kind: "route", route: route.name };
 }
@@ -135,7 +136,7 @@ function findBypassedRoute(
 function listRestrictedRoutes(state: ClusterState, service: Service): readonly RestrictedRoute[] {
   const routes: RestrictedRoute[] = [];
   for (const rule of listRulesOf(state, service)) {
-    if (rule.port === undefined || !forwardsToReplicas(rule)) continue;
+    if (!forwardsToReplicas(rule)) continue;
     const name = hostRouteName(rule);
     const isShared = rule.options?.weight !== undefined;
     const isRestricted =

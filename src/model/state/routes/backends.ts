@@ -88,13 +88,13 @@ export function placeholdersByBackend(state: ClusterState) {
 /** Lists the container ports of a service that a placeholder holds, each with that object's name. */
 export function listHeldPorts(state: ClusterState, { spec }: Service) {
   const byBackend = placeholdersByBackend(state);
-  const held: { readonly name: string; readonly port: number }[] = [];
+  const held: { readonly name: string; readonly port: number | undefined }[] = [];
   for (const key of byBackend.size > 0 ? listFrontendKeys(state, serviceKeyOf(spec)) : []) {
     for (const placeholder of byBackend.get(key) ?? []) {
       for (const backend of placeholder.record.heldBackends ?? []) {
         if (frontendKey(placeholder.namespace, backend.name) !== key) continue;
         const port = findContainerPort(findFrontend(state, key), spec, { backend });
-        if (port !== undefined) held.push({ name: describeObject(placeholder), port });
+        held.push({ name: describeObject(placeholder), port });
       }
     }
   }

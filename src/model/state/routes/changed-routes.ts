@@ -26,8 +26,8 @@ export function listEditedFrontends(
 }
 
 /**
- * Lists the services whose routes something else may have restricted or opened: a frontend, a route
- * record or class, or another service of a weighted route.
+ * Lists the services whose routes may have been restricted or opened: by their own spec, a frontend,
+ * a route record or class, or another service of a weighted route.
  */
 export function listServicesWithChangedRoutes(
   before: ClusterState,
@@ -44,6 +44,7 @@ export function listServicesWithChangedRoutes(
   }
   for (const change of diffMaps(before.services, after.services)) {
     if (change.before?.spec === change.after?.spec) continue;
+    if (change.after !== undefined) services.push(change.after);
     const rules = [change.before, change.after].flatMap((each) => each?.spec.ingress ?? []);
     for (const { host } of rules.filter(({ options }) => options?.weight !== undefined))
       services.push(...(servicesByHost(after.services).get(host) ?? []));

@@ -3,9 +3,10 @@
 import { filterIndex } from "../../../lib/map-index.ts";
 import type { ProxyOptions } from "../../spec/network/ingress-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import type { ObjectName } from "../objects/stored-object.ts";
+import type { ObjectName, ObjectWith } from "../objects/stored-object.ts";
 import { findValueSet } from "../secrets/value-sets.ts";
 import { type ActiveRule, activeRules } from "./active-rules.ts";
+import { type Revocation, readIngressOptions } from "./revocation.ts";
 import type { RouteRule } from "./route-record.ts";
 
 export type UsersSecret = ObjectName & { readonly id: string; readonly key: string | undefined };
@@ -48,4 +49,14 @@ export function readUserDigests(
   return users
     ?.filter(({ key }) => secret.key === undefined || key === secret.key)
     .flatMap(({ digests }) => digests);
+}
+
+/** Returns the networks of an Ingress, or the digests of its users. */
+export function readIngressList(
+  state: ClusterState,
+  { namespace, record }: ObjectWith<"route">,
+  key: Revocation["key"],
+): string[] | undefined {
+  if (key === "allow") return readIngressOptions(record)?.allow;
+  return readUserDigests(state, namespace, record.rules[0]?.usersSecret);
 }

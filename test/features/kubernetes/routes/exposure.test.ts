@@ -1,6 +1,6 @@
 // Neither a refusal, a deletion nor an older manifest serves a restricted path to everyone.
 
-import t from "tap";
+import t, { type Test } from "tap";
 import { explainUrl } from "../../../../src/features/ingress/ingress-handlers.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
 import {
@@ -12,6 +12,7 @@ import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
 import {
+  application,
   backendOf,
   ingress,
   manifest,
@@ -83,14 +84,82 @@ t.test("the path of a refused restricted route is closed, in either order", asyn
   }
 });
 
-t.test("a published port does not lead around a placeholder", async (t) => {
+const balancer = manifest("v1", "Service", "lb", {
+  type: "LoadBalancer",
+  selector: { app: "a" },
+  ports: [{ port: 8088, targetPort: 8080 }],
+});
+
+async function startBalancer(t: Test) {
   const { kube, plan } = await startRoutes(t);
-  const ports = [{ port: 8088, targetPort: 8080 }];
-  await kube.apply(
-    manifest("v1", "Service", "lb", { type: "LoadBalancer", selector: { app: "a" }, ports }),
-  );
+  await kube.apply(balancer);
   const isLimited = () =>
     plan().publishedPorts.find(({ port }) => port === 8088)?.allow !== undefined;
+  return { kube, isLimited };
+}
+
+t.test(
+  "a published port stays private when its restricted route no longer leads there",
+  async (t) => {
+    const changes: Record<string, (kube: KubeHarness) => ReturnType<KubeHarness["request"]>> = {
+      "a deletion": (kube) => kube.request("DELETE", kube.pathOf(admin(office))),
+      "another backend": (kube) =>
+        kube.tryApply(admin(office, { rules: [rule("shop.test", "/admin", "b")] })),
+      "a deleted backend": (kube) =>
+        kube.request("DELETE", "/api/v1/namespaces/default/services/a"),
+    };
+    for (const [name, change] of Object.entries(changes)) {
+      const { kube, isLimited } = await startBalancer(t);
+      await kube.apply(admin(office));
+      t.match((await change(kube)).warnings, "stay closed to the public", name);
+      await kube.apply(ingress("blog", { rules: [rule("blog.test", "/", "b")] }));
+      await kube.delete("Ingress", "blog");
+      t.ok(isLimited(), name);
+      const placeholder = (await listNames(kube)).find((each) => each.endsWith(".closed"));
+      const { warnings } = await kube.request("DELETE", kube.pathOf(admin({}, {}, placeholder)));
+      t.match(warnings, "Port 8088/tcp of Service default/lb is no longer private");
+      t.notOk(isLimited());
+    }
+  },
+);
+
+t.test("a backend that returns ends its placeholder", async (t) => {
+  const { kube } = await startBalancer(t);
+  await kube.apply(admin(office, {}, "a"));
+  await kube.delete("Service", "a");
+  t.same(await listNames(kube), ["a", "service.a.closed"]);
+  await kube.apply(...application("a"));
+  t.same(await listNames(kube), ["a"]);
+});
+
+t.test("a restricted route with a wrong port keeps each port of its pods private", async (t) => {
+  const { kube, isLimited } = await startBalancer(t);
+  const backend = { service: { name: "a", port: { number: 8080 } } };
+  await kube.apply(admin(office, { rules: undefined, defaultBackend: backend }));
+  t.ok(isLimited());
+});
+
+t.test("a placeholder lasts only while it keeps a port private", async (t) => {
+  const ends: Record<string, (kube: KubeHarness) => Promise<unknown>> = {
+    "a new route": (kube) => kube.apply(admin(office, {}, "renamed")),
+    "no balancer": (kube) => kube.delete("Service", "lb"),
+    "no pods": (kube) => kube.delete("Pod", "a"),
+    "a confirmation": (kube) =>
+      kube.apply({ ...balancer, metadata: { ...balancer.metadata, annotations: confirmed } }),
+  };
+  for (const [name, end] of Object.entries(ends)) {
+    const { kube, isLimited } = await startBalancer(t);
+    await kube.apply(site, admin(office));
+    await kube.delete("Ingress", "admin");
+    await kube.delete("Ingress", "web");
+    t.ok(isLimited(), "after the broader route has gone too");
+    await end(kube);
+    t.notOk((await listNames(kube)).includes("admin.closed"), name);
+  }
+});
+
+t.test("a published port does not lead around a placeholder", async (t) => {
+  const { kube, isLimited } = await startBalancer(t);
   const pattern = rule("shop.test", "/v[0-9]+/.*", "a", "ImplementationSpecific");
   const onlyDefault = admin(middleware, { rules: undefined, defaultBackend: backendOf("a") });
   for (const refused of [
