@@ -29,8 +29,8 @@ export function needsMiddlewareExchange(options: ProxyOptions): boolean {
 
 /** Whether the route has any middleware. Its other options concern certificates and balancing. */
 export function hasMiddleware(options: ProxyOptions): boolean {
-  const { responseHeaders, hsts, trustedProxies, maintenancePage } = options;
-  const other = responseHeaders ?? hsts ?? trustedProxies ?? maintenancePage;
+  const { responseHeaders, hsts, trustedProxies, maintenancePage, cors } = options;
+  const other = responseHeaders ?? hsts ?? trustedProxies ?? maintenancePage ?? cors;
   return (
     other !== undefined ||
     isGuarded(options) ||

@@ -9,6 +9,7 @@ import {
 } from "../http/url-path.ts";
 import { AddressRanges } from "../ip-address.ts";
 import { AuthRequestWriter } from "./auth-request.ts";
+import { CorsPolicy } from "./cors.ts";
 import { createFieldRemover, createFieldWriter } from "./field-lines.ts";
 import { type ForwardedClient, formatForwardingHeaders } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";
@@ -22,6 +23,7 @@ export class RouteMiddleware {
   readonly limiter: RateLimiter | undefined;
   readonly allowList: AllowList | undefined;
   readonly authRequests: AuthRequestWriter | undefined;
+  readonly cors: CorsPolicy | undefined;
   /** Removes the fields that a client may not set, since some servers merge trailers into headers. */
   readonly filterTrailers: (lines: string) => string;
   readonly #removeIdentity: (lines: string) => string;
@@ -40,6 +42,7 @@ export class RouteMiddleware {
     const identity = forwardAuth?.headers ?? [];
     this.allowList = allow && new AllowList(allow);
     this.authRequests = authUrl && new AuthRequestWriter(authUrl, forwardAuth);
+    this.cors = options.cors && new CorsPolicy(options.cors);
     this.filterTrailers = createFieldRemover([
       ...identity,
       ...requestHeaders.map(({ name }) => name),

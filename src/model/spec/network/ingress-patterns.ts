@@ -13,6 +13,10 @@ export const framingHeaderPattern =
 export const plainPath = /^\/[!"$->@-~]{0,1023}$/;
 export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
 
+/** A leading `*.` matches exactly one label. Browsers send `null` for a page without an origin. */
+export const corsOriginPattern =
+  /^(?:[a-z][a-z\d+.-]{0,63}:\/\/(?:\*\.)?[\w.-]{1,253}(?::\d{1,5})?|null)$/i;
+
 /** The host of a rule that applies to every request. */
 export const anyHost = "";
 

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { addressRangeSyntax, isAddressRange } from "./address-ranges.ts";
 import { authUrlVariables, isSignInUrl, parseAuthUrl } from "./auth-url.ts";
 import {
+  corsOriginPattern,
   framingHeaderPattern,
   headerNamePattern,
   headerValuePattern,
@@ -98,6 +99,16 @@ export const routeOptionsSpec = z.strictObject({
 /** With `isAdded`, existing headers of that name stay. */
 const headerEdits = z.array(headerRule.extend({ isAdded: optionalTrue })).optional();
 
+const corsSpec = z.strictObject({
+  /** Absent if every origin is allowed. */
+  origins: z.array(text.regex(corsOriginPattern)).optional(),
+  methods: headerRule.shape.value,
+  headers: headerRule.shape.value,
+  exposedHeaders: headerRule.shape.value.optional(),
+  allowsCredentials: optionalTrue,
+  maxAgeMs: z.int().nonnegative(),
+});
+
 /** All options that the proxy implements. Only route records can have the additional ones. */
 export const proxyOptionsSpec = routeOptionsSpec.extend({
   weight: z.int().nonnegative().optional(),
@@ -114,6 +125,7 @@ export const proxyOptionsSpec = routeOptionsSpec.extend({
       status: z.literal([301, 302, 303, 307, 308]),
     })
     .optional(),
+  cors: corsSpec.optional(),
 });
 
 /** One `host[/path] -> port` rule of `x-ingress`, served by every node. */
@@ -143,4 +155,5 @@ export const ingressRuleSpec = z.strictObject({
 
 export type RouteOptions = z.infer<typeof routeOptionsSpec>;
 export type ForwardAuth = z.infer<typeof forwardAuthSpec>;
+export type Cors = z.infer<typeof corsSpec>;
 export type ProxyOptions = z.infer<typeof proxyOptionsSpec>;

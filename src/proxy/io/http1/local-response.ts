@@ -31,6 +31,7 @@ export function formatClosingResponse(status: number, message?: string, fields?:
 export function formatLocalResponse(response: LocalResponse, request: RequestFlags): string {
   const { status, message, page, fields = "" } = response;
   const title = http.STATUS_CODES[status] ?? "Error";
+  if (status === 204) return `HTTP/1.1 204 ${title}\r\n${fields}${formatEndOfHead(request)}`;
   const text = page?.text ?? `${status} ${title}\n${message === undefined ? "" : `${message}\n`}`;
   const body = Buffer.from(text).toString("latin1");
   const retry = status === 503 && !fields.includes("Retry-After:") ? "Retry-After: 1\r\n" : "";

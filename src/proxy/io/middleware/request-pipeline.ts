@@ -1,6 +1,6 @@
 // Applies a route's middleware to a request: redirects, rate limits, authentication and headers.
-// The order is: trusted proxies and `allow`, the HTTPS redirect, maintenance, the rate limit,
-// authentication, `redirect`, and then the changes to the request and to its response.
+// The order is: a CORS preflight, trusted proxies and `allow`, the HTTPS redirect, maintenance, the
+// rate limit, authentication, `redirect`, and then the changes to the request and to its response.
 
 import { splitServiceKey } from "../../../lib/index.ts";
 import type { NormalizedTarget } from "../../host-router.ts";
@@ -93,7 +93,9 @@ export class RequestPipeline {
    * and for forward authentication.
    */
   evaluate(): Verdict {
-    const { options, limiter } = this.middleware;
+    const { options, limiter, cors } = this.middleware;
+    // First, as in ingress-nginx: a preflight has no credentials, and this one reaches no replica.
+    if (cors?.answersPreflight(this.head.startLine, this.#lines)) return { status: 204 };
     const { address } = this.#client;
     const denial = this.#checkClient();
     if (denial !== undefined) return denial;
@@ -126,10 +128,11 @@ export class RequestPipeline {
   }
 
   processResponseHead(head: string): string {
-    return this.middleware.responseLines(
+    const lines = this.middleware.responseLines(
       head + (this.forwardAuth?.cookieLines ?? ""),
       this.#client,
     );
+    return this.middleware.cors?.responseLines(lines, this.#lines) ?? lines;
   }
 
   /** Applies the response header middleware to a locally generated response. */
