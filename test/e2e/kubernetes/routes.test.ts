@@ -148,7 +148,7 @@ t.test("routes", options, async (t) => {
   await t.test("every node follows the Secret of basic authentication", { timeout }, async (t) => {
     const annotation = "--annotation=nginx.ingress.kubernetes.io";
     await cluster.kubectl(
-      `create ingress locked --rule=locked.test/=one:8080 ${annotation}/auth-type=basic ${annotation}/auth-secret=users ${annotation}/enable-cors=true`,
+      `create ingress locked --rule=locked.test/=one:8080 ${annotation}/auth-type=basic ${annotation}/auth-secret=users`,
     );
     await expectAnswer("http://locked.test/", /401$/, "-u", "ann:secret");
     const stringData = { auth: `ann:{SHA}${hash("sha1", "secret", "base64")}` };
@@ -161,13 +161,19 @@ t.test("routes", options, async (t) => {
     await expectAnswer("http://locked.test/", /^one 1/, "-u", "ann:secret");
     await cluster.kubectl("delete secret users");
     await expectAnswer("http://locked.test/", /401$/, "-u", "ann:secret");
+    await cluster.apply({
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "unselective" },
+      spec: { ports: [{ port: 5432 }] },
+    });
     await t.resolves(
-      watch.until("the ignored annotation is an alert", 60_000, async () => {
+      watch.until("a setting that will not work is an alert", 60_000, async () => {
         const { attention } = await hosts.skeinJson<{ attention: { cause: string }[] }>(
           2,
           "status",
         );
-        return attention.some(({ cause }) => cause.includes("enable-cors"));
+        return attention.some(({ cause }) => cause.includes("spec.selector"));
       }),
     );
   });

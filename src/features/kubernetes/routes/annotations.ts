@@ -5,6 +5,7 @@ import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject, ObjectMeta } from "../object.ts";
 import { type AccessSettings, takeAccessSettings } from "./access-annotations.ts";
+import { corsKey } from "./cors-annotations.ts";
 import { namesClass, namesClosedClass } from "./read-classes.ts";
 import { checkOptions } from "./route-support.ts";
 
@@ -77,9 +78,6 @@ const controllerKey =
 /** Names of annotations that restrict access, or can hold configuration that does. */
 const protection =
   /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/i;
-/** Names of annotations on which clients or the application depend, unlike buffers and timeouts. */
-const behavior =
-  /enable-cors|cors-enable|server-alias|www-redirect|rewrite(?!-log)|strip-path|path-prefix|konghq\.com\/path$|custom-headers|set-header|custom-http-errors|default-backend|mirror-target|proxy-cookie|proxy-redirect-to|upstream-hash-by$|limit-connections/;
 /** The controllers that read restrictions from a Service too. */
 const readsServices = /^(?:haproxy[^/]*|konghq\.com|alb\.ingress\.kubernetes\.io)\//;
 const disabled = /^(?:false|off|none)$/;
@@ -99,16 +97,23 @@ export function readOwnAnnotations(
   return value === "true" ? { logsAccess: true } : {};
 }
 
+type Surroundings = {
+  readonly soleHost?: string | undefined;
+  /** Why the Ingress does not work without an annotation, by its key. */
+  readonly misrouting?: ReadonlyMap<string, string>;
+};
+
 export function translateAnnotations(
   findings: Findings,
   { annotations = {}, namespace = "" }: ObjectMeta = {},
-  soleHost?: string,
+  { soleHost, misrouting = new Map() }: Surroundings = {},
 ): IngressSettings {
+  for (const [key, detail] of misrouting) findings.alert(`metadata.annotations[${key}]`, detail);
   const unread = new Map<string, string>();
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
   for (const key of Object.keys(annotations).sort().reverse()) {
     const value = annotations[key]?.trim();
-    if (!controllerKey.test(key)) continue;
+    if (!controllerKey.test(key) || corsKey.test(key)) continue;
     if (value && !namesClass(key, value)) unread.set(key, value);
     if (!value && protection.test(key))
       findings.warn(`metadata.annotations[${key}]`, "is empty, so it restricts nobody");
@@ -118,6 +123,7 @@ export function translateAnnotations(
     ...takeAccessSettings(findings, unread, { namespace, soleHost }),
   };
   for (const [key, value] of unread) {
+    if (misrouting.has(key) && !protection.test(key)) continue;
     const settings = translate(findings, key, value);
     const requestHeaders = [all, settings].flatMap((each) => each.requestHeaders ?? []);
     all = { ...all, ...settings, ...(requestHeaders.length > 0 && { requestHeaders }) };
@@ -141,11 +147,6 @@ function translate(findings: Findings, key: string, value: string): IngressSetti
     findings.warn(
       at,
       "has no effect: Skein's own issuer certifies the hosts of spec.tls while their Secret is missing",
-    );
-  else if (behavior.test(name) && !disabled.test(value))
-    findings.alert(
-      at,
-      "has no effect in Skein's proxy. Do it in the application, or in a proxy pod",
     );
   else findings.warn(at, "has no effect: Skein's proxy serves this Ingress");
   return {};

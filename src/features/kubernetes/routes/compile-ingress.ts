@@ -4,7 +4,7 @@ import type { IHTTPIngressPath } from "kubernetes-models/networking.k8s.io/v1/HT
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import type { IIngressBackend } from "kubernetes-models/networking.k8s.io/v1/IngressBackend";
 import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
-import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
+import type { Cors, ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { isPlaceholder } from "../../../model/state/routes/placeholders.ts";
 import type {
@@ -20,6 +20,8 @@ import {
 import type { Findings } from "../findings.ts";
 import type { WriteContext } from "../resource.ts";
 import { type IngressSettings, selectOptions, translateAnnotations } from "./annotations.ts";
+import { findMisrouting } from "./check-misrouting.ts";
+import { compileCors } from "./cors-annotations.ts";
 import { reportPlaceholder, toClosedRule } from "./placeholders.ts";
 import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./route-support.ts";
 
@@ -27,7 +29,8 @@ type Spec = NonNullable<IIngress["spec"]>;
 
 export function compileIngress(ingress: IIngress, context: WriteContext<IIngress>): RouteRecord {
   const mayUseAnyHost = context.caller.grant.namespaces === undefined;
-  const rules = compileRules(context.findings, ingress, { mayUseAnyHost });
+  const cors = compileCors(ingress, context);
+  const rules = compileRules(context.findings, ingress, { mayUseAnyHost, cors });
   warnOfRivals(rules, context);
   const { stored } = context;
   const staysPlaceholder =
@@ -44,10 +47,15 @@ export function compileIngress(ingress: IIngress, context: WriteContext<IIngress
 
 export function compileRules(
   findings: Findings,
-  { metadata, spec = {} }: IIngress,
-  { mayUseAnyHost = true } = {},
+  ingress: IIngress,
+  { mayUseAnyHost = true, cors }: { mayUseAnyHost?: boolean; cors?: Cors | undefined } = {},
 ): RouteRule[] {
-  const settings = translateAnnotations(findings, metadata, findSoleHost(spec));
+  const { metadata, spec = {} } = ingress;
+  const surroundings = { soleHost: findSoleHost(spec), misrouting: findMisrouting(ingress) };
+  const settings = {
+    ...translateAnnotations(findings, metadata, surroundings),
+    ...(cors && { cors }),
+  };
   const paths = (spec.rules ?? []).flatMap(({ host = anyHost, http }, i) =>
     (http?.paths ?? []).map((path, j) => ({
       host,

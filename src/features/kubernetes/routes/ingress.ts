@@ -21,6 +21,7 @@ import { closeRefusedIngress } from "./close-refused.ts";
 import { withClasses } from "./compile-classes.ts";
 import { compileIngress, compileRules } from "./compile-ingress.ts";
 import { findClassFailure } from "./conditions.ts";
+import { inspectCors } from "./cors-annotations.ts";
 import { keepRestricted } from "./keep-restricted.ts";
 import { keepRevokedRanges } from "./keep-revoked-ranges.ts";
 import { removeObsoletePlaceholders } from "./placeholders.ts";
@@ -81,7 +82,10 @@ export const ingresses: Resource<IIngress> = {
     compile: (ingress, context) => ({
       record: withClasses(compileIngress(ingress, context), ingress, context),
     }),
-    inspect: (ingress, { findings }) => compileRules(findings, ingress),
+    inspect(ingress, context) {
+      compileRules(context.findings, ingress);
+      inspectCors(ingress, context);
+    },
     // As in Kubernetes, an Ingress that is not served has no address. It can have no conditions.
     present(ingress, stored, view) {
       const failure = findClassFailure(view.state, listStoredClasses(stored.record));

@@ -1,8 +1,10 @@
 // Manifests, and a real proxy whose table is planned from the API's state.
 
-import { deepStrictEqual } from "node:assert";
+import assert, { deepStrictEqual } from "node:assert";
 import type { Test } from "tap";
+import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
 import { Cell, nodeId } from "../../../../src/lib/index.ts";
+import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
 import type { RouteUsers } from "../../../../src/model/state/routes/users-secrets.ts";
 import { nothingPlanned, planRoutes, replanRoutes } from "../../../../src/proxy/route-planner.ts";
 import { flattenTable } from "../../../../src/proxy/table/indexed-table.ts";
@@ -13,7 +15,8 @@ import {
   startBackend,
   startProxyHarness,
 } from "../../../proxy/fixtures/harness.ts";
-import { KubeHarness, type Response } from "../harness.ts";
+import { type Document, KubeHarness, type Response } from "../harness.ts";
+import { inspectObjects } from "../inspect.ts";
 
 /** `path` is `NAME` or `NAMESPACE/NAME`. */
 export function manifest(
@@ -60,6 +63,20 @@ export function ingress(path: string, spec: object, annotations: object = {}) {
 
 export function refusedFields({ body }: Response): readonly string[] {
   return body.details?.causes?.map(({ field }: { field: string }) => field) ?? [];
+}
+
+/** Stores `refused` in place of `valid`, as an earlier release would. Returns its problems. */
+export async function storeUnchecked(kube: KubeHarness, valid: Document, refused: Document) {
+  await kube.apply(valid);
+  const name = { kind: valid.kind, ...valid.metadata };
+  const stored = findObject(kube.cluster.state, name);
+  assert(stored !== undefined, "the object is stored");
+  const { record, version: basedOn } = stored;
+  const object = { ...stored, body: encodeDocument(refused) };
+  kube.cluster.submit({ kind: "put_object", object, record, basedOn, nowMs: 0 });
+  kube.sync();
+  await inspectObjects(kube);
+  return findObject(kube.cluster.state, name)?.problems?.join();
 }
 
 /** Returns a function that plans incrementally, and checks the result against a full pass. */

@@ -1,13 +1,12 @@
-// Settings are refused if requests would reach the wrong port, path or pod without them.
+// Settings are refused if requests would get another result without them.
 
-import assert from "node:assert/strict";
 import t from "tap";
-import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
-import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
-import { type Document, KubeHarness } from "../harness.ts";
-import { inspectObjects } from "../inspect.ts";
-import { ingress, manifest, refusedFields, rule } from "./fixture.ts";
+import { KubeHarness } from "../harness.ts";
+import { backendOf, ingress, manifest, refusedFields, rule, storeUnchecked } from "./fixture.ts";
 
+const nginx = "nginx.ingress.kubernetes.io";
+const traefik = "traefik.ingress.kubernetes.io";
+const alb = "alb.ingress.kubernetes.io";
 const hashBy = "nginx.ingress.kubernetes.io/upstream-hash-by";
 const rewriteTarget = "nginx.ingress.kubernetes.io/rewrite-target";
 
@@ -18,20 +17,6 @@ function gateway(gatewayClassName: string, port: number, labels = {}) {
 
 function site(ingressClassName: string | undefined, annotations: object, path = "/docs") {
   return ingress("web", { ingressClassName, rules: [rule("shop.test", path, "a")] }, annotations);
-}
-
-/** Stores `refused` in place of `valid`, as an earlier release would. Returns its problems. */
-async function storeUnchecked(kube: KubeHarness, valid: Document, refused: Document) {
-  await kube.apply(valid);
-  const name = { kind: valid.kind, ...valid.metadata };
-  const stored = findObject(kube.cluster.state, name);
-  assert(stored !== undefined, "the object is stored");
-  const { record, version: basedOn } = stored;
-  const object = { ...stored, body: encodeDocument(refused) };
-  kube.cluster.submit({ kind: "put_object", object, record, basedOn, nowMs: 0 });
-  kube.sync();
-  await inspectObjects(kube);
-  return findObject(kube.cluster.state, name)?.problems?.join();
 }
 
 t.test("a listener is refused if its routes would be served on another port", async (t) => {
@@ -84,4 +69,80 @@ t.test("a stored annotation stays, with an alert", async (t) => {
     hashBy,
   );
   t.equal((await kube.tryApply(site("nginx", { [hashBy]: "$uri" }, "/wiki"))).status, 200);
+});
+
+const unsupported = [
+  ["nginx", `${nginx}/server-alias`, "shop.test, store.test"],
+  ["nginx", `${nginx}/from-to-www-redirect`, "true"],
+  ["nginx", `${nginx}/custom-headers`, "default/headers"],
+  ["nginx", `${nginx}/custom-http-errors`, "404,503"],
+  ["nginx", `${nginx}/default-backend`, "errors"],
+  ["nginx", `${nginx}/mirror-target`, "http://copy.test$request_uri"],
+  ["nginx", `${nginx}/proxy-cookie-path`, "/ /docs"],
+  ["nginx", `${nginx}/limit-connections`, "10"],
+  ["higress", `${nginx}/server-alias`, "store.test"],
+  ["haproxy", "haproxy.org/cors-enable", "true"],
+  ["haproxy", "haproxy.org/request-set-header", "X-Tenant shop"],
+  ["haproxy", "ingress.kubernetes.io/server-alias", "store.test"],
+  ["apisix", "k8s.apisix.apache.org/enable-cors", "true"],
+  ["azure-application-gateway", "appgw.ingress.kubernetes.io/rewrite-rule-set", "shop"],
+  ["alb", `${alb}/transforms.a`, '[{"type":"url-rewrite"}]'],
+  ["alb", `${alb}/conditions.a`, '[{"field":"http-header"}]'],
+  ["traefik", `${traefik}/rewrite-target`, "/"],
+  ["traefik", `${traefik}/rule-type`, "PathPrefixStrip"],
+  ["traefik", `${traefik}/rule-type`, "ReplacePath"],
+  ["traefik", "traefik.frontend.rule.type", "PathStrip"],
+  ["traefik", `${traefik}/request-modifier`, "AddPrefix: /v1"],
+  ["traefik", `${traefik}/redirect-regex`, "^http://shop.test/(.*)"],
+  ["traefik", `${traefik}/redirect-entry-point`, "https"],
+] as const;
+
+t.test("an annotation that changes results is refused, or an alert if it is stored", async (t) => {
+  await using kube = await KubeHarness.start();
+  for (const [ingressClass, key, value] of unsupported) {
+    const object = site(ingressClass, { [key]: value });
+    t.strictSame(refusedFields(await kube.tryApply(object)), [`metadata.annotations[${key}]`], key);
+    t.match(await storeUnchecked(kube, site(ingressClass, {}), object), key);
+    await kube.delete("Ingress", "web");
+  }
+});
+
+t.test("an annotation is refused once another part of the Ingress gives it effect", async (t) => {
+  await using kube = await KubeHarness.start();
+  const to = `${nginx}/proxy-redirect-to`;
+  const redirects = site("nginx", { [`${nginx}/proxy-redirect-from`]: "/", [to]: "/docs/" });
+  t.strictSame(refusedFields(await kube.tryApply(redirects)), [`metadata.annotations[${to}]`]);
+  const action = `${alb}/actions.moved`;
+  const defaultBackend = backendOf("moved", { name: "use-annotation" });
+  const moved = ingress("web", { defaultBackend }, { [action]: '{"type":"redirect"}' });
+  t.strictSame(refusedFields(await kube.tryApply(moved)), [`metadata.annotations[${action}]`]);
+});
+
+t.test("an annotation without effect on its controller is no refusal and no alert", async (t) => {
+  await using kube = await KubeHarness.start();
+  for (const [ingressClass, annotations, path] of [
+    ["nginx", { [`${nginx}/server-alias`]: "shop.test" }],
+    ["nginx", { [`${nginx}/from-to-www-redirect`]: "false" }],
+    ["nginx", { [`${nginx}/limit-connections`]: "0" }],
+    ["nginx", { [`${nginx}/proxy-cookie-domain`]: "off" }],
+    ["nginx", { [`${nginx}/proxy-redirect-to`]: "/docs/" }],
+    ["nginx", { [`${nginx}/enable-rewrite-log`]: "true", [`${nginx}/cors-enable`]: "true" }],
+    ["nginx", { [`${traefik}/rule-type`]: "PathPrefixStrip", [`${alb}/transforms.a`]: "[{}]" }],
+    ["alb", { [`${nginx}/custom-http-errors`]: "404", [`${alb}/actions.unused`]: "{}" }],
+    ["traefik", { "ingress.kubernetes.io/rewrite-target": "/" }],
+    ["traefik", { [`${traefik}/rule-type`]: "PathPrefix" }],
+    ["traefik", { [`${traefik}/rule-type`]: "PathPrefixStrip" }, "/"],
+    ["traefik", { [`${traefik}/redirect-permanent`]: "true" }],
+    [
+      "traefik",
+      { [`${traefik}/redirect-entry-point`]: "https", [`${nginx}/force-ssl-redirect`]: "true" },
+    ],
+    [undefined, { "haproxy.org/cors-enable": "true", [`${nginx}/enable-cors`]: "true" }],
+    [undefined, { "example.com/rewrite": "/v1" }],
+  ] as const) {
+    const { status, warnings } = await kube.tryApply(site(ingressClass, annotations, path));
+    t.equal(status, 201, JSON.stringify(annotations));
+    t.notMatch(warnings, "will not work");
+    await kube.delete("Ingress", "web");
+  }
 });

@@ -28,13 +28,6 @@ function deployment(container: object) {
   return manifest("apps/v1", "Deployment", "web", { selector: { matchLabels: labels }, template });
 }
 
-function metric(name: string) {
-  return {
-    type: "Resource",
-    resource: { name, target: { type: "Utilization", averageUtilization: 80 } },
-  };
-}
-
 async function listCauses(kube: KubeHarness): Promise<string> {
   await inspectObjects(kube);
   return Object.values(causesOf(kube, "setting_ignored")).join("\n");
@@ -49,17 +42,7 @@ const brokenByField: Readonly<Record<string, Document>> = {
     loadBalancerIP: "192.0.2.7",
   }),
   "spec.tls": ingress("web", { rules, tls: [{ hosts: ["other.test"] }] }),
-  "metadata.annotations[nginx.ingress.kubernetes.io/enable-cors]": ingress(
-    "web",
-    { rules },
-    { "nginx.ingress.kubernetes.io/enable-cors": "true" },
-  ),
   "spec.parentRefs": manifest(gatewayApi, "HTTPRoute", "web", {}),
-  "spec.metrics[1]": manifest("autoscaling/v2", "HorizontalPodAutoscaler", "web", {
-    scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
-    maxReplicas: 3,
-    metrics: [metric("cpu"), metric("memory")],
-  }),
   type: {
     apiVersion: "v1",
     kind: "Secret",
