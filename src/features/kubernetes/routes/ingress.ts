@@ -7,8 +7,7 @@ import type { IIngressRule } from "kubernetes-models/networking.k8s.io/v1/Ingres
 import { automationsOf } from "../../../model/state/automation/records.ts";
 import { compareText } from "../../../model/state/index.ts";
 import { objectsOfKind } from "../../../model/state/objects/stored-object.ts";
-import { listStoredClasses } from "../../../model/state/routes/record-restrictions.ts";
-import { allowedByClasses } from "../../../model/state/routes/route-classes.ts";
+import { allowedByClasses, listStoredClasses } from "../../../model/state/routes/route-classes.ts";
 import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";

@@ -120,3 +120,9 @@ export function listClassUsers(state: ClusterState): readonly ClassUser[] {
   }
   return users.sort((a, b) => compareText(objectKey(a.object), objectKey(b.object)));
 }
+
+export function listStoredClasses(record: ObjectRecord | undefined): readonly ClassUse[] {
+  if (record?.type === "gateway" || record?.type === "frontend") return record.classes ?? [];
+  if (record?.type !== "route") return [];
+  return [record, ...(record.parents ?? [])].flatMap(({ classes = [] }) => classes);
+}

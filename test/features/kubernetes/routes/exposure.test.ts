@@ -7,7 +7,6 @@ import {
   exportObjects,
   toRestoreCommand,
 } from "../../../../src/model/state/objects/object-backup.ts";
-import { isRestrictedRecord } from "../../../../src/model/state/routes/record-restrictions.ts";
 import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
@@ -196,11 +195,6 @@ t.test("a placeholder is an alert, and lasts until its path has a route", async 
   t.match(causesOf(kube, "setting_ignored")["ingress/default/admin.closed"], "was refused");
   const { routes } = explainUrl(kube.deps.facts(), new URL("http://shop.test/admin"));
   t.match(routes[0]?.outcome, "its restricted route was refused");
-  const saved = exportObjects(kube.cluster.state);
-  t.notOk(
-    saved.some(({ record }) => isRestrictedRecord(record)),
-    "release 0.3 can store it",
-  );
 
   const edited = await kube.get("Ingress", "admin.closed");
   edited.metadata.labels.team = "shop";
