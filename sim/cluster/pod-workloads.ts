@@ -11,6 +11,8 @@ import {
   tasksOf,
 } from "../../src/model/state/index.ts";
 import { findObject } from "../../src/model/state/objects/stored-object.ts";
+import { sameValue } from "../../src/model/state/same-value.ts";
+import { findScalingRule } from "../../src/model/state/scheduling/scaling-rules.ts";
 import { isUpToDate } from "../../src/scheduler/scheduler-view.ts";
 import { wasUpdated, wasWithdrawn } from "../../src/scheduler/stop-reasons.ts";
 import type { SimCluster } from "./cluster.ts";
@@ -30,6 +32,7 @@ const autoscale = {
   idleMs: 1_000,
   holdMs: 1_000,
 };
+const memoryTargets = [{}, { memoryPercent: 80 }, { memoryBytes: 2 ** 28 }];
 
 export const workloadArea: ObjectArea = {
   draw(view) {
@@ -42,7 +45,11 @@ export const workloadArea: ObjectArea = {
         deleteObject(view, workload),
         deleteObject(view, pick(view, [autoscaler, priorityClass])),
         putObject(view, autoscaler, {
-          record: { type: "scaling", target: workloads[0], autoscale },
+          record: {
+            type: "scaling",
+            target: workloads[0],
+            autoscale: { ...autoscale, ...pick(view, memoryTargets) },
+          },
         }),
         putObject(view, priorityClass, {
           record: { type: "priority", value, preempts: true, isDefault: false },
@@ -81,6 +88,9 @@ function* checkObjects(state: ClusterState): Iterable<string> {
     const isScaled = spec.mode.replicas > 0 && findObject(state, autoscaler) !== undefined;
     if (isScaled !== (spec.autoscale !== undefined))
       yield `${name} and its autoscaler are out of step`;
+    const rule = findScalingRule(state, spec)?.record;
+    if (!sameValue(rule?.autoscale, spec.autoscale))
+      yield `${name} lacks the targets of its autoscaler`;
   }
 }
 

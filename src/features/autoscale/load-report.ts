@@ -9,6 +9,8 @@ const serviceLoadReportSchema = z.object({
   concurrency: amount,
   /** CPU usage of the replicas that serve on this node. */
   cpuMillis: amount,
+  /** The working set of those replicas, and their number. Only if the service scales by memory. */
+  memory: z.object({ bytes: z.number().min(0), replicas: amount }).optional(),
   isUsed: z.boolean(),
   /** Why the node could not measure the load, as the last clause of a sentence. */
   missing: z.string().max(300).optional(),

@@ -2,7 +2,7 @@
 
 import type { AutoscaleSpec, TaskTemplate } from "../../model/spec/index.ts";
 import { clampActiveReplicas } from "../../model/state/index.ts";
-import { cpuBaseMillisOf } from "../../model/state/scaling.ts";
+import { cpuBaseMillisOf, memoryTargetBytesOf } from "../../model/state/scaling.ts";
 
 /**
  * Total load of all replicas. Unlike a per-replica value, it stays valid when their count changes.
@@ -11,11 +11,13 @@ export type Load = {
   /** Concurrent requests and connections. */
   readonly concurrency: number;
   readonly cpuMillis: number;
+  readonly memoryBytes?: number;
 };
 
 export type ScalingPolicy = AutoscaleSpec & {
   /** The millicores that correspond to a `cpuPercent` of 100. */
   readonly cpuBaseMillis: number;
+  readonly memoryTargetBytes?: number | undefined;
 };
 
 /** Factor by which load may exceed the target before a scale-up. Prevents flapping. */
@@ -27,17 +29,22 @@ export function resolveScalingPolicy(
   autoscale: AutoscaleSpec,
   template: TaskTemplate,
 ): ScalingPolicy {
-  return { ...autoscale, cpuBaseMillis: cpuBaseMillisOf(template) };
+  return {
+    ...autoscale,
+    cpuBaseMillis: cpuBaseMillisOf(template),
+    memoryTargetBytes: memoryTargetBytesOf(autoscale, template),
+  };
 }
 
 /** Returns the fractional replica count that meets the target exactly, ignoring `min` and `max`. */
 export function fractionalReplicas(
-  { concurrency, cpuPercent, cpuBaseMillis }: ScalingPolicy,
+  { concurrency, cpuPercent, cpuBaseMillis, memoryTargetBytes }: ScalingPolicy,
   load: Load,
 ): number {
   return Math.max(
     concurrency === undefined ? 0 : load.concurrency / concurrency,
     cpuPercent === undefined ? 0 : load.cpuMillis / ((cpuBaseMillis * cpuPercent) / 100),
+    memoryTargetBytes === undefined ? 0 : (load.memoryBytes ?? 0) / memoryTargetBytes,
   );
 }
 

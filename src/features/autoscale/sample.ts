@@ -18,7 +18,8 @@ import {
   type Task,
   type TaskStatus,
 } from "../../model/state/index.ts";
-import type { NodeLoadReport } from "./load-report.ts";
+import { describeUnknownMemoryTarget } from "../../model/state/scaling.ts";
+import type { NodeLoadReport, ServiceLoadReport } from "./load-report.ts";
 import type { LoadSample } from "./scaler.ts";
 
 /** The result of polling all nodes once. */
@@ -53,6 +54,7 @@ export function sampleService(
     load: {
       concurrency: parts.reduce((sum, { concurrency }) => sum + concurrency, 0),
       cpuMillis: parts.reduce((sum, { cpuMillis }) => sum + cpuMillis, 0),
+      memoryBytes: sumMemory(parts, desiredReplicas(service)),
     },
     // Startup time does not count as idle time.
     isUsed: serving.length === 0 || parts.some(({ isUsed }) => isUsed),
@@ -60,10 +62,17 @@ export function sampleService(
     scaleDownBlocker:
       serving.length === 0
         ? "No replica was serving at the last poll."
-        : findRolloutBlocker(service, tasks),
+        : (describeUnknownMemoryTarget(service.spec) ?? findRolloutBlocker(service, tasks)),
     sleepBlocker: findSleepBlocker(round, service, serving),
     ports: { tcp: listPorts("tcp"), udp: listPorts("udp") },
   };
+}
+
+/** Counts at most `desired` replicas: the extra ones of a rollout add memory, but are no load. */
+function sumMemory(parts: readonly ServiceLoadReport[], desired: number): number {
+  const bytes = parts.reduce((sum, { memory }) => sum + (memory?.bytes ?? 0), 0);
+  const measured = parts.reduce((sum, { memory }) => sum + (memory?.replicas ?? 0), 0);
+  return measured > desired ? (bytes * desired) / measured : bytes;
 }
 
 function describeMissingReports({ state, reports }: PollRound, key: string): string | undefined {

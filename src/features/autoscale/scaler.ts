@@ -80,20 +80,18 @@ export class Scaler {
       reason: detail ? `${summary} ${detail}` : summary,
     });
     const isRising = atMs < this.#risesUntilMs;
-    const desired = isRising
-      ? requiredReplicas(policy, mean)
-      : steadyStateReplicas(policy, mean, replicas);
+    // Memory keeps its tolerance: each new replica adds its own, so the rise would never end.
+    const requiredByRise = (load: Load) =>
+      isRising ? requiredReplicas(policy, { ...load, memoryBytes: 0 }) : 0;
+    const desired = Math.max(steadyStateReplicas(policy, mean, replicas), requiredByRise(mean));
     const sustained = this.#sustainedLoad(sample);
-    const isSurge = isRising || fractionalReplicas(policy, sustained) >= surge.factor * replicas;
+    const isSurge = fractionalReplicas(policy, sustained) >= surge.factor * replicas;
+    const urgent = isSurge ? requiredReplicas(policy, sustained) : requiredByRise(sustained);
     const canScaleUp = atMs >= this.#scaleUpAfterMs;
-    if (
-      isSurge &&
-      canScaleUp &&
-      requiredReplicas(policy, sustained) > Math.max(desired, replicas)
-    ) {
+    if (canScaleUp && urgent > Math.max(desired, replicas)) {
       const time = formatWholeSeconds(policy.windowMs * surge.windowFraction);
       const reason = `For about ${time}: at least ${formatScalingLoad(policy, sustained)}.`;
-      return { replicas: requiredReplicas(policy, sustained), reason };
+      return { replicas: urgent, reason };
     }
     if (desired > replicas) {
       if (canScaleUp) return { replicas: desired, reason: summary };
@@ -183,5 +181,6 @@ function meanSince(sinceMs: number, intervals: readonly Interval[]): Load {
   return {
     concurrency: sum((load) => load.concurrency) / ms,
     cpuMillis: sum((load) => load.cpuMillis) / ms,
+    memoryBytes: sum((load) => load.memoryBytes ?? 0) / ms,
   };
 }

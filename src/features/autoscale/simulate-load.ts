@@ -6,6 +6,7 @@ import {
   desiredReplicas,
   scalingVersion,
 } from "../../model/state/index.ts";
+import { scalesByMemory } from "../../model/state/scaling.ts";
 import { formatScalingLoad } from "./format.ts";
 import { resolveScalingPolicy, steadyStateReplicas } from "./policy.ts";
 import type { AutoscaleCommand } from "./scaling-loop.ts";
@@ -29,6 +30,8 @@ export function simulateLoad(
   if (service.spec.isStopped) return `${key} is stopped. Start it with: skein start ${key}`;
   const autoscale = autoscaleOf(service);
   if (autoscale === undefined) return `${key} does not autoscale. Add \`x-autoscale\` to it.`;
+  if (scalesByMemory(autoscale) && autoscale.cpuPercent === undefined)
+    return `${key} scales by memory, which cannot be simulated. See: skein why ${key}`;
   if (cpuMillis > 0 && autoscale.cpuPercent === undefined) {
     return `${key} does not scale by CPU. Specify concurrent requests, such as ${key}=200`;
   }

@@ -310,7 +310,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   ...allow("isStopped", "removedAtEnd", "requiredPaths", "extensions", "containerExtensions"),
   mode: allow("kind", "replicas", "completions", "parallelism", "retries"),
   autoscale: {
-    ...allow("min", "max", "cpuPercent", "concurrency"),
+    ...allow("min", "max", "cpuPercent", "memoryPercent", "memoryBytes", "concurrency"),
     ...allow("windowMs", "cooldownMs", "idleMs", "holdMs"),
   },
   hook: allow("key", "container", "hasOwnImage", "timeoutMs"),

@@ -68,12 +68,44 @@ export function carryOverReplicas(before: Service, next: Service): Service {
   });
 }
 
+export function scalesByMemory({ memoryPercent, memoryBytes }: AutoscaleSpec): boolean {
+  return memoryPercent !== undefined || memoryBytes !== undefined;
+}
+
 /** The millicores per replica that correspond to a `cpuPercent` of 100. */
 export function cpuBaseMillisOf(template: TaskTemplate): number {
-  const declaredMillis = containersOf(template)
+  return listRequests(template, "cpuMillis").reduce((sum, each) => sum + each, 0) || 1_000;
+}
+
+/** The bytes per replica that correspond to a `memoryPercent` of 100, if every container has some. */
+export function memoryBaseBytesOf(template: TaskTemplate): number | undefined {
+  const requests = listRequests(template, "memoryBytes");
+  return requests.includes(0) ? undefined : requests.reduce((sum, each) => sum + each, 0);
+}
+
+/** The target working set per replica. Undefined also for a percentage that has no base. */
+export function memoryTargetBytesOf(
+  { memoryPercent, memoryBytes }: AutoscaleSpec,
+  template: TaskTemplate,
+): number | undefined {
+  if (memoryPercent === undefined) return memoryBytes;
+  const baseBytes = memoryBaseBytesOf(template);
+  return baseBytes && (baseBytes * memoryPercent) / 100;
+}
+
+/** Explains why a service's target for memory cannot be computed, which blocks its scale-down. */
+export function describeUnknownMemoryTarget({
+  autoscale,
+  template,
+}: ServiceSpec): string | undefined {
+  if (autoscale?.memoryPercent === undefined || memoryBaseBytesOf(template)) return undefined;
+  return "The memory utilization is unknown, because a container has no memory request. Set resources.requests.memory in each.";
+}
+
+function listRequests(template: TaskTemplate, resource: "cpuMillis" | "memoryBytes"): number[] {
+  return containersOf(template)
     .filter(({ role }) => role !== "init")
     .map(
-      ({ template: { reservations, limits } }) => reservations.cpuMillis ?? limits.cpuMillis ?? 0,
+      ({ template: { reservations, limits } }) => reservations[resource] ?? limits[resource] ?? 0,
     );
-  return declaredMillis.reduce((sum, each) => sum + each, 0) || 1_000;
 }

@@ -32,7 +32,7 @@ const bugs = [
   ["a peak never expires", "scaler", "peak.atMs >= atMs - policy.cooldownMs", "true"],
   ["a cooldown begins a window early", "scaler", "Peak({\n      atMs,", "Peak({ atMs: fromMs,"],
   ["a surge waits for the mean", "scaler", "factor: 2", "factor: 99"],
-  ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
+  ["the rest of a surge waits for the mean", "scaler", ": requiredByRise(sustained)", ": 0"],
   ["a spike is taken for a surge", "scaler", "windowFraction: 1 / 3", "windowFraction: 1 / 30"],
   ["there is no tolerance", "policy", "tolerance = 1.1", "tolerance = 1"],
   ["a rollout is ignored", "sample", "return isComplete", "return true"],

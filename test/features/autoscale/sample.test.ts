@@ -20,7 +20,7 @@ t.test("sampleService sums the load of all nodes, and ignores other services", a
     const { load, isUsed, missing } = sampleService(round, webIn(state), [task()]);
     t.strictSame(
       [load, isUsed, missing],
-      [{ concurrency: 14, cpuMillis: 720 }, usedOn !== "neither", undefined],
+      [{ concurrency: 14, cpuMillis: 720, memoryBytes: 0 }, usedOn !== "neither", undefined],
     );
   }
 });

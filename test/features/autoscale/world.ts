@@ -41,6 +41,7 @@ export class World {
   readonly #random: Random;
   readonly #up: Command;
   readonly #min: number;
+  readonly #scalesByMemory: boolean;
   readonly #state: Cell<ClusterState>;
   readonly #leads = [new Cell(true), new Cell(false)];
   readonly #sleepers: (() => void)[] = [];
@@ -65,10 +66,12 @@ export class World {
   constructor(seed: number) {
     this.#random = seededRandom(seed);
     this.#min = seed % 3;
+    this.#scalesByMemory = seed % 4 === 3;
     this.#up = up({
       min: this.#min,
       max,
       ...(seed % 2 === 0 && { concurrency: undefined, cpuPercent: 50 }),
+      ...(this.#scalesByMemory && { concurrency: undefined, memoryBytes: 1_000 }),
     });
     this.#state = new Cell(clusterWith(this.#up));
     this.#placeTask();
@@ -121,7 +124,8 @@ export class World {
   #reportLoad(node: NodeId): NodeLoadReport {
     if (node === "n2" && this.#isSilent) throw new Error("no response");
     const half = (this.#needs.at(-1) ?? 0) / 2;
-    return { [web]: { concurrency: half * 20, cpuMillis: half * 500, isUsed: half > 0 } };
+    const memory = { bytes: half * 1_000, replicas: this.#replicas / 2 };
+    return { [web]: { concurrency: half * 20, cpuMillis: half * 500, memory, isUsed: half > 0 } };
   }
 
   #injectFaults(): void {
@@ -224,6 +228,7 @@ export class World {
       !isFree ||
         calmMs < tickMs ||
         !isRising ||
+        this.#scalesByMemory ||
         this.#replicas >= least ||
         this.#since(this.#at.up) === 0,
       "a rise that has begun does not wait for the mean",

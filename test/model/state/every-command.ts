@@ -45,6 +45,7 @@ const exited = {
   message: "The container exited (exit code 3).",
   details: { exitCode: 3 },
 } as const;
+const times = { windowMs: 1_000, cooldownMs: 3_000, idleMs: 4_000, holdMs: 30_000 };
 const resources = { cpuMillis: 1_000, memoryBytes: 0 };
 
 /** One service of each kind that the commands need. */
@@ -53,7 +54,6 @@ export function specsIn(namespace: string): readonly ServiceSpec[] {
   const mounts = [
     { kind: "volume", source: `${namespace}_data`, target: "/var/lib/mysql", readOnly: false },
   ] as const;
-  const times = { windowMs: 1_000, cooldownMs: 3_000, idleMs: 4_000, holdMs: 30_000 };
   return [
     serviceSpec(one),
     serviceSpec({ ...one, name: "db", template: template({ mounts: [...mounts] }) }),
@@ -312,6 +312,18 @@ const script: Script = {
       basedOn: 0,
       nowMs,
     },
+    ...Object.entries({ share: { memoryPercent: 80 }, amount: { memoryBytes: 2 ** 28 } }).map(
+      ([name, memory]) => ({
+        object: objectFields({ kind: "HorizontalPodAutoscaler", namespace: staging.name, name }),
+        record: {
+          type: "scaling" as const,
+          target: { kind: "Deployment", name },
+          autoscale: { min: 1, max: 3, ...memory, ...times },
+        },
+        basedOn: 0,
+        nowMs,
+      }),
+    ),
   ],
   record_inspections: (state) => [
     {

@@ -10,16 +10,17 @@ import {
   taskAddress,
   tasksOf,
 } from "../../../model/state/index.ts";
+import { scalesByMemory } from "../../../model/state/scaling.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ReadInboundConnections } from "../../../proxy/controller/open-connections.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
-import type { CpuMeter } from "../cpu-meter.ts";
 import type { NodeLoadReport, ServiceLoadReport } from "../index.ts";
+import type { UsageMeter } from "../usage-meter.ts";
 
 type Sources = Pick<NodeContext, "state"> & {
   readonly statuses: ReadableCell<readonly TaskStatus[]>;
   readonly proxy: Pick<ProxyClient, "takeDemand">;
-  readonly cpu: CpuMeter;
+  readonly usage: UsageMeter;
   readonly readCallers: ReadInboundConnections;
 };
 
@@ -35,24 +36,33 @@ export async function measureNodeLoad(
     sources.statuses.get().filter(isServing),
     ({ taskId }) => state.tasks.get(taskId)?.service,
   );
-  const cpuMeteredTasks = (key: ServiceKey, { spec }: Service) =>
-    spec.autoscale?.cpuPercent === undefined ? [] : (serving.get(key) ?? []);
-  const cpu = sources.cpu.measure(
-    scaled.flatMap(([key, service]) => cpuMeteredTasks(key, service)),
+  const meteredTasks = (key: ServiceKey, { spec: { autoscale } }: Service) =>
+    autoscale && (autoscale.cpuPercent !== undefined || scalesByMemory(autoscale))
+      ? (serving.get(key) ?? [])
+      : [];
+  const usage = sources.usage.measure(
+    scaled.flatMap(([key, service]) => meteredTasks(key, service)),
   );
   const demandOf = await fetchProxyDemand(sources, options);
   const report: NodeLoadReport = {};
   for (const [key, service] of scaled) {
-    const used = cpuMeteredTasks(key, service).map(({ taskId }) => cpu.get(taskId));
+    const used = meteredTasks(key, service).map(({ taskId }) => usage.get(taskId));
+    const sum = (resource: "cpuMillis" | "memoryBytes") =>
+      used.reduce((total, each) => total + (each?.[resource] ?? 0), 0);
     const load: ServiceLoadReport = {
       concurrency: 0,
       isUsed: false,
-      cpuMillis: used.reduce((sum: number, each = 0) => sum + each, 0),
+      cpuMillis: sum("cpuMillis"),
       ...(used.includes(undefined) && {
         missing: "its daemon can read neither the cgroups nor the processes of its tasks",
       }),
       ...(isMetered(service) && demandOf(key)),
     };
+    if (used.length > 0 && service.spec.autoscale && scalesByMemory(service.spec.autoscale)) {
+      load.memory = { bytes: sum("memoryBytes"), replicas: used.length };
+      if (used.some((each) => each?.memoryBytes === undefined))
+        load.missing ??= "its cgroups have no memory controller";
+    }
     if (service.spec.autoscale?.min === 0)
       load.isUsed ||= await hasOpenConnections(sources, key, serving.get(key) ?? []);
     if (Object.values(load).some(Boolean)) report[key] = load;

@@ -19,13 +19,13 @@ import type { NodeContext, Submit } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { serviceObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import { CpuMeter } from "../cpu-meter.ts";
 import {
   formatScalingPolicy,
   nodeLoadReportSchema,
   resolveScalingPolicy,
   ScalingLoop,
 } from "../index.ts";
+import { UsageMeter } from "../usage-meter.ts";
 import { measureNodeLoad } from "./measure-load.ts";
 import { startWakeLoop } from "./wake-loop.ts";
 
@@ -73,9 +73,9 @@ export function startScaling(context: NodeContext, deps: ScalingDeps): ExplainSc
     submit,
     logger: context.logger.child({ part: "scaling" }),
   };
-  const cpu = new CpuMeter(deps.meter, clock);
+  const usage = new UsageMeter(deps.meter, clock);
   const requestLoad = serveUnary({ network, clock }, loadProtocol, (_, options) =>
-    measureNodeLoad({ ...shared, cpu, readCallers: readInboundConnections }, options),
+    measureNodeLoad({ ...shared, usage, readCallers: readInboundConnections }, options),
   );
   resources.use(startWakeLoop(shared));
   const loop = resources.use(
