@@ -81,6 +81,38 @@ t.test(
 );
 
 t.test(
+  "an autoscaler follows memory while its CPU metric is low",
+  { skip: kubeClusterUnavailable() ?? false, timeout },
+  async (t) => {
+    const cluster = await KubeCluster.start(t, 1);
+    const metric = (name: string, target: object) => ({
+      type: "Resource",
+      resource: { name, target },
+    });
+    await cluster.apply(workload("Deployment", { template: shell("web", "sleep 999") }), {
+      apiVersion: "autoscaling/v2",
+      kind: "HorizontalPodAutoscaler",
+      metadata: { name: "web" },
+      spec: {
+        scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
+        maxReplicas: 2,
+        metrics: [
+          metric("cpu", { type: "Utilization", averageUtilization: 900 }),
+          metric("memory", { type: "AverageValue", averageValue: "16Ki" }),
+        ],
+      },
+    });
+    await cluster.kubectl("wait deployment/web --for=jsonpath={.status.readyReplicas}=2", wait);
+    await cluster.kubectl(
+      "wait hpa/web --for=jsonpath={.status.currentMetrics[1].resource.name}=memory",
+      wait,
+    );
+    t.match(await cluster.kubectl("get hpa web"), /cpu: \d+%\/900%, memory: \d+\w*\/16Ki/);
+    t.match(await cluster.kubectl("describe hpa web"), /of memory \(16 KiB per replica\)/);
+  },
+);
+
+t.test(
   "a drain waits for a disruption budget until it is overridden",
   { skip: kubeClusterUnavailable() ?? false, timeout },
   async (t) => {

@@ -3,24 +3,35 @@
 import type { IHorizontalPodAutoscaler as IAutoscalerV1 } from "kubernetes-models/autoscaling/v1/HorizontalPodAutoscaler";
 import type { IHorizontalPodAutoscaler } from "kubernetes-models/autoscaling/v2/HorizontalPodAutoscaler";
 import { desiredReplicas, type Service } from "../../../model/state/index.ts";
+import type { RecordOf } from "../../../model/state/objects/records.ts";
 import {
+  findObject,
   hasRecord,
   recordsOf,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
-import { cpuBaseMillisOf } from "../../../model/state/scaling.ts";
+import {
+  cpuBaseMillisOf,
+  describeUnknownMemoryTarget,
+  memoryBaseBytesOf,
+} from "../../../model/state/scaling.ts";
 import {
   findScalingRule,
   findScalingTarget,
 } from "../../../model/state/scheduling/scaling-rules.ts";
 import type { MetricsFeed } from "../cluster/metrics.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
-import type { Column, Resource, View, WriteContext } from "../resource.ts";
+import { formatMemory } from "../quantity.ts";
+import type { Column, InspectContext, Resource, View, WriteContext } from "../resource.ts";
 import { formatTime } from "../time.ts";
 import {
   type AutoscalerSpec,
+  checkMemoryApplies,
   cpuMetric,
+  findMetric,
   isCpuMetric,
+  type ScalingResource,
+  scalingResources,
   setAutoscalerDefaults,
   toScalingRule,
   validateAutoscaler,
@@ -30,6 +41,12 @@ import {
 type V2 = IHorizontalPodAutoscaler & { spec: AutoscalerSpec };
 type V1 = IAutoscalerV1 & Required<Pick<IAutoscalerV1, "spec">>;
 
+/** How each resource is measured and shown. */
+const measures = {
+  cpu: { field: "cpuMillis", baseOf: cpuBaseMillisOf, format: (millis: number) => `${millis}m` },
+  memory: { field: "memoryBytes", baseOf: memoryBaseBytesOf, format: formatMemory },
+} as const;
+
 const columns: readonly Column<V1 | V2>[] = [
   nameColumn,
   {
@@ -38,7 +55,7 @@ const columns: readonly Column<V1 | V2>[] = [
   },
   {
     name: "Targets",
-    cell: ({ status }, { stored }) => `cpu: ${formatCurrent(status)}/${formatTarget(stored)}`,
+    cell: ({ status }, { stored }) => formatTargets(status, stored),
   },
   { name: "MinPods", cell: ({ spec }) => `${spec.minReplicas}` },
   { name: "MaxPods", cell: ({ spec }) => spec.maxReplicas },
@@ -70,20 +87,23 @@ function createV2(feed: MetricsFeed): Resource<V2> {
     version: "v2",
     stored: {
       setDefaults: ({ spec }) => setAutoscalerDefaults(spec),
-      validate: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
-      inspect: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
-      compile: ({ spec }) => ({ record: toScalingRule(spec) }),
+      validate: ({ spec }, context) =>
+        validateAutoscaler(spec, context.findings, storedSpec(context)),
+      inspect,
+      compile: ({ spec }, context) => ({ record: compile(spec, context) }),
       inputs: (stored, view) => [...inputs(stored, view), feed.sample],
       present(document, stored, view) {
-        const current = measureCpu(feed, stored, view);
+        const currentMetrics = [];
+        for (const name of scalingResources) {
+          const current = measure(name, feed, stored, view);
+          if (current) currentMetrics.push({ type: "Resource", resource: { name, current } });
+        }
         return {
           ...document,
           apiVersion: "autoscaling/v2",
           status: {
             ...replicaStatus(stored, view),
-            ...(current && {
-              currentMetrics: [{ type: "Resource", resource: { name: "cpu", current } }],
-            }),
+            ...(currentMetrics.length > 0 && { currentMetrics }),
             conditions: conditionsOf(stored, view),
           },
         };
@@ -100,15 +120,16 @@ function createV1(feed: MetricsFeed): Resource<V1> {
       setDefaults({ spec }) {
         spec.minReplicas ??= 1;
       },
-      validate: (object, context) => validateAutoscaler(toV2(object, context), context.findings),
+      validate: (object, context) =>
+        validateAutoscaler(toV2(object, context), context.findings, storedSpec(context)),
       compile(object, context) {
         const spec = toV2(object, context);
-        return { record: toScalingRule(spec), document: { ...object, spec } };
+        return { record: compile(spec, context), document: { ...object, spec } };
       },
       inputs: (stored, view) => [...inputs(stored, view), feed.sample],
       present(document, stored, view) {
         const { metrics, behavior: _behavior, ...spec } = view.decode<V2>(stored).spec;
-        const current = measureCpu(feed, stored, view)?.averageUtilization;
+        const current = measure("cpu", feed, stored, view)?.averageUtilization;
         const percent = metrics?.find(isCpuMetric)?.resource?.target.averageUtilization;
         return {
           ...document,
@@ -124,14 +145,32 @@ function createV1(feed: MetricsFeed): Resource<V1> {
   };
 }
 
+function compile(spec: AutoscalerSpec, { view, findings }: InspectContext): RecordOf<"scaling"> {
+  const rule = toScalingRule(spec, view.state);
+  checkMemoryApplies(spec, rule, findings);
+  return rule;
+}
+
+function inspect({ metadata = {}, spec }: V2, { view, findings }: InspectContext): void {
+  validateAutoscaler(spec, findings, spec);
+  const { namespace = "", name = "" } = metadata;
+  const stored = findObject(view.state, { kind: common.kind, namespace, name });
+  if (hasRecord(stored, "scaling")) checkMemoryApplies(spec, stored.record, findings);
+}
+
+function storedSpec({ stored, view }: WriteContext<V1 | V2>): AutoscalerSpec | undefined {
+  return stored && view.decode<V2>(stored).spec;
+}
+
 /** Keeps the stored settings that autoscaling/v1 cannot express. */
-function toV2({ spec }: V1, { stored, previous, view }: WriteContext<V1>): AutoscalerSpec {
+function toV2({ spec }: V1, context: WriteContext<V1>): AutoscalerSpec {
   const { targetCPUUtilizationPercentage: percent, ...shared } = spec;
-  const before = stored && view.decode<V2>(stored).spec;
-  if (before && percent === previous?.spec.targetCPUUtilizationPercentage)
+  const before = storedSpec(context);
+  if (before && percent === context.previous?.spec.targetCPUUtilizationPercentage)
     return { ...before, ...shared };
   const others = before?.metrics?.filter((each) => !isCpuMetric(each)) ?? [];
-  return { ...before, ...shared, metrics: [...others, cpuMetric(percent)] };
+  const isMemoryOnly = percent === undefined && before && findMetric(before, "memory");
+  return { ...before, ...shared, metrics: isMemoryOnly ? others : [...others, cpuMetric(percent)] };
 }
 
 function inputs(stored: StoredObject, view: View): readonly unknown[] {
@@ -142,34 +181,53 @@ function targetOf(stored: StoredObject, { state }: View): Service | undefined {
   return hasRecord(stored, "scaling") ? findScalingTarget(state, stored) : undefined;
 }
 
-/** The mean usage of the target's measured pods. */
-function measureCpu({ sample }: MetricsFeed, stored: StoredObject, view: View) {
+/** A rule's target for a resource: a percentage of the request, an amount per pod, or neither. */
+function targetFor(name: ScalingResource, { autoscale, cpuMillis }: RecordOf<"scaling">) {
+  return name === "cpu"
+    ? { percent: autoscale.cpuPercent, amount: cpuMillis }
+    : { percent: autoscale.memoryPercent, amount: autoscale.memoryBytes };
+}
+
+/** The mean usage of the target's measured pods, if the rule scales by that resource. */
+function measure(name: ScalingResource, { sample }: MetricsFeed, stored: StoredObject, view: View) {
   const spec = targetOf(stored, view)?.spec;
   if (!sample || !spec || !hasRecord(stored, "scaling")) return undefined;
+  const { field, baseOf, format } = measures[name];
   const used = sample.rows
     .filter(
       ({ namespace, services }) => namespace === spec.namespace && services?.includes(spec.name),
     )
-    .flatMap(({ cpuMillis }) => cpuMillis ?? []);
+    .map((row) => row[field])
+    .filter((each) => typeof each === "number");
   if (used.length === 0) return undefined;
   const mean = used.reduce((sum, each) => sum + each) / used.length;
-  const averageUtilization = Math.round((100 * mean) / cpuBaseMillisOf(spec.template));
-  return {
-    averageValue: `${Math.round(mean)}m`,
-    ...(!stored.record.cpuMillis && { averageUtilization }),
-  };
+  const averageValue = format(Math.round(mean));
+  const { percent, amount } = targetFor(name, stored.record);
+  if (amount !== undefined) return { averageValue };
+  const base = baseOf(spec.template);
+  if (percent === undefined || base === undefined) return undefined;
+  return { averageValue, averageUtilization: Math.round((100 * mean) / base) };
 }
 
-function formatCurrent(status: Partial<V1["status"] & V2["status"]> = {}): string {
-  const current = status.currentMetrics?.[0]?.resource?.current;
-  const percent = current?.averageUtilization ?? status.currentCPUUtilizationPercentage;
-  return percent === undefined ? `${current?.averageValue ?? "<unknown>"}` : `${percent}%`;
-}
+type Status = Partial<V1["status"] & V2["status"]>;
 
-function formatTarget(stored: StoredObject | undefined): string {
+function formatTargets(status: Status | undefined, stored: StoredObject | undefined): string {
   if (!hasRecord(stored, "scaling")) return "<unknown>";
-  const { cpuMillis, autoscale } = stored.record;
-  return cpuMillis ? `${cpuMillis}m` : `${autoscale.cpuPercent}%`;
+  const parts = [];
+  for (const name of scalingResources) {
+    const { percent, amount } = targetFor(name, stored.record);
+    const target = amount ? measures[name].format(amount) : percent && `${percent}%`;
+    if (target) parts.push(`${name}: ${formatCurrent(name, status)}/${target}`);
+  }
+  return parts.join(", ");
+}
+
+function formatCurrent(name: ScalingResource, status: Status = {}): string {
+  const metric = status.currentMetrics?.find(({ resource }) => resource?.name === name);
+  const current = metric?.resource?.current;
+  const percentInV1 = name === "cpu" ? status.currentCPUUtilizationPercentage : undefined;
+  const percent = current?.averageUtilization ?? percentInV1;
+  return percent === undefined ? `${current?.averageValue ?? "<unknown>"}` : `${percent}%`;
 }
 
 /** A decision changes the workload's replica count in the same log entry, so both are equal. */
@@ -215,6 +273,9 @@ function conditionsOf(stored: StoredObject, view: View) {
         `The autoscaler ${rule.name} has the same target. Delete one of them.`,
       ),
     ];
-  const decision = target.scaling?.reason ?? "The replica count follows the CPU usage.";
+  const unknown = describeUnknownMemoryTarget(target.spec);
+  if (unknown !== undefined)
+    return [able, condition("ScalingActive", "False", "FailedGetResourceMetric", unknown)];
+  const decision = target.scaling?.reason ?? "The replica count follows the metrics.";
   return [able, condition("ScalingActive", "True", "ValidMetricFound", decision)];
 }

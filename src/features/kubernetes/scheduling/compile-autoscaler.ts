@@ -8,8 +8,14 @@ import {
   maxHoldMs,
   maxWindowMs,
 } from "../../../model/spec/limits.ts";
+import {
+  clusterVersionOf,
+  memoryScalingMinVersion,
+} from "../../../model/state/fsm/cluster-version.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
+import { scalesByMemory } from "../../../model/state/scaling.ts";
 import type { Findings } from "../findings.ts";
 import { checkRange, itemsAt, requireName, requireOneOf } from "../pods/validate/checks.ts";
 import { parseQuantity } from "../quantity.ts";
@@ -17,6 +23,8 @@ import { parseQuantity } from "../quantity.ts";
 export type AutoscalerSpec = IHorizontalPodAutoscalerSpec;
 
 const scalableKinds = ["Deployment", "ReplicaSet", "ReplicationController", "StatefulSet"];
+export const scalingResources = ["cpu", "memory"] as const;
+export type ScalingResource = (typeof scalingResources)[number];
 const directions = ["scaleUp", "scaleDown"] as const;
 const minWindowSeconds = 15;
 const defaultCooldownSeconds = 300;
@@ -35,6 +43,14 @@ export function isCpuMetric({ type, resource }: IMetricSpec): boolean {
   return type === "Resource" && resource?.name === "cpu";
 }
 
+/** The metric by which a resource scales the target: the first that names it. */
+export function findMetric(
+  { metrics }: AutoscalerSpec,
+  name: ScalingResource,
+): IMetricSpec | undefined {
+  return metrics?.find(({ type, resource }) => type === "Resource" && resource?.name === name);
+}
+
 export function setAutoscalerDefaults(spec: AutoscalerSpec): void {
   spec.minReplicas ??= 1;
   if (!spec.metrics?.length) spec.metrics = [cpuMetric()];
@@ -49,7 +65,12 @@ export function setAutoscalerDefaults(spec: AutoscalerSpec): void {
   }
 }
 
-export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): void {
+/** `stored` is the spec that this one replaces. */
+export function validateAutoscaler(
+  spec: AutoscalerSpec,
+  findings: Findings,
+  stored: AutoscalerSpec | undefined,
+): void {
   const { scaleTargetRef: target, minReplicas = 1, maxReplicas = 0, metrics = [] } = spec;
   checkRange(findings, "spec.minReplicas", minReplicas, 1, maxAutoscaleReplicas);
   checkRange(
@@ -63,17 +84,9 @@ export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): vo
   requireName(findings, "spec.scaleTargetRef.name", target.name, "pathSegment");
   if (target.kind !== "ReplicationController" && !target.apiVersion?.includes("/"))
     findings.invalid("spec.scaleTargetRef.apiVersion", target.apiVersion ?? "", "use apps/v1");
-  const cpu = metrics.find(isCpuMetric);
-  if (cpu === undefined)
-    findings.forbidden(
-      "spec.metrics",
-      "Skein scales only by CPU usage. Add a Resource metric named cpu",
-    );
-  for (const [path, metric] of itemsAt("spec.metrics", metrics)) {
+  for (const [path, metric] of itemsAt("spec.metrics", metrics))
     validateMetric(findings, path, metric);
-    if (metric.resource && metric !== cpu)
-      findings.alert(path, "has no effect: Skein scales by the first cpu metric only");
-  }
+  checkIgnoredMetrics(spec, findings, stored);
   for (const direction of directions) {
     const path = `spec.behavior.${direction}`;
     const {
@@ -94,6 +107,45 @@ export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): vo
     if (policies && !sameValue(policies, defaultPolicies(direction)))
       findings.warn(`${path}.policies`, "has no effect: Skein chooses the size of each step");
   }
+}
+
+/** A stored metric stays, with its alert: earlier releases accepted it. */
+function checkIgnoredMetrics(
+  spec: AutoscalerSpec,
+  findings: Findings,
+  stored: AutoscalerSpec | undefined,
+): void {
+  const reason = "Skein scales only by the CPU and memory usage of whole pods";
+  const used = scalingResources.map((name) => findMetric(spec, name));
+  if (!used.some(Boolean)) {
+    findings.forbidden("spec.metrics", `${reason}. Use a Resource metric named cpu or memory`);
+    return;
+  }
+  const listIgnored = (each: AutoscalerSpec) =>
+    [...itemsAt("spec.metrics", each.metrics)].filter(([, metric]) =>
+      scalingResources.every((name) => findMetric(each, name) !== metric),
+    );
+  const accepted = stored ? listIgnored(stored) : [];
+  for (const [path, metric] of listIgnored(spec)) {
+    const detail = `${reason}, with one Resource metric each. Remove this metric`;
+    if (!accepted.some(([, each]) => sameValue(each, metric))) findings.forbidden(path, detail);
+    // The other types of metric get their alert from their verdict.
+    else if (metric.resource) findings.alert(path, detail);
+  }
+}
+
+/** Raises an alert if the spec has a memory metric that its scaling rule lacks. */
+export function checkMemoryApplies(
+  spec: AutoscalerSpec,
+  rule: RecordOf<"scaling">,
+  findings: Findings,
+): void {
+  const metric = findMetric(spec, "memory");
+  if (metric === undefined || scalesByMemory(rule.autoscale)) return;
+  findings.alert(
+    `spec.metrics[${spec.metrics?.indexOf(metric)}]`,
+    "has no effect until this object changes while all nodes run Skein 0.6 or newer. Once they do, run: kubectl annotate hpa NAME upgraded=true",
+  );
 }
 
 function validateMetric(findings: Findings, path: string, { type, resource }: IMetricSpec): void {
@@ -120,19 +172,21 @@ function validateMetric(findings: Findings, path: string, { type, resource }: IM
       findings.required(`${at}.averageUtilization`, "set it or averageValue");
   } else if (averageUtilization !== undefined)
     findings.forbidden(`${at}.averageValue`, "averageUtilization is set too: keep only one");
-  else if (toMillis(averageValue) <= 0)
+  else if (toInteger(averageValue, 1) <= 0)
     findings.invalid(`${at}.averageValue`, averageValue, "use an amount above 0");
 }
 
-export function toScalingRule(spec: AutoscalerSpec): RecordOf<"scaling"> {
+export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): RecordOf<"scaling"> {
   const {
     scaleTargetRef: { kind, name },
     minReplicas: min = 1,
     maxReplicas: max,
     behavior,
   } = spec;
-  const { averageUtilization, averageValue } =
-    spec.metrics?.find(isCpuMetric)?.resource?.target ?? {};
+  const cpu = findMetric(spec, "cpu")?.resource?.target;
+  // Older nodes scale by the CPU metric alone. Without one, the version gate refuses the rule.
+  const omitsMemory = cpu !== undefined && clusterVersionOf(state) < memoryScalingMinVersion;
+  const memory = omitsMemory ? undefined : findMetric(spec, "memory")?.resource?.target;
   const window = Math.max(minWindowSeconds, behavior?.scaleUp?.stabilizationWindowSeconds ?? 0);
   const cooldown = behavior?.scaleDown?.stabilizationWindowSeconds ?? defaultCooldownSeconds;
   return {
@@ -141,17 +195,19 @@ export function toScalingRule(spec: AutoscalerSpec): RecordOf<"scaling"> {
     autoscale: {
       min,
       max,
-      ...(averageUtilization && { cpuPercent: averageUtilization }),
+      ...(cpu?.averageUtilization && { cpuPercent: cpu.averageUtilization }),
+      ...(memory?.averageUtilization && { memoryPercent: memory.averageUtilization }),
+      ...(memory?.averageValue !== undefined && { memoryBytes: toInteger(memory.averageValue, 1) }),
       windowMs: window * 1_000,
       cooldownMs: Math.max(window, cooldown) * 1_000,
       // These apply only to scaling to zero.
       idleMs: maxWindowMs,
       holdMs: maxHoldMs,
     },
-    ...(averageValue !== undefined && { cpuMillis: toMillis(averageValue) }),
+    ...(cpu?.averageValue !== undefined && { cpuMillis: toInteger(cpu.averageValue, 1_000) }),
   };
 }
 
-function toMillis(quantity: string | number): number {
-  return Math.min(Math.ceil((parseQuantity(quantity) ?? 0) * 1_000), Number.MAX_SAFE_INTEGER);
+function toInteger(quantity: string | number, scale: number): number {
+  return Math.min(Math.ceil((parseQuantity(quantity) ?? 0) * scale), Number.MAX_SAFE_INTEGER);
 }

@@ -1,4 +1,4 @@
-import { alerts, refused, type Verdicts, warns, works } from "./verdict.ts";
+import { refused, type Verdicts, warns, works } from "./verdict.ts";
 
 const affinityFields =
   "requiredDuringSchedulingIgnoredDuringExecution preferredDuringSchedulingIgnoredDuringExecution";
@@ -56,14 +56,14 @@ export const schedulingVerdicts: Verdicts = {
 
   ...works("HorizontalPodAutoscalerSpec", "scaleTargetRef minReplicas maxReplicas behavior"),
   ...works("HorizontalPodAutoscalerSpec", "targetCPUUtilizationPercentage"),
-  ...works("HorizontalPodAutoscalerSpec", "metrics", "One must be the resource cpu."),
+  ...works("HorizontalPodAutoscalerSpec", "metrics", "At most one for each resource."),
   ...works("CrossVersionObjectReference", "apiVersion kind name"),
   ...works("MetricSpec", "type"),
-  ...works("MetricSpec", "resource", "Resources other than cpu raise an alert."),
-  ...alerts(
+  ...works("MetricSpec", "resource", "Resources other than cpu and memory are refused."),
+  ...refused(
     "MetricSpec",
     "containerResource external object pods",
-    "has no effect: Skein scales by the CPU usage of whole pods",
+    "Skein scales only by the CPU and memory usage of whole pods. Use a Resource metric named cpu or memory",
   ),
   ...works("ResourceMetricSource", "name target"),
   ...works("MetricTarget", "type averageUtilization averageValue"),
