@@ -5,6 +5,7 @@ import { isJobMode } from "../../src/model/spec/index.ts";
 import type { ClusterState, Service, Task } from "../../src/model/state/index.ts";
 import { wasStoppedFirst } from "../../src/scheduler/stop-reasons.ts";
 import { convergedMs, type SimCluster } from "./cluster.ts";
+import { taskOf } from "./engine.ts";
 import { requiredMonitorMs } from "./monitor-period.ts";
 import { isFaultFree } from "./services.ts";
 import { pollMs, type ServingTracker } from "./serving-tracker.ts";
@@ -76,6 +77,8 @@ export class UpdateChecker {
     if (update.order !== "stop-first") return;
     const host = this.#cluster.hosts.find((each) => each.id === nodeId);
     if (host === undefined || host.engine.images.has(template.image)) return;
+    // The container may have crashed since the last poll, and then the stop loses nothing.
+    if (!host.engine.running().some((container) => taskOf(container) === id)) return;
     this.#cluster.reportViolation(
       `${id} was stopped before ${nodeId} had pulled ${template.image}`,
     );
