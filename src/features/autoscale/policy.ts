@@ -31,7 +31,8 @@ export function resolveScalingPolicy(
 ): ScalingPolicy {
   return {
     ...autoscale,
-    cpuBaseMillis: cpuBaseMillisOf(template),
+    ...(autoscale.cpuMillis && { cpuPercent: 100 }),
+    cpuBaseMillis: autoscale.cpuMillis ?? cpuBaseMillisOf(template),
     memoryTargetBytes: memoryTargetBytesOf(autoscale, template),
   };
 }

@@ -19,6 +19,8 @@ export const autoscaleSpec = z
     max: z.int().min(1).max(maxAutoscaleReplicas),
     /** Target CPU usage, relative to a replica's reservation, else its limit, else one CPU. */
     cpuPercent: z.int().min(1).max(maxCpuPercent).optional(),
+    /** Target CPU usage per replica. It overrides `cpuPercent`, which is rounded and bounded. */
+    cpuMillis: z.int().positive().optional(),
     /** Target working set, relative to a replica's reservation. Compose has no key for it. */
     memoryPercent: z.int().min(1).max(maxCpuPercent).optional(),
     /** Target working set per replica, in place of `memoryPercent`. */

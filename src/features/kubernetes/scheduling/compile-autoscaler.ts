@@ -185,7 +185,9 @@ export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): Record
   } = spec;
   const cpu = findMetric(spec, "cpu")?.resource?.target;
   // Older nodes scale by the CPU metric alone. Without one, the version gate refuses the rule.
-  const omitsMemory = cpu !== undefined && clusterVersionOf(state) < memoryScalingMinVersion;
+  const hasOlderNodes = clusterVersionOf(state) < memoryScalingMinVersion;
+  const omitsMemory = cpu !== undefined && hasOlderNodes;
+  const cpuMillis = cpu?.averageValue === undefined ? 0 : toInteger(cpu.averageValue, 1_000);
   const memory = omitsMemory ? undefined : findMetric(spec, "memory")?.resource?.target;
   const window = Math.max(minWindowSeconds, behavior?.scaleUp?.stabilizationWindowSeconds ?? 0);
   const cooldown = behavior?.scaleDown?.stabilizationWindowSeconds ?? defaultCooldownSeconds;
@@ -196,6 +198,7 @@ export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): Record
       min,
       max,
       ...(cpu?.averageUtilization && { cpuPercent: cpu.averageUtilization }),
+      ...(cpuMillis > 0 && !hasOlderNodes && { cpuMillis }),
       ...(memory?.averageUtilization && { memoryPercent: memory.averageUtilization }),
       ...(memory?.averageValue !== undefined && { memoryBytes: toInteger(memory.averageValue, 1) }),
       windowMs: window * 1_000,
@@ -204,7 +207,7 @@ export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): Record
       idleMs: maxWindowMs,
       holdMs: maxHoldMs,
     },
-    ...(cpu?.averageValue !== undefined && { cpuMillis: toInteger(cpu.averageValue, 1_000) }),
+    ...(cpuMillis > 0 && { cpuMillis }),
   };
 }
 

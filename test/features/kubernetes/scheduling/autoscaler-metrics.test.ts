@@ -1,4 +1,8 @@
 import t from "tap";
+import {
+  fractionalReplicas,
+  resolveScalingPolicy,
+} from "../../../../src/features/autoscale/policy.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
 import { memoryScalingMinVersion } from "../../../../src/model/state/fsm/cluster-version.ts";
 import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
@@ -62,6 +66,14 @@ t.test("a memory metric scales alone or beside CPU, and shows in the status", as
   t.equal(autoscaleOf(api)?.memoryBytes, 200 * 2 ** 20);
   t.equal(autoscaleOf(api)?.cpuPercent, undefined);
   t.strictSame(await rows(api, kind, 2, 2), ["memory: 75Mi/200Mi"]);
+});
+
+t.test("an amount of CPU is the target, however small the request", async (t) => {
+  const target = { type: "AverageValue", averageValue: "2" };
+  await using api = await startWith(deployment, autoscaler(resource("cpu", target)));
+  const spec = api.cluster.state.services.get(web)?.spec;
+  const policy = spec?.autoscale && resolveScalingPolicy(spec.autoscale, spec.template);
+  t.equal(policy && fractionalReplicas(policy, { concurrency: 0, cpuMillis: 3_000 }), 1.5);
 });
 
 t.test("the status says when a memory request is missing", async (t) => {
