@@ -34,6 +34,7 @@ const chapters: readonly (readonly [SectionName, string])[] = [
   ["redirect", "`redirect` of a route"],
   ["rate_limit", "`rate_limit` of a route"],
   ["forward_auth", "`forward_auth` of a route"],
+  ["cors", "`cors` of a route"],
   ["hsts", "`hsts` of a route"],
   ["healthcheck", "`healthcheck`"],
   ["x-healthcheck", "`x-healthcheck`"],

@@ -131,6 +131,11 @@ export const ingressKeys: SectionSchema = {
     "true",
     "Adds `Strict-Transport-Security` to HTTPS responses.",
   ),
+  cors: supported(
+    { kind: "short", section: "cors", shape: "ORIGIN" },
+    "https://shop.example",
+    "Lets pages of other origins read the responses. The proxy answers their preflight requests itself, before any restriction.",
+  ),
   trusted_proxies: supported(
     texts,
     "[10.0.0.0/8]",
@@ -178,6 +183,19 @@ export const rateLimitKeys: SectionSchema = {
   ),
   per: supported(duration(1), "1m", "The period. Default 1s."),
   burst: supported(integer(1, 1_000_000_000), "50", "The maximum burst. Default: `requests`."),
+};
+
+export const corsKeys: SectionSchema = {
+  origins: supported(
+    texts,
+    "[https://*.shop.example]",
+    "Origins without a path, or `*` for all. Required.",
+  ),
+  methods: supported(texts, "[PUT]", "Allowed besides GET, HEAD and POST."),
+  headers: supported(texts, "[Authorization]", "Request headers that a page may set."),
+  expose_headers: supported(texts, "[ETag]", "Response headers that a page may read."),
+  credentials: supported(boolean, "true", "Allows cookies. Browsers refuse that with `*`."),
+  max_age: supported(duration(), "1h", "How long browsers cache a preflight. Default 5s."),
 };
 
 export const hstsKeys: SectionSchema = {

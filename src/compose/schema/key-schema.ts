@@ -28,6 +28,7 @@ export type SectionName =
   | "redirect"
   | "rate_limit"
   | "hsts"
+  | "cors"
   | "forward_auth"
   | "healthcheck"
   | "x-healthcheck"

@@ -33,6 +33,7 @@ import {
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys, preDeployKeys, preStartKeys } from "./hook-keys.ts";
 import {
+  corsKeys,
   forwardAuthKeys,
   hstsKeys,
   ingressKeys,
@@ -222,6 +223,7 @@ export const keyTable: Readonly<Record<SectionName, SectionSchema>> = withExtens
   redirect: redirectKeys,
   rate_limit: rateLimitKeys,
   hsts: hstsKeys,
+  cors: corsKeys,
   forward_auth: forwardAuthKeys,
   healthcheck: healthcheckKeys,
   "x-healthcheck": daemonHealthcheckKeys,

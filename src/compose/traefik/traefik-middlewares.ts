@@ -8,10 +8,11 @@ import {
   detectHashKind,
   framingHeaderPattern,
   headerValuePattern,
+  isCorsOrigin,
 } from "../../model/spec/network/ingress-patterns.ts";
 import { readBoolean } from "../../model/spec/scalars.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
-import { splitRanges, splitUsers } from "../compile/ingress/compile-middleware.ts";
+import { splitList, splitUsers } from "../compile/ingress/compile-middleware.ts";
 import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 
 /** The options of an `x-ingress` entry. */
@@ -44,6 +45,9 @@ const namedHeaders: Readonly<Record<string, readonly [name: string, value?: stri
   contentsecuritypolicy: ["Content-Security-Policy"],
   referrerpolicy: ["Referrer-Policy"],
   permissionspolicy: ["Permissions-Policy"],
+  featurepolicy: ["Feature-Policy"],
+  contentsecuritypolicyreportonly: ["Content-Security-Policy-Report-Only"],
+  custombrowserxssvalue: ["X-XSS-Protection"],
 };
 
 /** `ipStrategy` is not read: it takes the address from a header, whoever has sent that. */
@@ -67,7 +71,7 @@ const translators = new Map(
     },
     headers: {
       reads: new RegExp(
-        `^(?:custom\\w+headers\\..+|sts\\w+|${Object.keys(namedHeaders).join("|")})$`,
+        `^(?:custom\\w+headers\\..+|sts\\w+|accesscontrol.+|addvaryheader|${Object.keys(namedHeaders).join("|")})$`,
       ),
       ignores: /^(?!allowedhosts)/,
       keys: headerKeys,
@@ -152,7 +156,7 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
   if ("forward_auth" in second && changesAuthRequest(first)) return undefined;
   const allow = mergeAllowLists(first["allow"], second["allow"]);
   if (Array.isArray(allow) && allow.length === 0) return undefined;
-  const isMerged = (key: string) => key === "allow" || key.endsWith("_headers");
+  const isMerged = (key: string) => key === "allow" || key === "cors" || key.endsWith("_headers");
   const names = [first, second].flatMap(Object.keys).filter((key) => !isMerged(key));
   const features = names.map((key) => key.replace(/^(?:strip_prefix|redirect)$/, "rewrite"));
   if (new Set(features).size < features.length) return undefined;
@@ -163,6 +167,7 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
     ...first,
     ...second,
     allow,
+    cors: first["cors"] ?? second["cors"],
     ...merged("request_headers", first, second),
     ...merged("response_headers", second, first),
   });
@@ -170,7 +175,7 @@ function mergeKeys(first: IngressKeys, second: IngressKeys): IngressKeys | undef
 
 function mergeAllowLists(first: Json | undefined, second: Json | undefined): Json | undefined {
   if (!Array.isArray(first) || !Array.isArray(second)) return first ?? second;
-  return intersectRanges(splitRanges(first.join()), splitRanges(second.join()));
+  return intersectRanges(splitList(first.join()), splitList(second.join()));
 }
 
 /** Traefik's authenticator sees what earlier middlewares changed. Skein's sees the original request. */
@@ -182,7 +187,7 @@ function changesAuthRequest(earlier: IngressKeys): boolean {
 /** Does not split lists, since a whole list may come from one variable. */
 function allowKeys(settings: TraefikLabels): IngressKeys | undefined {
   const allow = [...settings].flatMap(([key, list]) => (key.startsWith("sourcerange") ? list : []));
-  const isValid = allow.length > 0 && allow.flatMap(splitRanges).every(isAddressRange);
+  const isValid = allow.length > 0 && allow.flatMap(splitList).every(isAddressRange);
   return isValid ? { allow } : undefined;
 }
 
@@ -259,7 +264,32 @@ function headerKeys(settings: TraefikLabels): IngressKeys | undefined {
     request_headers: Object.fromEntries(request),
     response_headers: Object.fromEntries(response),
     ...(seconds > 0 && { hsts }),
+    ...corsKeys(settings),
   };
+}
+
+/** A regular expression is passed on as an origin, so that the deploy is refused and names it. */
+function corsKeys(settings: TraefikLabels): IngressKeys {
+  const lists = (name: string) =>
+    [...settings].flatMap(([key, list]) =>
+      key.replace(/\[\d+\]$/, "") === `accesscontrol${name}` && list ? list : [],
+    );
+  // An entry that is no origin matches nothing. A valid list stays whole, as it may be a variable.
+  const listed = [...lists("alloworigin"), ...lists("alloworiginlist")].flatMap((list) =>
+    splitList(list).every(isCorsOrigin) ? list : splitList(list).filter(isCorsOrigin),
+  );
+  const origins = [...listed, ...lists("alloworiginlistregex")];
+  if (origins.length === 0) return {};
+  const seconds = Number(settings.get("accesscontrolmaxage"));
+  const cors = omitEmpty({
+    origins,
+    methods: lists("allowmethods"),
+    headers: lists("allowheaders"),
+    expose_headers: lists("exposeheaders"),
+    credentials: isOn(settings, "accesscontrolallowcredentials"),
+    max_age: seconds > 0 ? `${seconds}s` : undefined,
+  });
+  return { cors };
 }
 
 /** Does not split lists, since a whole list may come from one variable. */

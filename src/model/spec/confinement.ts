@@ -200,6 +200,7 @@ const ingressRules: FieldRules<IngressRule> = {
     rateLimit: allow("requests", "perMs", "burst"),
     users: allow("name", "hash"),
     hsts: allow("maxAgeMs", "includesSubdomains", "isPreloaded"),
+    cors: allow("origins", "methods", "headers", "exposedHeaders", "allowsCredentials", "maxAgeMs"),
   },
 };
 
@@ -310,7 +311,8 @@ export const specRules: FieldRules<ServiceSpec> = {
   ...allow("isStopped", "removedAtEnd", "requiredPaths", "extensions", "containerExtensions"),
   mode: allow("kind", "replicas", "completions", "parallelism", "retries"),
   autoscale: {
-    ...allow("min", "max", "cpuPercent", "memoryPercent", "memoryBytes", "concurrency"),
+    ...allow("min", "max", "concurrency"),
+    ...allow("cpuPercent", "cpuMillis", "memoryPercent", "memoryBytes"),
     ...allow("windowMs", "cooldownMs", "idleMs", "holdMs"),
   },
   hook: allow("key", "container", "hasOwnImage", "timeoutMs"),

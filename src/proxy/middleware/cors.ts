@@ -4,6 +4,7 @@ import type { Cors } from "../../model/spec/network/ingress-spec.ts";
 import { createFieldReader, createFieldWriter } from "./field-lines.ts";
 
 const readOrigin = createFieldReader("origin");
+const readRequestedMethod = createFieldReader("access-control-request-method");
 const readVary = createFieldReader("vary");
 
 export class CorsPolicy {
@@ -29,9 +30,10 @@ export class CorsPolicy {
     this.#setFixedFields = createFieldWriter(fields);
   }
 
-  /** As in ingress-nginx, that is every OPTIONS request of an allowed origin. */
+  /** Any other OPTIONS request is the replica's, as WebDAV needs. */
   answersPreflight(startLine: string, requestLines: string): boolean {
-    return startLine.startsWith("OPTIONS ") && this.#findAllowedOrigin(requestLines) !== undefined;
+    if (!startLine.startsWith("OPTIONS ") || !readRequestedMethod(requestLines)) return false;
+    return this.#findAllowedOrigin(requestLines) !== undefined;
   }
 
   responseLines(lines: string, requestLines: string): string {

@@ -30,6 +30,9 @@ t.test("invalid middleware options are rejected", async (t) => {
       'path: "/admin/*", rate_limit: 1/s',
       /`\*` in `\/admin\/\*` is not a wildcard.*write `\/admin`/,
     ],
+    ["cors: shop.example", /`shop.example` is not a CORS origin/],
+    ["cors: {methods: [PUT]}", /`cors` has no origins/],
+    ['cors: {origins: ["*"], headers: ["A: b"]}', /`A: b` is not valid in `cors.headers`/],
     ["hsts: 1y", /max_age/],
     ["trusted_proxies: [nginx]", /`nginx` .* is not an address/],
   ];

@@ -86,6 +86,7 @@ const manifests: Readonly<Record<SectionName, (values: Values) => Values>> = {
   redirect: (values) => manifests.ingress({ redirect: { to: "/old", ...values } }),
   rate_limit: (values) => manifests.ingress({ rate_limit: { requests: 1, ...values } }),
   forward_auth: (values) => manifests.ingress({ forward_auth: { url: "http://auth", ...values } }),
+  cors: (values) => manifests.ingress({ cors: { origins: ["*"], ...values } }),
   hsts: (values) => manifests.ingress({ hsts: values }),
   healthcheck: (values) => service({ healthcheck: { test: "true", ...values } }),
   "x-healthcheck": (values) =>

@@ -251,3 +251,30 @@ t.test("an assumed port and labels that route nothing get a notice", async (t) =
   ] as const;
   for (const [web, notice] of cases) t.match(deploy({ web }).notices.join("\n"), notice);
 });
+
+t.test("CORS labels become the route's option, and a regular expression is refused", async (t) => {
+  const withCors = (...settings: readonly string[]) => ({
+    labels: [
+      "routers.a.middlewares=cors",
+      ...settings.map((each) => `middlewares.cors.headers.accessControl${each}`),
+    ],
+  });
+  const setup = withCors(
+    "AllowOriginList=https://shop.test, shop.test",
+    "AllowMethods=GET,PUT",
+    "AllowHeaders[0]=X-Token",
+    "AllowCredentials=true",
+    "MaxAge=100",
+  );
+  for (const manifest of [deploy(setup), convert(setup)])
+    t.strictSame(rulesOf(manifest)[0]?.options?.cors, {
+      origins: ["https://shop.test"],
+      methods: "GET, PUT",
+      headers: "X-Token",
+      allowsCredentials: true,
+      maxAgeMs: 100_000,
+    });
+  t.equal(rulesOf(deploy(withCors("MaxAge=100")))[0]?.options, undefined, "no origin is allowed");
+  const { text, access } = project(withCors("AllowOriginListRegex=^https://.*[.]shop[.]test"));
+  matchWhole(t, findProblems(optIn + text, access), [/is not a CORS origin/]);
+});

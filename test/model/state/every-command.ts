@@ -291,6 +291,25 @@ const script: Script = {
         heldBackends: [{ name: "web", port: 80 }],
         rules: [
           { host: "staging.test", path: "/", targets: [{ backend: { name: "web", port: 88 } }] },
+          {
+            host: "staging.test",
+            path: "/api",
+            targets: [
+              {
+                backend: { name: "web", port: 88 },
+                options: {
+                  cors: {
+                    origins: ["https://*.staging.test"],
+                    methods: "GET, PUT",
+                    headers: "Authorization",
+                    exposedHeaders: "ETag",
+                    allowsCredentials: true,
+                    maxAgeMs: 600_000,
+                  },
+                },
+              },
+            ],
+          },
         ],
       },
       basedOn: 0,
@@ -312,18 +331,19 @@ const script: Script = {
       basedOn: 0,
       nowMs,
     },
-    ...Object.entries({ share: { memoryPercent: 80 }, amount: { memoryBytes: 2 ** 28 } }).map(
-      ([name, memory]) => ({
-        object: objectFields({ kind: "HorizontalPodAutoscaler", namespace: staging.name, name }),
-        record: {
-          type: "scaling" as const,
-          target: { kind: "Deployment", name },
-          autoscale: { min: 1, max: 3, ...memory, ...times },
-        },
-        basedOn: 0,
-        nowMs,
-      }),
-    ),
+    ...Object.entries({
+      share: { memoryPercent: 80 },
+      amount: { memoryBytes: 2 ** 28, cpuMillis: 500 },
+    }).map(([name, memory]) => ({
+      object: objectFields({ kind: "HorizontalPodAutoscaler", namespace: staging.name, name }),
+      record: {
+        type: "scaling" as const,
+        target: { kind: "Deployment", name },
+        autoscale: { min: 1, max: 3, ...memory, ...times },
+      },
+      basedOn: 0,
+      nowMs,
+    })),
   ],
   record_inspections: (state) => [
     {

@@ -21,11 +21,17 @@ t.test("a replica's own CORS headers are replaced, and its Vary is kept", async 
 
 t.test("a preflight gets a response without content, in HTTP/1 and HTTP/2", async (t) => {
   const { get, port } = await startMiddlewareHarness(t, [{}], { route: { options: { cors } } });
-  const { status, headers } = await get("/", { method: "OPTIONS", headers: { origin } });
+  const preflight = { origin, "access-control-request-method": "GET" };
+  t.has(
+    await get("/", { method: "OPTIONS", headers: { origin } }),
+    { status: 200 },
+    "no preflight",
+  );
+  const { status, headers } = await get("/", { method: "OPTIONS", headers: preflight });
   t.equal(status, 204);
   t.equal(headers["content-length"], undefined);
   const session = await openSession(t, port);
-  t.has(await http2Request(session, { ":method": "OPTIONS", origin }), {
+  t.has(await http2Request(session, { ":method": "OPTIONS", ...preflight }), {
     headers: { ":status": 204, "access-control-allow-origin": origin },
   });
 });

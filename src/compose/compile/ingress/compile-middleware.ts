@@ -185,14 +185,14 @@ export function readHsts(entry: Section, key: string): RouteOptions["hsts"] {
 }
 
 /** A whole list may come from one variable. */
-export function splitRanges(list: string): readonly string[] {
+export function splitList(list: string): readonly string[] {
   return list.split(",").map((range) => range.trim());
 }
 
 export function readRanges(entry: Section, key: string): string[] | undefined {
   const ranges = entry
     .texts(key)
-    .flatMap(({ text: list, position }) => splitRanges(list).map((text) => ({ text, position })));
+    .flatMap(({ text: list, position }) => splitList(list).map((text) => ({ text, position })));
   for (const { text, position } of ranges.filter(({ text }) => !isAddressRange(text))) {
     entry.diagnostics.problem(
       position,

@@ -4,6 +4,7 @@ import { routeOptionFields, routeOptionTable } from "../../../model/spec/diff/re
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";
+import { readCors } from "./compile-cors.ts";
 import {
   readAllowList,
   readForwardAuth,
@@ -44,6 +45,7 @@ const readers: {
   isInMaintenance: readFlag,
   maintenancePage: readMaintenancePage,
   hsts: readHsts,
+  cors: readCors,
   trustedProxies: readRanges,
   logsAccess: readFlag,
 };

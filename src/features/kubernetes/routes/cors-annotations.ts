@@ -1,7 +1,7 @@
 // Translates the CORS annotations of ingress-nginx, with its defaults.
 
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
-import { corsOriginPattern } from "../../../model/spec/network/ingress-patterns.ts";
+import { isCorsOrigin } from "../../../model/spec/network/ingress-patterns.ts";
 import type { Cors } from "../../../model/spec/network/ingress-spec.ts";
 import { clusterVersionOf } from "../../../model/state/fsm/cluster-version.ts";
 import { findObject, hasRecord } from "../../../model/state/objects/stored-object.ts";
@@ -36,8 +36,7 @@ const names: Syntax = {
 
 const syntaxes: Readonly<Record<string, Syntax>> = {
   "cors-allow-origin": {
-    isValid: (value) =>
-      splitList(value).every((origin) => origin === "*" || corsOriginPattern.test(origin)),
+    isValid: (value) => splitList(value).every(isCorsOrigin),
     remedy:
       "write * or origins without a path, separated by commas, such as https://shop.example, https://*.shop.example:8443",
   },

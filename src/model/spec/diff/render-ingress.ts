@@ -101,6 +101,18 @@ export const routeOptionTable: { readonly [F in Field]: Option<NonNullable<Route
         preload: isPreloaded,
       }),
   },
+  cors: {
+    key: "cors",
+    render: ({ origins = ["*"], methods, headers, exposedHeaders, allowsCredentials, maxAgeMs }) =>
+      omitEmpty({
+        origins,
+        methods: methods || undefined,
+        headers: headers || undefined,
+        expose_headers: exposedHeaders,
+        credentials: allowsCredentials,
+        max_age: durationLiteral(maxAgeMs),
+      }),
+  },
   trustedProxies: { key: "trusted_proxies" },
   logsAccess: { key: "access_log" },
 };

@@ -17,6 +17,11 @@ export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
 export const corsOriginPattern =
   /^(?:[a-z][a-z\d+.-]{0,63}:\/\/(?:\*\.)?[\w.-]{1,253}(?::\d{1,5})?|null)$/i;
 
+/** Also accepts `*`, which stands for every origin. */
+export function isCorsOrigin(text: string): boolean {
+  return text === "*" || corsOriginPattern.test(text);
+}
+
 /** The host of a rule that applies to every request. */
 export const anyHost = "";
 

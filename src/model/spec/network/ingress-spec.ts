@@ -46,6 +46,16 @@ const forwardAuthSpec = z.strictObject({
   signIn: text.refine(isSignInUrl, urlSyntax).optional(),
 });
 
+const corsSpec = z.strictObject({
+  /** Absent if every origin is allowed. */
+  origins: z.array(text.regex(corsOriginPattern)).optional(),
+  methods: headerRule.shape.value,
+  headers: headerRule.shape.value,
+  exposedHeaders: headerRule.shape.value.optional(),
+  allowsCredentials: optionalTrue,
+  maxAgeMs: z.int().nonnegative(),
+});
+
 /**
  * The middleware options of an ingress rule. They are copied unchanged into the route table, and
  * changing them restarts nothing. Each field has a key in `ingress-keys.ts`, and is read and
@@ -94,20 +104,11 @@ export const routeOptionsSpec = z.strictObject({
   /** Added to the daemon's trusted proxies. */
   trustedProxies: z.array(text).optional(),
   logsAccess: optionalTrue,
+  cors: corsSpec.optional(),
 });
 
 /** With `isAdded`, existing headers of that name stay. */
 const headerEdits = z.array(headerRule.extend({ isAdded: optionalTrue })).optional();
-
-const corsSpec = z.strictObject({
-  /** Absent if every origin is allowed. */
-  origins: z.array(text.regex(corsOriginPattern)).optional(),
-  methods: headerRule.shape.value,
-  headers: headerRule.shape.value,
-  exposedHeaders: headerRule.shape.value.optional(),
-  allowsCredentials: optionalTrue,
-  maxAgeMs: z.int().nonnegative(),
-});
 
 /** All options that the proxy implements. Only route records can have the additional ones. */
 export const proxyOptionsSpec = routeOptionsSpec.extend({
@@ -125,7 +126,6 @@ export const proxyOptionsSpec = routeOptionsSpec.extend({
       status: z.literal([301, 302, 303, 307, 308]),
     })
     .optional(),
-  cors: corsSpec.optional(),
 });
 
 /** One `host[/path] -> port` rule of `x-ingress`, served by every node. */

@@ -20,7 +20,10 @@ function site(settings: Readonly<Record<string, string>>, path = "/") {
   );
 }
 
-const from = (origin: string, method = "GET") => ({ method, headers: { origin } });
+const from = (origin: string, method = "GET") => ({
+  method,
+  headers: { origin, ...(method === "OPTIONS" && { "access-control-request-method": "PUT" }) },
+});
 
 t.test("enable-cors has the defaults of ingress-nginx, and reflects no origin", async (t) => {
   const { kube, send } = await startRoutes(t);
