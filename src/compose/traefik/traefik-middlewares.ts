@@ -71,7 +71,7 @@ const translators = new Map(
     },
     headers: {
       reads: new RegExp(
-        `^(?:custom\\w+headers\\..+|sts\\w+|accesscontrol.+|addvaryheader|${Object.keys(namedHeaders).join("|")})$`,
+        `^(?:custom\\w+headers\\..+|sts\\w+|accesscontrol.+|addvaryheader|ssl(?:temporary)?redirect|${Object.keys(namedHeaders).join("|")})$`,
       ),
       ignores: /^(?!allowedhosts)/,
       keys: headerKeys,

@@ -148,11 +148,7 @@ function readRouter(
     ]),
   );
   const middlewares = [...byName.values()];
-  const schemes = resolveSchemes(
-    own,
-    open,
-    middlewares.map(({ kind }) => kind),
-  );
+  const schemes = resolveSchemes(own, open, middlewares);
   const { hasTls } = schemes;
   const matches = readTraefikRule(rule);
   const translated = matches.map(({ host = "", path = "/" }) =>
@@ -192,7 +188,7 @@ function readRouter(
 function resolveSchemes(
   router: TraefikLabels,
   entryPoints: readonly EntryPoint[],
-  middlewareKinds: readonly (string | undefined)[],
+  middlewares: ReturnType<typeof resolveMiddlewares>,
 ): Pick<TraefikRouter, "hasTls" | "servesPlain" | "isRedirect" | "mayProtect"> {
   const isNamed = listAt(router, "entrypoints").length > 0;
   const demandsTls = isEnabled(router, "tls");
@@ -204,13 +200,16 @@ function resolveSchemes(
   const plain = entryPoints.filter(({ scheme }) => scheme === "http");
   const isOnlyPlain = plain.length > 0 && plain.length === entryPoints.length;
   const entryRedirects = plain.some(({ settings }) => isEnabled(settings, "http.redirections"));
-  const redirects = middlewareKinds.includes("redirectscheme");
+  const redirects = middlewares.some(({ kind }) => kind === "redirectscheme");
+  const hasSslRedirect = middlewares.some(({ settings }) =>
+    ["sslredirect", "ssltemporaryredirect"].some((key) => isEnabled(settings, key)),
+  );
   const isAtPlain = isNamed ? plain.length > 0 : undefined;
   return {
     hasTls,
-    servesPlain: !(demandsTls || redirects || entryRedirects) && isAtPlain,
+    servesPlain: !(demandsTls || redirects || hasSslRedirect || entryRedirects) && isAtPlain,
     isRedirect: !hasTls && (redirects || (entryRedirects && isOnlyPlain)),
-    mayProtect: !isOnlyPlain && middlewareKinds.some((kind) => kind !== "redirectscheme"),
+    mayProtect: !isOnlyPlain && middlewares.some(({ kind }) => kind !== "redirectscheme"),
   };
 }
 

@@ -278,3 +278,14 @@ t.test("CORS labels become the route's option, and a regular expression is refus
   const { text, access } = project(withCors("AllowOriginListRegex=^https://.*[.]shop[.]test"));
   matchWhole(t, findProblems(optIn + text, access), [/is not a CORS origin/]);
 });
+
+t.test("`sslRedirect` keeps a route off plain HTTP", async (t) => {
+  for (const redirects of [true, false]) {
+    const labels = [
+      "routers.a.entrypoints=web",
+      "routers.a.middlewares=secure",
+      `middlewares.secure.headers.sslRedirect=${redirects}`,
+    ];
+    t.equal(rulesOf(deploy({ labels }))[0]?.https?.redirects, redirects);
+  }
+});

@@ -3,7 +3,7 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { isCorsOrigin } from "../../../model/spec/network/ingress-patterns.ts";
 import type { Cors } from "../../../model/spec/network/ingress-spec.ts";
-import { clusterVersionOf } from "../../../model/state/fsm/cluster-version.ts";
+import { clusterVersionOf, corsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import { findObject, hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { Findings } from "../findings.ts";
@@ -13,9 +13,6 @@ import { checkOptions } from "./route-support.ts";
 
 export const corsKey =
   /^(?:nginx\.)?ingress\.kubernetes\.io\/(enable-cors|cors-(?:allow-(?:origin|methods|headers|credentials)|expose-headers|max-age))$/;
-
-/** The cluster version from which a route record can have the option. */
-const corsMinVersion = 10;
 
 const defaultMethods = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
 const defaultHeaders =
