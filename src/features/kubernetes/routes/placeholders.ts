@@ -3,6 +3,12 @@
 
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import {
+  findFrontend,
+  frontendKey,
+  listPublishedPorts,
+} from "../../../model/state/frontends/frontend.ts";
+import { listCandidateServices } from "../../../model/state/frontends/select-pods.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { listOpenedPorts } from "../../../model/state/network/opened-ports.ts";
 import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
@@ -13,6 +19,7 @@ import {
   findObject,
   hasRecord,
   type ObjectName,
+  type ObjectWith,
   recordsOf,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
@@ -186,7 +193,8 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
       .values()
       .map((each) => [placeholderNameOf(each).name, each]),
   );
-  const keepsPortPrivate = (placeholder: StoredObject) => {
+  const keepsPortPrivate = (placeholder: ObjectWith<"route">) => {
+    if (awaitsPods(state, placeholder)) return true;
     const alone = placeholders.filter((each) => each !== placeholder).reduce(withoutObject, state);
     return listOpenedPorts(alone, without).length > 0;
   };
@@ -207,6 +215,14 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
       return successor !== undefined && successor.version > version;
     });
   });
+}
+
+/** Whether a held Service publishes a port, and has no workload now, as while that is replaced. */
+function awaitsPods(state: ClusterState, { namespace, record }: ObjectWith<"route">): boolean {
+  return (record.heldBackends ?? [])
+    .flatMap(({ name }) => findFrontend(state, frontendKey(namespace, name)) ?? [])
+    .filter((frontend) => listPublishedPorts(frontend.record).length > 0)
+    .some((frontend) => listCandidateServices(state, frontend).length === 0);
 }
 
 function listObsoleteGateways(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {

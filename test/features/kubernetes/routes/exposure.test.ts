@@ -122,6 +122,27 @@ t.test(
   },
 );
 
+t.test("a balancer stays private while its workload is replaced", async (t) => {
+  const { kube, isLimited } = await startBalancer(t);
+  await kube.apply(admin(office));
+  await kube.delete("Ingress", "admin");
+  await kube.delete("Pod", "a");
+  kube.run();
+  await kube.apply(...application("a"));
+  t.ok(isLimited());
+});
+
+t.test("a host port stays private until its pod is deleted", async (t) => {
+  await using kube = await KubeHarness.start();
+  const ports = [{ name: "http", containerPort: 8080, hostPort: 8088 }];
+  const containers = [{ name: "main", image: "web:1", ports }];
+  await kube.apply(...application("a", { containers }), admin(office));
+  await kube.delete("Ingress", "admin");
+  t.same(await listNames(kube), ["admin.closed"]);
+  await kube.delete("Pod", "a");
+  t.same(await listNames(kube), []);
+});
+
 t.test("a backend that returns ends its placeholder", async (t) => {
   const { kube } = await startBalancer(t);
   await kube.apply(admin(office, {}, "a"));
@@ -142,7 +163,6 @@ t.test("a placeholder lasts only while it keeps a port private", async (t) => {
   const ends: Record<string, (kube: KubeHarness) => Promise<unknown>> = {
     "a new route": (kube) => kube.apply(admin(office, {}, "renamed")),
     "no balancer": (kube) => kube.delete("Service", "lb"),
-    "no pods": (kube) => kube.delete("Pod", "a"),
     "a confirmation": (kube) =>
       kube.apply({ ...balancer, metadata: { ...balancer.metadata, annotations: confirmed } }),
   };
