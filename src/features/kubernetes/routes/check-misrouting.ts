@@ -3,7 +3,7 @@
 
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import type { WriteContext } from "../resource.ts";
-import { enablesCors } from "./cors-annotations.ts";
+import { corsKey, enablesCors } from "./cors-annotations.ts";
 import { classAnnotation } from "./read-classes.ts";
 
 type Annotation = { readonly key: string; readonly value: string };
@@ -27,6 +27,8 @@ const controllerKey =
 const disabled = /^(?:|false|off|none|0)$/i;
 
 const unchangedPath = `forward the path unchanged, to another part of the application. Use ${nginxPrefix}rewrite-target instead`;
+const noRedirect = `not redirect. Use ${nginxPrefix}permanent-redirect, temporal-redirect or app-root instead`;
+const noHttpsRedirect = `not redirect. List the host in spec.tls, or use ${nginxPrefix}force-ssl-redirect instead`;
 const elsewhere = "Remove it, and do that in the application or in a proxy pod";
 
 /** The first row that names an annotation decides. */
@@ -76,7 +78,7 @@ const unsupported: readonly Unsupported[] = [
   },
   {
     nginx: /^server-alias$/,
-    others: /\/server-alias(?:-regex)?$/,
+    others: /\/(?:server-alias(?:-regex)?|host-aliases)$/,
     matters: (ingress, { value }) =>
       value.split(/[\s,]+/).some((alias) => alias !== "" && !listHosts(ingress).includes(alias)),
     detail: "not serve these host names. Repeat the rules for each, in every Ingress of the host",
@@ -88,14 +90,61 @@ const unsupported: readonly Unsupported[] = [
     detail: `not serve the other host name. Remove it, and give that name an Ingress with ${nginxPrefix}permanent-redirect: https://HOST$request_uri`,
   },
   {
+    others:
+      /^(?!ingress\.kubernetes\.io\/).*\/(?:(?:force-)?ssl-redirect|redirect-to-https|http-to-https)$/,
+    matters: (ingress) => !forcesTls(ingress),
+    detail: noHttpsRedirect,
+  },
+  {
+    others: /^konghq\.com\/protocols$/,
+    matters: (ingress, { value }) => !/\b(?:http|grpc|ws)\b/.test(value) && !forcesTls(ingress),
+    detail: noHttpsRedirect,
+  },
+  {
     others: /^(?:traefik\.)?ingress\.kubernetes\.io\/redirect-entry-point$/,
     matters: (ingress, { value }) => !(/^(?:https|websecure)$/.test(value) && forcesTls(ingress)),
-    detail: `not redirect. List the host in spec.tls, or use ${nginxPrefix}force-ssl-redirect instead`,
+    detail: noHttpsRedirect,
   },
   {
     // `redirect-permanent` only sets the status of another redirect.
     others: /^(?:traefik\.)?ingress\.kubernetes\.io\/redirect-(?:regex|replacement)$/,
-    detail: `not redirect. Use ${nginxPrefix}permanent-redirect, temporal-redirect or app-root instead`,
+    detail: noRedirect,
+  },
+  {
+    others:
+      /^(?!ingress\.kubernetes\.io\/).*\/(?:(?:request|http|permanent|temporal)-redirect|redirect-to|app-root)$/,
+    detail: noRedirect,
+  },
+  {
+    nginx: /^(?:permanent|temporal)-redirect-code$/,
+    // The proxy's own status keeps the method, as 307 and 308 do.
+    matters: (_ingress, { key, value }) =>
+      !(key.includes("permanent") ? /^30[18]$/ : /^30[27]$/).test(value),
+    detail:
+      "use another status. Remove it, and choose between permanent-redirect and temporal-redirect",
+  },
+  {
+    others:
+      /\/(?:(?:http-(?:allow|block)-)?methods|headers\..+|(?:\w+-)?match-(?:method|header|query|pseudo).*|route-acl|canary)$/,
+    detail:
+      "choose the backend by host and path alone. Remove it, and give these requests their own host or path, or check them in the application",
+  },
+  {
+    others: /\/(?:router\.pathmatcher|path-type|path-regex)$/,
+    matters: (_ingress, { value }) => !/^(?:PathPrefix|prefix|begin)$/.test(value),
+    detail: "match the paths by their pathType. Remove it, and use Exact or Prefix",
+  },
+  {
+    others:
+      /^(?!ingress\.kubernetes\.io\/backend-protocol$).*\/(?:backend-protocol|upstream-scheme|ssl-services|server-ssl|secure-backends)$/,
+    matters: (_ingress, { value }) => !/^(?:http|h1|h2|grpc)$/i.test(value),
+    detail: "send plain HTTP to the pods. Remove it, and use their plain port",
+  },
+  {
+    // A misspelt `cors-allow-origin` would allow every origin.
+    nginx: /^cors-(?!enable$)/,
+    matters: (ingress, { key }) => enablesCors(ingress) && !corsKey.test(key),
+    detail: "use the CORS defaults, since it knows no such annotation. Correct its name",
   },
   {
     nginx: /^custom-headers$/,

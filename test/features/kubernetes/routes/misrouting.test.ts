@@ -80,6 +80,15 @@ const unsupported = [
   ["nginx", `${nginx}/mirror-target`, "http://copy.test$request_uri"],
   ["nginx", `${nginx}/proxy-cookie-path`, "/ /docs"],
   ["nginx", `${nginx}/limit-connections`, "10"],
+  ["nginx", `${nginx}/permanent-redirect-code`, "302"],
+  ["kong", "konghq.com/methods", "POST"],
+  ["kong", "konghq.com/headers.x-tenant", "shop"],
+  ["kong", "konghq.com/host-aliases", "store.test"],
+  ["kong", "konghq.com/protocols", "https"],
+  ["haproxy", "haproxy.org/request-redirect", "store.test"],
+  ["alb", `${alb}/ssl-redirect`, "443"],
+  ["alb", `${alb}/backend-protocol`, "HTTPS"],
+  ["traefik", `${traefik}/router.pathmatcher`, "Path"],
   ["higress", `${nginx}/server-alias`, "store.test"],
   ["haproxy", "haproxy.org/cors-enable", "true"],
   ["haproxy", "haproxy.org/request-set-header", "X-Tenant shop"],
@@ -112,6 +121,9 @@ t.test("an annotation is refused once another part of the Ingress gives it effec
   const to = `${nginx}/proxy-redirect-to`;
   const redirects = site("nginx", { [`${nginx}/proxy-redirect-from`]: "/", [to]: "/docs/" });
   t.strictSame(refusedFields(await kube.tryApply(redirects)), [`metadata.annotations[${to}]`]);
+  const typo = `${nginx}/cors-allow-origins`;
+  const cors = site("nginx", { [`${nginx}/enable-cors`]: "true", [typo]: "https://shop.test" });
+  t.strictSame(refusedFields(await kube.tryApply(cors)), [`metadata.annotations[${typo}]`]);
   const action = `${alb}/actions.moved`;
   const defaultBackend = backendOf("moved", { name: "use-annotation" });
   const moved = ingress("web", { defaultBackend }, { [action]: '{"type":"redirect"}' });
@@ -131,6 +143,10 @@ t.test("an annotation without effect on its controller is no refusal and no aler
     ["alb", { [`${nginx}/custom-http-errors`]: "404", [`${alb}/actions.unused`]: "{}" }],
     ["traefik", { "ingress.kubernetes.io/rewrite-target": "/" }],
     ["traefik", { [`${traefik}/rule-type`]: "PathPrefix" }],
+    ["traefik", { [`${traefik}/router.pathmatcher`]: "PathPrefix" }],
+    ["kong", { "konghq.com/protocols": "http,https" }],
+    ["alb", { [`${alb}/ssl-redirect`]: "443", [`${nginx}/force-ssl-redirect`]: "true" }],
+    ["alb", { [`${alb}/backend-protocol`]: "HTTP" }],
     ["traefik", { [`${traefik}/rule-type`]: "PathPrefixStrip" }, "/"],
     ["traefik", { [`${traefik}/redirect-permanent`]: "true" }],
     [
