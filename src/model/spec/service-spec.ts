@@ -491,6 +491,8 @@ export const serviceSpecSchema = z.strictObject({
   publicPorts: optionalTexts,
   /** An upgrade has left its ports open to everyone, until the next deploy replaces the spec. */
   keepsPortsOpen: optionalTrue,
+  /** Set only by a backup: the service's `retiredPorts` that a rollback has published again. */
+  retiredPorts: z.array(z.strictObject({ name: z.string(), port: z.int() })).optional(),
   ingress: z.array(ingressRuleSpec),
   /** Absent if no network option is set. */
   network: networkSpec.optional(),

@@ -1,4 +1,10 @@
+import assert from "node:assert/strict";
 import t from "tap";
+import { serviceKeyOf } from "../../../src/model/state/index.ts";
+import {
+  listLimitedPorts,
+  withRetiredPorts,
+} from "../../../src/model/state/network/private-ports.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 
@@ -7,7 +13,7 @@ const everyone = { ...open, allow: ["0.0.0.0/0", "::/0"] };
 const restricted = { ...open, path: "/admin", allow: ["10.0.0.0/8"] };
 const password = { basic_auth: [`ann:{SHA}${"A".repeat(27)}=`], tls: "off" };
 
-function put(routes: readonly object[], ports: readonly string[] = []) {
+function put(routes: readonly object[], ports: readonly (string | object)[] = []) {
   const specs = toServices({ service: { "x-ingress": routes, ports } });
   return { kind: "put_services", specs, nowMs: 0 } as const;
 }
@@ -70,6 +76,39 @@ t.test(
     const { refusal, warnings } = await preview(api, put([everyone], ["9000:8000"]));
     t.equal(refusal, undefined);
     t.match(warnings.join(), "is no longer private");
+  },
+);
+
+t.test(
+  "a host port that left with its route stays private in a rollback and a restore",
+  async (t) => {
+    const ports = [{ target: 8000, published: 9000, mode: "host" }];
+    const first = put([restricted], ports);
+    const [spec] = first.specs;
+    assert.ok(spec);
+    const key = serviceKeyOf(spec);
+    const isPrivate = ({ cluster: { state } }: KubeHarness) => {
+      const service = state.services.get(key);
+      return service && listLimitedPorts(state, service, spec.template.hostPorts).length > 0;
+    };
+    await using api = await KubeHarness.start();
+    api.cluster.submit(first);
+    api.run();
+    api.cluster.submit(put([]));
+    t.ok(isPrivate(api), "while the old task runs");
+    api.run();
+    api.cluster.submit({ kind: "roll_back_service", service: key, nowMs: api.cluster.now });
+    const rolledBack = api.cluster.state.services.get(key)?.spec ?? spec;
+    t.strictSame([rolledBack.ingress, rolledBack.template.hostPorts.length], [[], 1]);
+    t.ok(isPrivate(api));
+
+    await using restored = await KubeHarness.start();
+    restored.cluster.submit({ ...first, specs: [withRetiredPorts(api.cluster.state, rolledBack)] });
+    t.ok(isPrivate(restored));
+    t.match(
+      (await preview(restored, put([], ports))).refusal?.message,
+      "would open it to everyone",
+    );
   },
 );
 

@@ -288,7 +288,10 @@ const script: Script = {
       object: objectFields({ kind: "Ingress", namespace: staging.name, name: "web" }),
       record: {
         type: "route",
-        heldBackends: [{ name: "web", port: 80 }],
+        heldBackends: [
+          { name: "web", port: 80 },
+          { name: "web", port: 88, isService: true },
+        ],
         rules: [
           { host: "staging.test", path: "/", targets: [{ backend: { name: "web", port: 88 } }] },
           {

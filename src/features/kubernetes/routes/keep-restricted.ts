@@ -25,6 +25,7 @@ import {
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
+import type { HeldBackend } from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
@@ -100,18 +101,15 @@ async function closeOpened(
     } else if (isSameRoute && !isOwn && !checkSuccessor(before, origin, next, context.findings))
       return;
   }
-  const ports = listOpenedPorts(before, after);
-  // Only a backend leads to a port that its service publishes itself.
-  const held = ports.some(({ frontend }) => frontend === undefined) ? restricted : opened;
-  const backends = [
-    ...held.flatMap(({ key, rule: { backendPort: port } }) => {
-      const frontend = parseFrontendKey(key);
-      return frontend && port !== undefined ? { name: frontend.name, port } : [];
-    }),
-    ...ports.flatMap(({ frontend, port }) =>
-      frontend?.namespace === origin.namespace ? { name: frontend.name, port: port.target } : [],
-    ),
-  ];
+  const backends: HeldBackend[] = opened.flatMap(({ key, rule: { backendPort: port } }) => {
+    const frontend = parseFrontendKey(key);
+    return frontend && port !== undefined ? { name: frontend.name, port } : [];
+  });
+  for (const { frontend, service, port } of listOpenedPorts(before, after)) {
+    const { namespace, name } = frontend ?? service.spec;
+    if (namespace === origin.namespace)
+      backends.push({ name, port: port.target, ...(!frontend && { isService: true }) });
+  }
   const matches = opened.map(({ rule }) => rule);
   // A Service or Gateway often has the name of its route, which has a placeholder of its own.
   const name = hasRecord(origin, "route")

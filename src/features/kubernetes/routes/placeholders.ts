@@ -31,7 +31,7 @@ import {
   placeholderNameOf,
 } from "../../../model/state/routes/placeholders.ts";
 import type {
-  RouteBackend,
+  HeldBackend,
   RouteRecord,
   RouteRule,
 } from "../../../model/state/routes/route-record.ts";
@@ -68,7 +68,7 @@ export async function closePaths(
   {
     matches,
     backends,
-  }: { readonly matches: readonly PathMatch[]; readonly backends: readonly RouteBackend[] },
+  }: { readonly matches: readonly PathMatch[]; readonly backends: readonly HeldBackend[] },
   context: GuardContext,
 ): Promise<void> {
   const { state } = context.view;
@@ -82,7 +82,7 @@ export async function closePaths(
   const rules = [...byName.values()];
   const held = [...added, ...(earlier?.heldBackends ?? [])];
   const heldBackends = [
-    ...new Map(held.map((each) => [`${each.name} ${each.port}`, each])).values(),
+    ...new Map(held.map((each) => [`${each.name} ${each.port} ${each.isService}`, each])).values(),
   ];
   const record: RouteRecord = { type: "route", rules, ...(held.length > 0 && { heldBackends }) };
   await store({ name, cause, document: toIngress(rules), record }, context);
@@ -220,6 +220,7 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
 /** Whether a held Service publishes a port, and has no workload now, as while that is replaced. */
 function awaitsPods(state: ClusterState, { namespace, record }: ObjectWith<"route">): boolean {
   return (record.heldBackends ?? [])
+    .filter(({ isService }) => !isService)
     .flatMap(({ name }) => findFrontend(state, frontendKey(namespace, name)) ?? [])
     .filter((frontend) => listPublishedPorts(frontend.record).length > 0)
     .some((frontend) => listCandidateServices(state, frontend).length === 0);

@@ -10,7 +10,7 @@ import { coversPort } from "../../spec/network/port-claims.ts";
 import { namesAddress } from "../../spec/network/public-ports.ts";
 import { limitsClients, turnsClientsAway } from "../../spec/network/restrictions.ts";
 import { forwardsToReplicas } from "../../spec/service-queries.ts";
-import type { ClusterState, Service } from "../cluster-state.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
 import { listCandidateServices, resolveTargetPort } from "../frontends/select-pods.ts";
 import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version.ts";
@@ -104,6 +104,16 @@ export function listLimitedFrontendPorts(
   return limited;
 }
 
+/** Returns a spec to save, with what keeps its host ports private besides its routes. */
+export function withRetiredPorts(state: ClusterState, spec: ServiceSpec): ServiceSpec {
+  const retiredPorts = state.services
+    .get(serviceKeyOf(spec))
+    ?.retiredPorts?.filter(({ port }) =>
+      spec.template.hostPorts.some(({ target }) => target === port),
+    );
+  return retiredPorts?.length ? { ...spec, retiredPorts } : spec;
+}
+
 export function hasPrivatePorts(state: ClusterState): boolean {
   return clusterVersionOf(state) >= privatePortsMinVersion;
 }
@@ -144,7 +154,8 @@ function listRestrictedRoutes(state: ClusterState, service: Service): readonly R
       (isShared && hasRestrictedClaim(state, { host: rule.host, name }));
     if (isRestricted) routes.push({ name, port: rule.port });
   }
-  return [...routes, ...listHeldPorts(state, service)];
+  const retired = [service, service.spec].flatMap(({ retiredPorts = [] }) => retiredPorts);
+  return [...routes, ...listHeldPorts(state, service), ...retired];
 }
 
 /** The services of a weighted route share their restrictions. */

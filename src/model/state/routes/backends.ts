@@ -21,7 +21,7 @@ import {
   type HostRule,
   rulesByBackend,
 } from "./active-rules.ts";
-import type { RouteTarget } from "./route-record.ts";
+import type { HeldBackend, RouteTarget } from "./route-record.ts";
 import { listWebhookRules, webhookBackend } from "./webhook-rules.ts";
 
 export const servicesByHost = groupIndex(
@@ -74,13 +74,17 @@ export function listRulesOf(state: ClusterState, { spec }: Service): readonly Se
   return routes;
 }
 
+function heldKeyOf(namespace: string, { name, isService }: HeldBackend): ServiceKey {
+  return isService ? serviceKey(namespace, name) : frontendKey(namespace, name);
+}
+
 const holdersByBackend = groupIndex(
   ({ namespace, record }: ObjectWith<"route">) =>
-    (record.heldBackends ?? []).map(({ name }) => frontendKey(namespace, name)),
+    (record.heldBackends ?? []).map((backend) => heldKeyOf(namespace, backend)),
   (a, b) => compareText(a.name, b.name),
 );
 
-/** Groups the placeholders by the frontends that they hold. Cheap to diff. */
+/** Groups the placeholders by the frontends and services that they hold. Cheap to diff. */
 export function placeholdersByBackend(state: ClusterState) {
   return holdersByBackend(recordsOf(state, "route"));
 }
@@ -89,10 +93,11 @@ export function placeholdersByBackend(state: ClusterState) {
 export function listHeldPorts(state: ClusterState, { spec }: Service) {
   const byBackend = placeholdersByBackend(state);
   const held: { readonly name: string; readonly port: number | undefined }[] = [];
-  for (const key of byBackend.size > 0 ? listFrontendKeys(state, serviceKeyOf(spec)) : []) {
+  const own = serviceKeyOf(spec);
+  for (const key of byBackend.size > 0 ? [own, ...listFrontendKeys(state, own)] : []) {
     for (const placeholder of byBackend.get(key) ?? []) {
       for (const backend of placeholder.record.heldBackends ?? []) {
-        if (frontendKey(placeholder.namespace, backend.name) !== key) continue;
+        if (heldKeyOf(placeholder.namespace, backend) !== key) continue;
         const port = findContainerPort(findFrontend(state, key), spec, { backend });
         held.push({ name: describeObject(placeholder), port });
       }

@@ -2,8 +2,8 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findFrontend, frontendKey } from "../frontends/frontend.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { findFrontend, frontendKey, parseFrontendKey } from "../frontends/frontend.ts";
 import { listCandidateServices } from "../frontends/select-pods.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { activeRules, rulesByBackend } from "./active-rules.ts";
@@ -21,8 +21,14 @@ export function listEditedFrontends(
   return [
     ...edited.map(({ namespace, name }) => frontendKey(namespace, name)),
     ...diffMaps(routesOf(before), routesOf(after)).map(({ key }) => key),
-    ...diffMaps(placeholdersByBackend(before), placeholdersByBackend(after)).map(({ key }) => key),
+    ...listChangedHolds(before, after).filter(parseFrontendKey),
   ];
+}
+
+function listChangedHolds(before: ClusterState, after: ClusterState): readonly ServiceKey[] {
+  return diffMaps(placeholdersByBackend(before), placeholdersByBackend(after)).map(
+    ({ key }) => key,
+  );
 }
 
 /**
@@ -33,7 +39,7 @@ export function listServicesWithChangedRoutes(
   before: ClusterState,
   after: ClusterState,
 ): readonly ServiceKey[] {
-  const services: Service[] = [];
+  const services = listChangedHolds(before, after).flatMap((key) => after.services.get(key) ?? []);
   for (const key of listEditedFrontends(before, after)) {
     for (const state of [before, after]) {
       const frontend = findFrontend(state, key);

@@ -56,7 +56,14 @@ export const routeRecordSchema = z.object({
   /** If set, the rules get their TLS from these gateways, which may also narrow their hosts. */
   parents: z.array(parentSchema).optional(),
   /** For a placeholder: the backends of its origin, whose published ports stay limited. */
-  heldBackends: z.array(backendSchema).optional(),
+  heldBackends: z
+    .array(
+      backendSchema.extend({
+        /** It names a service and its container port, to which no frontend need lead. */
+        isService: optionalTrue,
+      }),
+    )
+    .optional(),
 });
 
 const listenerSchema = z.object({
@@ -77,6 +84,6 @@ export const gatewayRecordSchema = z.object({
 export type RouteRecord = z.infer<typeof routeRecordSchema>;
 export type RouteRule = z.infer<typeof ruleSchema>;
 export type RouteTarget = RouteRule["targets"][number];
-export type RouteBackend = z.infer<typeof backendSchema>;
 export type RouteParent = z.infer<typeof parentSchema>;
 export type GatewayListener = z.infer<typeof listenerSchema>;
+export type HeldBackend = NonNullable<RouteRecord["heldBackends"]>[number];

@@ -3,6 +3,7 @@
 import t, { type Test } from "tap";
 import { explainUrl } from "../../../../src/features/ingress/ingress-handlers.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
+import { listLimitedPorts } from "../../../../src/model/state/network/private-ports.ts";
 import {
   exportObjects,
   toRestoreCommand,
@@ -133,14 +134,24 @@ t.test("a balancer stays private while its workload is replaced", async (t) => {
 });
 
 t.test("a host port stays private until its pod is deleted", async (t) => {
-  await using kube = await KubeHarness.start();
   const ports = [{ name: "http", containerPort: 8080, hostPort: 8088 }];
   const containers = [{ name: "main", image: "web:1", ports }];
-  await kube.apply(...application("a", { containers }), admin(office));
-  await kube.delete("Ingress", "admin");
-  t.same(await listNames(kube), ["admin.closed"]);
-  await kube.delete("Pod", "a");
-  t.same(await listNames(kube), []);
+  const names = { Ingress: "admin", Service: "a" };
+  for (const kinds of [
+    ["Ingress", "Service"],
+    ["Service", "Ingress"],
+  ] as const) {
+    await using kube = await KubeHarness.start();
+    await kube.apply(...application("a", { containers }), admin(office));
+    for (const kind of kinds) {
+      await kube.delete(kind, names[kind]);
+      const { state } = kube.cluster;
+      const limited = [...state.services.values()].flatMap((each) => listLimitedPorts(state, each));
+      t.equal(limited.length, 1, `without its ${kind}`);
+    }
+    await kube.delete("Pod", "a");
+    t.same(await listNames(kube), []);
+  }
 });
 
 t.test("a backend that returns ends its placeholder", async (t) => {
