@@ -2,7 +2,7 @@
 
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import { minFenceAfterMs } from "../../src/model/spec/fencing-lease.ts";
-import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import type { PortSpec, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
 /** How a simulated container behaves. It is encoded in the container's environment. */
 export type Behaviour = {
@@ -78,7 +78,7 @@ export class SpecGenerator {
     const kept = isJob || spec.mayComplete ? before : behaviour;
     const environment = { [variable]: JSON.stringify(kept), VERSION: String(this.#count) };
     const image = `${spec.name}:${this.#count}`;
-    return { ...spec, template: { ...spec.template, image, environment } };
+    return { ...spec, template: { ...spec.template, image, environment, hostPorts: [] } };
   }
 
   /** A service whose only task always crashes. */
@@ -104,7 +104,11 @@ export class SpecGenerator {
     const exposure = this.#random.next();
     const hasPort = exposure < 0.8;
     // Of those without a route, half are workers, whose changes the proxies get in batches.
-    const template = exposure < 0.9 ? listening : { ...listening, exposedPorts: [] };
+    // An update drops the host port, so that the cluster records it as retired.
+    const hostPorts: PortSpec[] =
+      exposure < 0.3 ? [{ target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" }] : [];
+    const template =
+      exposure < 0.9 ? { ...listening, hostPorts } : { ...listening, exposedPorts: [] };
     // A new image changes the list, so that the cluster records removed users.
     const options = { users: [{ name: "ann", hash: template.image }] };
     return {
