@@ -105,10 +105,8 @@ t.test(
     await using restored = await KubeHarness.start();
     restored.cluster.submit({ ...first, specs: [withRetiredPorts(api.cluster.state, rolledBack)] });
     t.ok(isPrivate(restored));
-    t.match(
-      (await preview(restored, put([], ports))).refusal?.message,
-      "would open it to everyone",
-    );
+    restored.cluster.submit(put([], ports));
+    t.ok(isPrivate(restored), "until the port names an address");
   },
 );
 

@@ -12,9 +12,9 @@ export function reconcileRetiredPorts(before: ClusterState, applied: ApplyResult
   const { state, outcome } = applied;
   const changes = diffMaps(before.services, state.services).flatMap(
     ({ key, before: old, after: service }) => {
-      if (old === undefined || service === undefined || old.templates === service.templates)
-        return [];
-      const ports = listRetiredPorts(before, old, service);
+      if (service === undefined) return [];
+      if (old?.templates === service.templates && old.spec === service.spec) return [];
+      const ports = listRetiredPorts(before, old ?? service, service);
       return sameValue(ports, service.retiredPorts ?? []) ? [] : { key, service, ports };
     },
   );
@@ -27,14 +27,15 @@ export function reconcileRetiredPorts(before: ClusterState, applied: ApplyResult
   return { outcome, state: { ...state, services: services.finish() } };
 }
 
-/** An entry ends with the last template that has its port. */
+/** An entry ends with the last template that has its port. A restored spec brings its own. */
 function listRetiredPorts(before: ClusterState, old: Service, service: Service): RetiredPort[] {
   const current = service.spec.template.hostPorts.map(({ target }) => target);
   const dropped = old.spec.template.hostPorts.filter(({ target }) => !current.includes(target));
   const added = listLimitedPorts(before, old, dropped).flatMap(({ port, limit }) =>
     limit.kind === "route" ? { name: limit.route, port: port.target } : [],
   );
-  const byPort = new Map([...(old.retiredPorts ?? []), ...added].map((each) => [each.port, each]));
+  const known = [old, service.spec].flatMap(({ retiredPorts = [] }) => retiredPorts);
+  const byPort = new Map([...known, ...added].map((each) => [each.port, each]));
   return [...byPort.values()].filter(({ port }) =>
     service.templates
       .values()

@@ -21,8 +21,7 @@ export function listOpenedPorts(before: ClusterState, after: ClusterState): read
     const [old, service] = [before.services.get(key), after.services.get(key)];
     if (old === undefined || service === undefined) return [];
     const published = listLimitedPorts(before, old).map(({ port }) => port.target);
-    const { ingress, retiredPorts } = old.spec;
-    const withOldRules = { ...service, spec: { ...service.spec, ingress, retiredPorts } };
+    const withOldRules = { ...service, spec: { ...service.spec, ingress: old.spec.ingress } };
     const own = listLost(
       listLimitedPorts(before, withOldRules).filter(({ port }) => published.includes(port.target)),
       listLimitedPorts(after, service),

@@ -154,8 +154,7 @@ function listRestrictedRoutes(state: ClusterState, service: Service): readonly R
       (isShared && hasRestrictedClaim(state, { host: rule.host, name }));
     if (isRestricted) routes.push({ name, port: rule.port });
   }
-  const retired = [service, service.spec].flatMap(({ retiredPorts = [] }) => retiredPorts);
-  return [...routes, ...listHeldPorts(state, service), ...retired];
+  return [...routes, ...listHeldPorts(state, service), ...(service.retiredPorts ?? [])];
 }
 
 /** The services of a weighted route share their restrictions. */

@@ -154,6 +154,36 @@ t.test("a host port stays private until its pod is deleted", async (t) => {
   }
 });
 
+t.test(
+  "a host port that returns without its Ingress stays private, also in a restore",
+  async (t) => {
+    const deployment = (hostPort?: number) => {
+      const ports = [{ name: "http", containerPort: 8080, hostPort }];
+      const spec = { containers: [{ name: "main", image: "web:1", ports }] };
+      const labels = { app: "a" };
+      const template = { metadata: { labels }, spec };
+      return manifest("apps/v1", "Deployment", "a", {
+        selector: { matchLabels: labels },
+        template,
+      });
+    };
+    await using kube = await KubeHarness.start();
+    await kube.apply(deployment(8088), ...application("a").slice(1), admin(office));
+    kube.run();
+    await kube.apply(deployment());
+    await kube.delete("Ingress", "admin");
+    await kube.apply(deployment(8088));
+    await using restored = await KubeHarness.start();
+    for (const saved of exportObjects(kube.cluster.state))
+      restored.cluster.submit(toRestoreCommand(restored.cluster.state, saved, 0));
+    for (const { state } of [kube.cluster, restored.cluster])
+      t.equal(
+        [...state.services.values()].flatMap((each) => listLimitedPorts(state, each)).length,
+        1,
+      );
+  },
+);
+
 t.test("a backend that returns ends its placeholder", async (t) => {
   const { kube } = await startBalancer(t);
   await kube.apply(admin(office, {}, "a"));
