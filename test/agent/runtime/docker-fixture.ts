@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { messageOf } from "../../../src/lib/index.ts";
+import { until } from "../../until.ts";
 
 const execute = promisify(execFile);
 
@@ -16,6 +17,16 @@ export async function docker(...argv: readonly string[]): Promise<string> {
   const environment = { ...process.env, DOCKER_BUILDKIT: "0" };
   const { stdout } = await execute("docker", [...argv], { env: environment, timeout: 60_000 });
   return stdout.trim();
+}
+
+/** A node's volume keeper lets go of a volume only a moment after its service is removed. */
+export async function removeVolumes(...names: readonly string[]): Promise<void> {
+  const isRemoved = () =>
+    docker("volume", "rm", "-f", ...names).then(
+      () => true,
+      (error: unknown) => (messageOf(error).includes("is in use") ? false : Promise.reject(error)),
+    );
+  if (names.length > 0) await until(`no container uses ${names.join(", ")}`, isRemoved);
 }
 
 /** Builds the test image. Returns the reason to skip the Docker tests, if any. */

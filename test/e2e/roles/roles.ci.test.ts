@@ -13,7 +13,7 @@ import type { RouteName } from "../../../src/api/contract/routes.ts";
 import { codeOf, messageOf, taskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { decodeToken } from "../../../src/transport/token.ts";
-import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
+import { docker, removeVolumes, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { CiIssuer } from "../../features/oidc/ci-issuer.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
@@ -86,12 +86,11 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   await using _ = {
     [Symbol.asyncDispose]: async () => {
       await Promise.all([shop, zoo].map((each) => node.skein("down", "-n", each)));
-      const made = async (kind: string, ...filter: readonly string[]) => {
-        const names = (await docker(kind, "ls", ...filter)).split("\n").filter(Boolean);
-        if (names.length > 0) await docker(kind, "rm", "-f", ...names);
-      };
-      await made("volume", "-q", `--filter=name=${unique}_`);
-      await made("image", "--format={{.Repository}}:{{.Tag}}", `${shop}-*`);
+      const list = async (kind: string, ...filter: readonly string[]) =>
+        (await docker(kind, "ls", ...filter)).split("\n").filter(Boolean);
+      await removeVolumes(...(await list("volume", "-q", `--filter=name=${unique}_`)));
+      const images = await list("image", "--format={{.Repository}}:{{.Tag}}", `${shop}-*`);
+      if (images.length > 0) await docker("image", "rm", "-f", ...images);
     },
   };
   const local = createApiClient(socketTransport(node.socketPath));

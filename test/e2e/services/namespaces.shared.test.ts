@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { request } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
-import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
+import { docker, removeVolumes, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
@@ -18,7 +18,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
   const directory = shortDirectory(t);
   await using one = await useSharedNode();
   const { node } = one;
-  t.teardown(() => docker("volume", "rm", "-f", `kinds_${volume}`, `kinds3_${volume}`));
+  t.teardown(() => removeVolumes(`kinds_${volume}`, `kinds3_${volume}`));
   const waits = shell("sleep 3600 & wait");
   const file = (name: string, services: Readonly<Record<string, object>>, top: object = {}) => {
     const path = join(directory, `${name}.yaml`);
@@ -88,7 +88,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       t.equal(removed.status, 0, removed.stderr);
       t.equal(await docker("ps", "-aq", ...own), "");
       const left = (await docker("volume", "ls", "-q")).split("\n").filter((id) => mounts.has(id));
-      t.teardown(() => docker("volume", "rm", "-f", ...left));
+      t.teardown(() => removeVolumes(...left));
       t.strictSame(new Set(left), mounts, "no data is lost");
       t.match(removed.stderr, "anonymous volumes are kept on n1");
       t.match(removed.stdout, `kept the data of volume kinds3_${volume} on n1`);

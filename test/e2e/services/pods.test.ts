@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
-import { docker } from "../../agent/runtime/docker-fixture.ts";
+import { docker, removeVolumes } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
@@ -176,7 +176,7 @@ t.test("pods on the real engine", { skip, timeout: 360_000 }, async (t) => {
       const down = await node.skein("down", "-n", "kinds");
       t.equal(down.status, 0, down.stderr);
       t.match(down.stdout, /removed kinds\/db/);
-      await docker("volume", "rm", "kinds_data");
+      await removeVolumes("kinds_data");
     },
   );
 

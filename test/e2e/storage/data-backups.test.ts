@@ -113,9 +113,10 @@ t.test("one setting backs up every kind of data", { skip, timeout }, async (t) =
 
   // The records outlive these files.
   rmSync(`${directory}/data/rows`);
-  outputOf(
-    ["docker volume rm"],
-    await hosts.execAsync(1, ["docker", "volume", "rm", "shop_named"]),
+  await watch.until(
+    "the volume is deleted",
+    30_000,
+    async () => hosts.docker(1, "volume", "rm", "shop_named").status === 0,
   );
   const restored = await run(
     `restore --from ${directory}/repository --secret-file ${directory}/secret -n shop`,

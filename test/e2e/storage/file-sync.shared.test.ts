@@ -2,7 +2,7 @@ import { chmodSync, chownSync, cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture } from "../../../scripts/demo/cluster.ts";
-import { testImage } from "../../agent/runtime/docker-fixture.ts";
+import { removeVolumes, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { writeFiles } from "../../features/file-sync/files.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell, whyNoNode } from "../one-node.ts";
@@ -68,7 +68,7 @@ await t.test(
     }
     cleanup.defer(async () => {
       await skein("down");
-      await docker("volume", "rm", ...(await volumes()));
+      await removeVolumes(...(await volumes()));
     });
 
     const first = await up("--sync", ".");

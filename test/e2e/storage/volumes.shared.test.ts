@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
+import { docker, removeVolumes, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { useSharedNode } from "../shared-node.ts";
@@ -14,7 +14,7 @@ t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, asy
   const prefix = `skein-test-${randomBytes(4).toString("hex")}`;
   const data = `${prefix}-data`;
   const left = () => docker("volume", "ls", "-q", "--filter", `name=${prefix}`);
-  t.teardown(async () => docker("volume", "rm", "-f", ...(await left()).trim().split("\n")));
+  t.teardown(async () => removeVolumes(...(await left()).trim().split("\n")));
   await docker("volume", "create", `${prefix}-theirs`);
   await using one = await useSharedNode();
   const skein = async (...args: readonly string[]) => {
