@@ -3,15 +3,23 @@
 
 import { findAutomation } from "../../src/model/state/automation/records.ts";
 import type { ClassUse } from "../../src/model/state/automation/route-class.ts";
-import { frontendKey } from "../../src/model/state/frontends/frontend.ts";
+import {
+  type Frontend,
+  findFrontend,
+  frontendKey,
+  publishedByFrontends,
+} from "../../src/model/state/frontends/frontend.ts";
+import { listCandidateServices } from "../../src/model/state/frontends/select-pods.ts";
 import {
   type ClusterState,
   type Command,
   sameValue,
   templateOf,
 } from "../../src/model/state/index.ts";
+import { listLimitedFrontendPorts } from "../../src/model/state/network/private-ports.ts";
 import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import { byAge } from "../../src/model/state/routes/active-rules.ts";
+import { listRulesOf } from "../../src/model/state/routes/backends.ts";
 import type { IndexedTable } from "../../src/proxy/table/indexed-table.ts";
 import { deleteObject, type ObjectArea, pick, putObject, type UserView } from "./object-area.ts";
 import { selectApp, workloads } from "./pod-specs.ts";
@@ -21,7 +29,8 @@ const routeClass = { kind: "routeClass", name: "internal" } as const;
 
 export const routeArea: ObjectArea = {
   draw: (view) => [drawRoute(view), drawPolicy(view), drawClass(view)],
-  *checkEntry({ after }) {
+  *checkEntry({ before, after }) {
+    yield* checkPrivatePorts(before, after);
     for (const [key, { namespace, record }] of recordsOf(after, "route")) {
       for (const { host } of record.rules)
         if (after.owners?.get(`host ${host}`)?.namespace !== namespace)
@@ -35,6 +44,25 @@ export const routeArea: ObjectArea = {
       ),
     ),
 };
+
+/** A port that was private because of a route stays so when that route no longer leads to its pods. */
+function* checkPrivatePorts(before: ClusterState, after: ClusterState): Iterable<string> {
+  for (const { key, frontend, port } of publishedByFrontends(after)) {
+    const old = findFrontend(before, key);
+    if (old === undefined || old.record.ports[0]?.target !== frontend.record.ports[0]?.target)
+      continue;
+    const findLimit = (state: ClusterState, of: Frontend) =>
+      listLimitedFrontendPorts(state, of).find((each) => each.port.published === port.published)
+        ?.limit;
+    const limit = findLimit(before, old);
+    if (limit?.kind !== "route" || findLimit(after, frontend) !== undefined) continue;
+    const rules = listCandidateServices(after, frontend).flatMap((each) =>
+      listRulesOf(after, each),
+    );
+    if (!rules.some(({ host }) => `${host}/` === limit.route))
+      yield `port ${port.published} of ${key} is no longer private, without ${limit.route}`;
+  }
+}
 
 function drawRoute(view: UserView): Command {
   const name = { kind: "Ingress", name: pick(view, ["x", "y", "z"]) };

@@ -12,7 +12,7 @@ import { ownersOf } from "../../model/state/admission/owners.ts";
 import { allAutomations } from "../../model/state/automation/records.ts";
 import { listFinishedServices } from "../../model/state/backups/finished-services.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";
-import { withRetiredPorts } from "../../model/state/network/private-ports.ts";
+import { withFormerRoutes } from "../../model/state/network/private-ports.ts";
 import { listSpecsToSave } from "../../model/state/releases/saved-specs.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -41,7 +41,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const { specs: saved, leftOut } = listSpecsToSave(facts().state);
       const specs = saved
         .map((spec) => withUndeclaredProtection(facts().state, spec))
-        .map((spec) => withRetiredPorts(facts().state, spec));
+        .map((spec) => withFormerRoutes(facts().state, spec));
       const finished = listFinishedServices(facts().state, saved);
       const objects = facts().state.objects?.size && { hasObjects: true };
       const automations = allAutomations(facts().state).length > 0 && { hasAutomations: true };

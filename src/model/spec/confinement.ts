@@ -336,7 +336,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   },
   rollback: rolloutRules,
   ...allow("publicPorts", "keepsPortsOpen"),
-  retiredPorts: allow("name", "port"),
+  formerRoutes: allow("name", "port", "portName"),
   ...allow("onlyReportsHealth", "mayComplete", "givesUp", "rollsBackDatabase", "autoUpdate"),
   failover: allow("afterMs", "reconnect", "isFenced", "isUnfenced"),
   balance: allow(

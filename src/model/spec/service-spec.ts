@@ -3,7 +3,7 @@ import { autoscaleSpec } from "./autoscale-spec.ts";
 import type { BuildSpec } from "./images/build-spec.ts";
 import { maxJobCompletions, maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
-import { ingressRuleSpec } from "./network/ingress-spec.ts";
+import { ingressRuleSpec, portRouteSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
 import { batchSpec } from "./pods/batch-spec.ts";
 import { containerInputFields } from "./pods/input-spec.ts";
@@ -491,8 +491,8 @@ export const serviceSpecSchema = z.strictObject({
   publicPorts: optionalTexts,
   /** An upgrade has left its ports open to everyone, until the next deploy replaces the spec. */
   keepsPortsOpen: optionalTrue,
-  /** Set only by a backup: the service's `retiredPorts` that a rollback has published again. */
-  retiredPorts: z.array(z.strictObject({ name: z.string(), port: z.int() })).optional(),
+  /** Set only by a backup: the `formerRoutes` of the service. */
+  formerRoutes: z.array(portRouteSpec).optional(),
   ingress: z.array(ingressRuleSpec),
   /** Absent if no network option is set. */
   network: networkSpec.optional(),

@@ -8,7 +8,7 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../spec/index.ts";
-import type { RetiredPort } from "../spec/network/public-ports.ts";
+import type { PortRoute } from "../spec/network/ingress-spec.ts";
 import type { Owners } from "./admission/resource.ts";
 import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
@@ -174,8 +174,8 @@ export type Service = {
    * removal of their node or a restore. Read it with `listCompletedSlots`.
    */
   readonly completedSlots?: readonly number[];
-  /** Host ports that were private when they left the spec. They stay so while a template has them. */
-  readonly retiredPorts?: readonly RetiredPort[];
+  /** Restricted routes that no longer lead to its published ports, and still keep them private. */
+  readonly formerRoutes?: readonly PortRoute[];
   /** A job's active and most recently finished runs, ordered by number. */
   readonly runs?: readonly JobRun[];
   /** The wall-clock time up to which the schedule's due times have been handled. */

@@ -3,7 +3,7 @@ import t from "tap";
 import { serviceKeyOf } from "../../../src/model/state/index.ts";
 import {
   listLimitedPorts,
-  withRetiredPorts,
+  withFormerRoutes,
 } from "../../../src/model/state/network/private-ports.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
@@ -66,10 +66,14 @@ t.test(
   async (t) => {
     await using api = await KubeHarness.start();
     api.cluster.submit(put([{ ...open, ...password }], ["9000:8000"]));
-    for (const routes of [[], [{ ...open, ...password, port: 3000 }]])
+    for (const routes of [
+      [],
+      [{ ...open, ...password, port: 3000 }],
+      [{ ...open, host: "b.test" }],
+    ])
       t.match(
-        (await preview(api, put(routes, ["9000:8000"]))).refusal?.message,
-        /^Port 9000\/tcp .* is private because of a.test\/, .* writing `0.0.0.0:9000:8000`/,
+        (await preview(api, put(routes, ["9000:8000"]))).warnings.join(),
+        /^Port 9000\/tcp .* stays private, .* route a.test\/ no longer .* write `0.0.0.0:9000:8000`/,
       );
     for (const ports of [["0.0.0.0:9000:8000"], ["2222:22"]])
       t.strictSame(await preview(api, put([], ports)), { warnings: [], protection: [] });
@@ -78,6 +82,16 @@ t.test(
     t.match(warnings.join(), "is no longer private");
   },
 );
+
+t.test("each deploy mentions a former route, until the port names an address", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.submit(put([restricted], ["9000:8000"]));
+  api.cluster.submit(put([], ["9000:8000"]));
+  t.match((await preview(api, put([], ["9001:8000"]))).warnings.join(), "stays private");
+  t.match((await preview(api, put([], ["9000:8000", "22"]))).warnings.join(), "stays private");
+  api.cluster.submit(put([], ["0.0.0.0:9000:8000"]));
+  t.same((await preview(api, put([], ["9000:8000"]))).warnings, []);
+});
 
 t.test(
   "a host port that left with its route stays private in a rollback and a restore",
@@ -103,7 +117,7 @@ t.test(
     t.ok(isPrivate(api));
 
     await using restored = await KubeHarness.start();
-    restored.cluster.submit({ ...first, specs: [withRetiredPorts(api.cluster.state, rolledBack)] });
+    restored.cluster.submit({ ...first, specs: [withFormerRoutes(api.cluster.state, rolledBack)] });
     t.ok(isPrivate(restored));
     restored.cluster.submit(put([], ports));
     t.ok(isPrivate(restored), "until the port names an address");

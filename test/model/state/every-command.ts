@@ -271,6 +271,7 @@ const script: Script = {
         ports: [
           { protocol: "tcp", port: 88, target: "http", nodePort: 0, publication: "requested" },
         ],
+        formerRoutes: [{ name: "old.test/", port: 8080, portName: "http" }],
       },
       basedOn: 0,
       nowMs,
@@ -288,10 +289,7 @@ const script: Script = {
       object: objectFields({ kind: "Ingress", namespace: staging.name, name: "web" }),
       record: {
         type: "route",
-        heldBackends: [
-          { name: "web", port: 80 },
-          { name: "web", port: 88, isService: true },
-        ],
+        heldBackends: [{ name: "web", port: 80 }],
         rules: [
           { host: "staging.test", path: "/", targets: [{ backend: { name: "web", port: 88 } }] },
           {

@@ -8,7 +8,6 @@ import {
   parseFrontendKey,
 } from "../../../model/state/frontends/frontend.ts";
 import { apply, type ClusterState } from "../../../model/state/index.ts";
-import { listOpenedPorts } from "../../../model/state/network/opened-ports.ts";
 import { withSameVersion } from "../../../model/state/objects/edit-objects.ts";
 import {
   describeObject,
@@ -25,7 +24,6 @@ import {
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
-import type { HeldBackend } from "../../../model/state/routes/route-record.ts";
 import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
@@ -49,16 +47,12 @@ export async function keepRestricted(
     stored = withoutUndecidedClasses(state, stored);
     state = withSameVersion(state, stored);
   }
-  const restricted = [...listRestrictedRules(state)];
-  const own = restricted.filter((route) => isServedBy(route, command.object));
-  const wasLimited = limitsClients(listAllowed(state, stored));
-  const mayOpen = hasRecord(stored, "route") ? own.length > 0 : wasLimited || restricted.length > 0;
-  if (!mayOpen) return;
+  if (hasRecord(stored, "route")) return await closeOpened(state, stored, command, context);
+  if (!limitsClients(listAllowed(state, stored))) return;
   const after = apply(state, state.index + 1, command).state;
   const changed = findObject(after, stored);
-  if (wasLimited && changed !== undefined && isOpen(after, changed))
-    return refuse(context.findings, `the ${describeObject(stored)}`);
-  await closeOpened(stored, own, { before: state, after }, context);
+  if (changed !== undefined && isOpen(after, changed))
+    refuse(context.findings, `the ${describeObject(stored)}`);
 }
 
 function isServedBy({ rule }: Route, object: ObjectName): boolean {
@@ -77,18 +71,18 @@ function withoutUndecidedClasses(state: ClusterState, object: StoredObject): Sto
   return { ...object, record: { ...record, classes } };
 }
 
-/**
- * A path that is left to a broader route is closed, and a published port stays private, as a refusal
- * would break an uninstall.
- */
+/** A path that is left to a broader route is closed, as a refusal would break an uninstall. */
 async function closeOpened(
+  before: ClusterState,
   origin: StoredObject,
-  restricted: readonly Route[],
-  { before, after }: { readonly before: ClusterState; readonly after: ClusterState },
+  command: ObjectCommand,
   context: GuardContext,
 ): Promise<void> {
+  const restricted = [...listRestrictedRules(before).filter((route) => isServedBy(route, origin))];
+  if (restricted.length === 0) return;
+  const after = apply(before, before.index + 1, command).state;
+  const findRoute = createRouteFinder(after);
   const opened: Route[] = [];
-  const findRoute = restricted.length > 0 ? createRouteFinder(after) : () => undefined;
   for (const old of restricted) {
     const next = findRoute(old.rule);
     if (next === undefined) continue;
@@ -101,26 +95,12 @@ async function closeOpened(
     } else if (isSameRoute && !isOwn && !checkSuccessor(before, origin, next, context.findings))
       return;
   }
-  const backends: HeldBackend[] = opened.flatMap(({ key, rule: { backendPort: port } }) => {
+  const backends = opened.flatMap(({ key, rule: { backendPort: port } }) => {
     const frontend = parseFrontendKey(key);
     return frontend && port !== undefined ? { name: frontend.name, port } : [];
   });
-  for (const { frontend, service, port } of listOpenedPorts(before, after)) {
-    const { namespace, name } = frontend ?? service.spec;
-    if (namespace === origin.namespace)
-      backends.push({ name, port: port.target, ...(!frontend && { isService: true }) });
-  }
   const matches = opened.map(({ rule }) => rule);
-  // A Service or Gateway often has the name of its route, which has a placeholder of its own.
-  const name = hasRecord(origin, "route")
-    ? origin.name
-    : `${origin.kind.toLowerCase()}.${origin.name}`;
-  await closePaths(
-    { kind: "Ingress", namespace: origin.namespace, name },
-    "removed",
-    { matches, backends },
-    context,
-  );
+  await closePaths(origin, "removed", { matches, backends }, context);
 }
 
 function listAllowed(state: ClusterState, object: StoredObject): readonly string[] | undefined {

@@ -3,14 +3,7 @@
 
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import {
-  findFrontend,
-  frontendKey,
-  listPublishedPorts,
-} from "../../../model/state/frontends/frontend.ts";
-import { listCandidateServices } from "../../../model/state/frontends/select-pods.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
-import { listOpenedPorts } from "../../../model/state/network/opened-ports.ts";
 import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
 import { withoutObject } from "../../../model/state/objects/edit-objects.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
@@ -19,7 +12,6 @@ import {
   findObject,
   hasRecord,
   type ObjectName,
-  type ObjectWith,
   recordsOf,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
@@ -82,18 +74,15 @@ export async function closePaths(
   const rules = [...byName.values()];
   const held = [...added, ...(earlier?.heldBackends ?? [])];
   const heldBackends = [
-    ...new Map(held.map((each) => [`${each.name} ${each.port} ${each.isService}`, each])).values(),
+    ...new Map(held.map((each) => [`${each.name} ${each.port}`, each])).values(),
   ];
   const record: RouteRecord = { type: "route", rules, ...(held.length > 0 && { heldBackends }) };
   await store({ name, cause, document: toIngress(rules), record }, context);
-  if (rules.length === 0) {
-    const end =
-      cause === "refused" ? `the ${describeObject(origin)} exists` : "another route restricts them";
+  if (rules.length === 0)
     return context.findings.warn(
       "",
-      `published ports that lead to its backends stay closed to the public until ${end}. To end that, delete the ${describeObject(name)}`,
+      `published ports that lead to its backends stay closed to the public until the ${describeObject(origin)} exists`,
     );
-  }
   const listed = [...byName.keys()].slice(0, maxListedPaths).join(", ");
   context.findings.warn(
     "",
@@ -175,12 +164,6 @@ export async function removeObsoletePlaceholders(
     });
 }
 
-/** Pods come and go, so their deletion is no sign that a refused manifest was given up. */
-export const podGuard = {
-  cleanUp: ({ namespace }: CleanUpScope, context: GuardContext) =>
-    removeObsoletePlaceholders({ namespace, isDeletion: false }, context),
-};
-
 function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {
   const placeholders = [...recordsOf(state, "route", scope.namespace).values()].filter(
     isPlaceholder,
@@ -193,18 +176,12 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
       .values()
       .map((each) => [placeholderNameOf(each).name, each]),
   );
-  const keepsPortPrivate = (placeholder: ObjectWith<"route">) => {
-    if (awaitsPods(state, placeholder)) return true;
-    const alone = placeholders.filter((each) => each !== placeholder).reduce(withoutObject, state);
-    return listOpenedPorts(alone, without).length > 0;
-  };
   return placeholders.filter((placeholder) => {
     const { name, record, labels, version } = placeholder;
     const isRefused = labels[placeholderLabel] === "refused";
     const origin = origins.get(name);
     // An older object is one whose update was refused, or whose removal is under way.
     const isWritten = origin !== undefined && origin.version > version;
-    if (!(isRefused && isWritten) && keepsPortPrivate(placeholder)) return false;
     // After a refusal, the rest of the manifest may still bring the broader route.
     const awaitsRoutes = isRefused && !scope.isDeletion;
     if (record.rules.length === 0) return origin === undefined ? !awaitsRoutes : isWritten;
@@ -215,15 +192,6 @@ function listObsoleteRoutes(state: ClusterState, scope: CleanUpScope): readonly 
       return successor !== undefined && successor.version > version;
     });
   });
-}
-
-/** Whether a held Service publishes a port, and has no workload now, as while that is replaced. */
-function awaitsPods(state: ClusterState, { namespace, record }: ObjectWith<"route">): boolean {
-  return (record.heldBackends ?? [])
-    .filter(({ isService }) => !isService)
-    .flatMap(({ name }) => findFrontend(state, frontendKey(namespace, name)) ?? [])
-    .filter((frontend) => listPublishedPorts(frontend.record).length > 0)
-    .some((frontend) => listCandidateServices(state, frontend).length === 0);
 }
 
 function listObsoleteGateways(state: ClusterState, scope: CleanUpScope): readonly StoredObject[] {

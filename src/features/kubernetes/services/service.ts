@@ -9,7 +9,6 @@ import { nameOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { Resource, View } from "../resource.ts";
 import { keepRestricted } from "../routes/keep-restricted.ts";
-import { removeObsoletePlaceholders } from "../routes/placeholders.ts";
 import { StatusError } from "../status.ts";
 import { findComposeServiceByName } from "../workloads/compose-workloads.ts";
 import { compileService, inspectService } from "./compile-service.ts";
@@ -45,7 +44,7 @@ export const serviceResource: Resource<IService> = {
   ],
   stored: {
     nameRule: "serviceName",
-    guard: { beforeCommit: keepRestricted, cleanUp: removeObsoletePlaceholders },
+    guard: { beforeCommit: keepRestricted },
     setDefaults: setServiceDefaults,
     prepare: prepareService,
     validate: validateService,

@@ -9,7 +9,6 @@ import { inspectPod } from "../pods/inspect-pod.ts";
 import { mergeParts, type Part } from "../pods/pod-context.ts";
 import { setPodDefaults } from "../pods/pod-defaults.ts";
 import type { Column, Resource, StoredKind, View, WriteContext } from "../resource.ts";
-import { podGuard } from "../routes/placeholders.ts";
 import { formatSelector, type KubeSelector } from "../selectors.ts";
 import { compileService, findService, type ServicePlan } from "./compile-service.ts";
 import type { ImagePinner } from "./image-pinner.ts";
@@ -45,7 +44,6 @@ export function workloadResource<T extends Workload>(
   const stored: StoredKind<T> = {
     ...kind.stored,
     hasGeneration: true,
-    guard: podGuard,
     setDefaults(object) {
       const spec = templateHolderOf(object).template?.spec;
       if (spec !== undefined) setPodDefaults(spec);

@@ -1,20 +1,22 @@
 // Says which published ports a change keeps from the public or opens, and how to open them.
 
 import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
-import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
-import { turnsClientsAway } from "../../../model/spec/network/restrictions.ts";
-import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
-import { listOpenedPorts, type OpenedPort } from "../../../model/state/network/opened-ports.ts";
+import { formatPublicEntry, namesAddress } from "../../../model/spec/network/public-ports.ts";
+import {
+  allowedSourcesOf,
+  findFrontend,
+  listPublishedPorts,
+  publishedByFrontends,
+} from "../../../model/state/frontends/frontend.ts";
+import { type Service, serviceKeyOf } from "../../../model/state/index.ts";
 import {
   isClosed,
   type LimitedPort,
   listLimitedFrontendPorts,
   listLimitedPorts,
+  listOwnPorts,
 } from "../../../model/state/network/private-ports.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
-import { listRulesOf } from "../../../model/state/routes/backends.ts";
 import { listServicesWithChangedRoutes } from "../../../model/state/routes/changed-routes.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
@@ -33,28 +35,7 @@ export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
   }
   const mayAffectFrontends = keys.size > 0 || before.objects !== after.objects;
   if (mayAffectFrontends) notices.push(...describeFrontends(change));
-  const opened = listOpenedPorts(before, after).filter(({ service }) =>
-    isVisible(change, service.spec),
-  );
-  return [...opened.map((each) => reviewOpened(change, each)), ...toWarnings(notices)];
-}
-
-/** Whoever removes a route rarely means to serve everyone. Opening one is confirmed on the route. */
-function reviewOpened({ after, services }: ProposedChange, opened: OpenedPort): Finding {
-  const { port, route, service, frontend } = opened;
-  const key = serviceKeyOf(service.spec);
-  const subject = describePort(port, frontend ? describeObject(frontend) : key);
-  const isConfirmed = listRulesOf(after, service).some(
-    (rule) => hostRouteName(rule) === route && !turnsClientsAway(rule.options),
-  );
-  // The Kubernetes API keeps the ports of its objects private with a placeholder.
-  if (services.has(key) && !service.spec.template.sandbox && !isConfirmed)
-    return {
-      kind: "error",
-      code: "conflict",
-      message: `${subject} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(service.spec, port)}\`.`,
-    };
-  return { kind: "warning", message: `${subject} is no longer private, and answers everyone.` };
+  return toWarnings(notices);
 }
 
 function describePort({ published, target, protocol }: PortSpec, owner: string): string {
@@ -65,62 +46,85 @@ function describeService(change: ProposedChange, service: Service): readonly str
   const { before, after } = change;
   const { spec } = service;
   const key = serviceKeyOf(spec);
-  const old = before.services.get(key);
-  const added = listAdded(
-    change,
-    old ? listLimitedPorts(before, old) : [],
-    listLimitedPorts(after, service),
-  );
   // The Compose compiler reports a service whose own file makes its networks internal.
   if (spec.network?.attachments?.every(({ isInternal }) => isInternal)) return [];
-  return added.map((each) => {
-    const { port, limit } = each;
-    const remedy =
+  const old = before.services.get(key);
+  return describeOwner(change, {
+    name: key,
+    before: old ? listLimitedPorts(before, old) : [],
+    after: listLimitedPorts(after, service),
+    unmarked: listOwnPorts(spec).filter((each) => !namesAddress(spec, each)),
+    isRewritten: old?.spec !== spec,
+    describeRemedy: ({ port, limit }) =>
       limit.kind === "internal"
         ? "To publish it, add a network that is not internal."
-        : `To open it to everyone, write \`${formatPublicEntry(spec, port)}\`.`;
-    return `${describeLimit(each, key)} ${remedy}`;
+        : `To open it to everyone, write \`${formatPublicEntry(spec, port)}\`.`,
   });
 }
 
 function describeFrontends(change: ProposedChange): readonly string[] {
-  const listPublishers = (state: ClusterState) =>
-    new Map(publishedByFrontends(state).map(({ key, frontend }) => [key, frontend]));
-  const earlier = listPublishers(change.before);
-  return [...listPublishers(change.after)].flatMap(([key, frontend]) => {
+  const { before, after } = change;
+  const publishers = new Map(
+    publishedByFrontends(after).map(({ key, frontend }) => [key, frontend]),
+  );
+  return [...publishers].flatMap(([key, frontend]) => {
     if (!isVisible(change, frontend)) return [];
-    const old = earlier.get(key);
-    const added = listAdded(
-      change,
-      old ? listLimitedFrontendPorts(change.before, old) : [],
-      listLimitedFrontendPorts(change.after, frontend),
-    );
-    return added.map(
-      (each) =>
-        `${describeLimit(each, describeObject(frontend))} To open it to everyone, add the annotation \`skein.internal/public: "true"\`.`,
-    );
+    const old = findFrontend(before, key);
+    const isMarked = frontend.record.isPublic || allowedSourcesOf(after, frontend) !== undefined;
+    return describeOwner(change, {
+      name: describeObject(frontend),
+      before: old ? listLimitedFrontendPorts(before, old) : [],
+      after: listLimitedFrontendPorts(after, frontend),
+      unmarked: isMarked ? [] : listPublishedPorts(frontend.record),
+      isRewritten: old?.version !== frontend.version,
+      describeRemedy: () =>
+        'To open it to everyone, add the annotation `skein.internal/public: "true"`.',
+    });
   });
 }
 
-function listAdded(
-  { observations }: ProposedChange,
-  before: readonly LimitedPort[],
-  after: readonly LimitedPort[],
-): readonly AddedLimit[] {
+/** A service or frontend that publishes ports. */
+type Owner = {
+  readonly name: string;
+  readonly before: readonly LimitedPort[];
+  readonly after: readonly LimitedPort[];
+  /** Its ports that do not say who their clients are. */
+  readonly unmarked: readonly PortSpec[];
+  readonly isRewritten: boolean;
+  describeRemedy(limited: LimitedPort): string;
+};
+
+function describeOwner({ observations }: ProposedChange, owner: Owner): readonly string[] {
+  const { name, before, after, unmarked, isRewritten } = owner;
   const judge = (limited: LimitedPort) => ({
     ...limited,
     admitsNobody: isClosed(limited, observations.reports.values()),
   });
-  const identify = ({ port, admitsNobody }: AddedLimit) =>
-    `${formatPortSpec(port)} ${admitsNobody}`;
-  const known = new Set(before.map(judge).map(identify));
-  return after.map(judge).filter((limited) => !known.has(identify(limited)));
+  const identify = ({ port, limit, admitsNobody }: AddedLimit) =>
+    `${formatPortSpec(port)} ${admitsNobody} ${"isFormer" in limit}`;
+  // No file shows a former route, so each write of the port's owner mentions it.
+  const said = before.filter(({ limit }) => !(isRewritten && "isFormer" in limit));
+  const known = new Set(said.map(judge).map(identify));
+  const added = after.map(judge).filter((limited) => !known.has(identify(limited)));
+  const toSet = (list: readonly LimitedPort[]) =>
+    new Set(list.map(({ port }) => formatPortSpec(port)));
+  const lifted = toSet(before.filter(({ limit }) => limit.kind === "route")).difference(
+    toSet(after),
+  );
+  return [
+    ...unmarked
+      .filter((port) => lifted.has(formatPortSpec(port)))
+      .map((port) => `${describePort(port, name)} is no longer private, and answers everyone.`),
+    ...added.map((each) => `${describeLimit(each, name)} ${owner.describeRemedy(each)}`),
+  ];
 }
 
 function describeLimit({ port, limit, admitsNobody }: AddedLimit, owner: string): string {
   const subject = describePort(port, owner);
   if (limit.kind === "internal")
     return `${subject} is closed, because all networks of the service are internal.`;
+  if (limit.kind === "route" && limit.isFormer)
+    return `${subject} stays ${admitsNobody ? "closed" : "private"}, although the restricted route ${limit.route} no longer leads there.`;
   if (limit.kind === "route" && admitsNobody)
     return `${subject} is closed, because it bypasses the restrictions of ${limit.route}, which needs no published port.`;
   const reason =

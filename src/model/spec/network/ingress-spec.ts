@@ -157,3 +157,12 @@ export type RouteOptions = z.infer<typeof routeOptionsSpec>;
 export type ForwardAuth = z.infer<typeof forwardAuthSpec>;
 export type Cors = z.infer<typeof corsSpec>;
 export type ProxyOptions = z.infer<typeof proxyOptionsSpec>;
+
+/** A route's host and path, and the container port that it leads to. Without one, it may be any. */
+export const portRouteSpec = z.strictObject({
+  name: z.string(),
+  port: z.int().optional(),
+  portName: z.string().optional(),
+});
+
+export type PortRoute = z.infer<typeof portRouteSpec>;

@@ -3,9 +3,6 @@
 import type { PortSpec, ServiceSpec } from "../service-spec.ts";
 import { formatPortSpec, formatRequestedPorts } from "./port-claims.ts";
 
-/** A container port, and the name of the restricted route that led to it. */
-export type RetiredPort = NonNullable<ServiceSpec["retiredPorts"]>[number];
-
 /** Whether the port's entry names an address, which may be `0.0.0.0`. */
 export function namesAddress({ publicPorts }: ServiceSpec, port: PortSpec): boolean {
   return port.address !== undefined || publicPorts?.includes(identifyEntry(port)) === true;
@@ -25,8 +22,8 @@ function identifyEntry(port: PortSpec): string {
 
 /** Removes the settings that a cluster with nodes of the previous release cannot store. */
 export function withoutPublicPorts(spec: ServiceSpec): ServiceSpec {
-  const { publicPorts, keepsPortsOpen, retiredPorts, ...rest } = spec;
-  return (publicPorts ?? keepsPortsOpen ?? retiredPorts) ? rest : spec;
+  const { publicPorts, keepsPortsOpen, formerRoutes, ...rest } = spec;
+  return (publicPorts ?? keepsPortsOpen ?? formerRoutes) ? rest : spec;
 }
 
 /** Formats what makes a port's entry name the wildcard address. */

@@ -93,7 +93,7 @@ export function fingerprintSettings({ object, service }: LiveResource): string {
     ...spec,
     // An upgrade sets this, and must not look like drift that a sync would heal.
     keepsPortsOpen: undefined,
-    retiredPorts: undefined,
+    formerRoutes: undefined,
     labels: object?.labels ?? spec.labels,
     mode: { ...spec.mode, replicas: undefined },
     // A workload gets this from its HorizontalPodAutoscaler.

@@ -83,6 +83,15 @@ export function listCandidateFrontends(state: ClusterState, key: ServiceKey): re
   return [...found].filter((frontend) => maySelect(frontend, offered));
 }
 
+/** Whether a frontend may select a service's new pods, and not only earlier or relabeled ones. */
+export function selectsTemplate(frontend: Frontend, { spec }: Service): boolean {
+  const { namespace, labels, template } = spec;
+  const terms = [labels, template.sandbox?.labels ?? {}].flatMap((each) =>
+    toTerms(namespace, each),
+  );
+  return maySelect(frontend, new Set([namespace, ...terms]));
+}
+
 // Both directions use an inverted index. A term is a namespace, or a label in a namespace.
 
 const compareServices = (a: Service, b: Service) => compareText(a.spec.name, b.spec.name);

@@ -11,12 +11,12 @@ import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { reconcileAlerts } from "./apply-alerts.ts";
 import { reconcileClaims } from "./apply-claims.ts";
+import { reconcileFormerRoutes } from "./apply-former-routes.ts";
 import { reconcileObjects, toServiceCommand } from "./apply-objects.ts";
 import { reconcileOwners } from "./apply-owners.ts";
 import { reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
 import { reconcileRestores } from "./apply-restores.ts";
-import { reconcileRetiredPorts } from "./apply-retired-ports.ts";
 import { reconcileRevocations } from "./apply-revocations.ts";
 import { reconcileStorage } from "./apply-storage.ts";
 import { reconcileStoredValues } from "./apply-stored-values.ts";
@@ -64,8 +64,8 @@ const passes: readonly Pass[] = [
   (applied, { before, cause }) => reconcileOwners(before, cause, applied),
   // After objects, which may remove services. No other pass reads the records.
   (applied, { before, command }) => reconcileRevocations(before, command, applied),
-  // After the passes that change templates. No other pass reads the ports.
-  (applied, { before }) => reconcileRetiredPorts(before, applied),
+  // After the passes that change templates and objects. No other pass reads the routes.
+  (applied, { before }) => reconcileFormerRoutes(before, applied),
   // After the passes that add to the state, because limits count what they add, such as claims.
   enforceLimits,
   // After owners, which decide who may have a port, and after limits, which must not refuse a

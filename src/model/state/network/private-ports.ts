@@ -1,32 +1,34 @@
-// Finds the published ports that are not open to everyone, and why. `apply` reads this once, when it
-// raises the cluster version, so a change of the rules must keep that result.
+// Finds the published ports that are not open to everyone, and why. `apply` reads this, so a change
+// of the rules needs a new cluster version.
 
 import { countIndex } from "../../../lib/map-index.ts";
 import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
 import { findDatabaseName } from "../../spec/network/database-ports.ts";
-import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import type { PortRoute } from "../../spec/network/ingress-spec.ts";
 import { networkName } from "../../spec/network/network-names.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
 import { namesAddress } from "../../spec/network/public-ports.ts";
-import { limitsClients, turnsClientsAway } from "../../spec/network/restrictions.ts";
-import { forwardsToReplicas } from "../../spec/service-queries.ts";
+import { limitsClients } from "../../spec/network/restrictions.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
 import { listCandidateServices, resolveTargetPort } from "../frontends/select-pods.ts";
 import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version.ts";
-import { listHeldPorts, listRulesOf, servicesByHost } from "../routes/backends.ts";
+import {
+  bypasses,
+  type CurrentRoute,
+  frontendBypasses,
+  httpsPort,
+  listPortRoutes,
+} from "./port-routes.ts";
 
 type PortLimit =
   /** These two leave the port open to this cluster and private networks, but see {@link isClosed}. */
   | { readonly kind: "database"; readonly database: string }
-  | { readonly kind: "route"; readonly route: string }
+  | { readonly kind: "route"; readonly route: string; readonly isFormer?: true }
   /** All networks of the service are internal, so the port is open to nobody. */
   | { readonly kind: "internal" };
 
 export type LimitedPort = { readonly port: PortSpec; readonly limit: PortLimit };
-
-/** A route that turns some clients away. One that names a missing port may mean any of them. */
-type RestrictedRoute = { readonly name: string; readonly port: number | undefined };
 
 /** The ports on which a node's proxy serves routes. */
 export type ProxyPorts = {
@@ -35,7 +37,6 @@ export type ProxyPorts = {
 };
 
 const httpPort = 80;
-const httpsPort = 443;
 
 /**
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
@@ -52,23 +53,31 @@ export function isClosed({ port, limit }: LimitedPort, proxies: Iterable<ProxyPo
   );
 }
 
+/** Lists the ports that a spec publishes without a frontend. */
+export function listOwnPorts({ ports, template }: ServiceSpec): readonly PortSpec[] {
+  return [...ports, ...template.hostPorts];
+}
+
 /** Lists the limited ones among a service's own ports: by default, those of its current spec. */
 export function listLimitedPorts(
   state: ClusterState,
   service: Service,
-  ports: readonly PortSpec[] = [...service.spec.ports, ...service.spec.template.hostPorts],
+  ports = listOwnPorts(service.spec),
 ): readonly LimitedPort[] {
   const { spec } = service;
   if (ports.length === 0 || spec.keepsPortsOpen || !hasPrivatePorts(state)) return [];
   // On the host's network, the program chooses its own addresses.
   if (spec.template.networkMode !== undefined) return [];
   const isInternal = hasOnlyInternalNetworks(state, spec);
-  const routes = listRestrictedRoutes(state, service);
+  const routes = listPortRoutes(state, service);
   const limited: LimitedPort[] = [];
   for (const port of ports) {
     if (isInternal) limited.push({ port, limit: { kind: "internal" } });
     if (isInternal || namesAddress(spec, port)) continue;
-    const limit = findDatabase(port, ports) ?? findBypassedRoute(port, routes);
+    const limit =
+      findDatabase(port, ports) ??
+      findBypassedRoute(port, routes) ??
+      toFormerLimit(service.formerRoutes?.find((route) => bypasses(port, route)));
     if (limit !== undefined) limited.push({ port, limit });
   }
   return limited;
@@ -96,22 +105,25 @@ export function listLimitedFrontendPorts(
         const target = sandbox && resolveTargetPort(own, sandbox);
         if (target === undefined) continue;
         limit ??= findDatabase({ ...port, target });
-        limit ??= findBypassedRoute({ ...port, target }, listRestrictedRoutes(state, service));
+        limit ??= findBypassedRoute({ ...port, target }, listPortRoutes(state, service));
       }
+      limit ??= toFormerLimit(
+        record.formerRoutes?.find((route) => frontendBypasses(own, port.published, route)),
+      );
       if (limit !== undefined) limited.push({ port, limit });
     }
   }
   return limited;
 }
 
-/** Returns a spec to save, with what keeps its host ports private besides its routes. */
-export function withRetiredPorts(state: ClusterState, spec: ServiceSpec): ServiceSpec {
-  const retiredPorts = state.services
+/** Returns a spec to save, with what keeps its ports private besides its routes. */
+export function withFormerRoutes(state: ClusterState, spec: ServiceSpec): ServiceSpec {
+  const ports = listOwnPorts(spec);
+  const formerRoutes = state.services
     .get(serviceKeyOf(spec))
-    ?.retiredPorts?.filter(({ port }) =>
-      spec.template.hostPorts.some(({ target }) => target === port),
-    );
-  return retiredPorts?.length ? { ...spec, retiredPorts } : spec;
+    ?.formerRoutes?.filter((route) => ports.some((port) => bypasses(port, route)));
+  const { formerRoutes: _restored, ...rest } = spec;
+  return formerRoutes?.length ? { ...rest, formerRoutes } : rest;
 }
 
 export function hasPrivatePorts(state: ClusterState): boolean {
@@ -129,42 +141,13 @@ function findDatabase(port: PortSpec, siblings: readonly PortSpec[] = []): PortL
   return hasSibling(-1) && hasSibling(1) ? undefined : { kind: "database", database };
 }
 
-/** On the HTTPS port, the proxy passes on TLS for the service's own host names, to any target. */
-function findBypassedRoute(
-  port: PortSpec,
-  routes: readonly RestrictedRoute[],
-): PortLimit | undefined {
-  const { protocol, target, count = 1 } = port;
-  if (protocol !== "tcp") return undefined;
-  const route = routes.find(
-    ({ port: routed = target }) =>
-      (target <= routed && routed < target + count) || coversPort(port, httpsPort),
-  );
+function findBypassedRoute(port: PortSpec, routes: readonly CurrentRoute[]): PortLimit | undefined {
+  const route = routes.find((each) => each.isRestricted && bypasses(port, each));
   return route && { kind: "route", route: route.name };
 }
 
-function listRestrictedRoutes(state: ClusterState, service: Service): readonly RestrictedRoute[] {
-  const routes: RestrictedRoute[] = [];
-  for (const rule of listRulesOf(state, service)) {
-    if (!forwardsToReplicas(rule)) continue;
-    const name = hostRouteName(rule);
-    const isShared = rule.options?.weight !== undefined;
-    const isRestricted =
-      turnsClientsAway(rule.options) ||
-      (isShared && hasRestrictedClaim(state, { host: rule.host, name }));
-    if (isRestricted) routes.push({ name, port: rule.port });
-  }
-  return [...routes, ...listHeldPorts(state, service), ...(service.retiredPorts ?? [])];
-}
-
-/** The services of a weighted route share their restrictions. */
-function hasRestrictedClaim(
-  state: ClusterState,
-  { host, name }: { readonly host: string; readonly name: string },
-): boolean {
-  return (servicesByHost(state.services).get(host) ?? []).some(({ spec }) =>
-    spec.ingress.some((rule) => hostRouteName(rule) === name && turnsClientsAway(rule.options)),
-  );
+function toFormerLimit(route: PortRoute | undefined): PortLimit | undefined {
+  return route && { kind: "route", route: route.name, isFormer: true };
 }
 
 const internalNetworks = countIndex(({ spec }: Service) =>

@@ -5,7 +5,7 @@ import type { CommandOf } from "../apply-result.ts";
 import { isProvisional, oldestFirst } from "../claims/claims.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { isAddressFree } from "../fsm/apply-addresses.ts";
-import { withRetiredPorts } from "../network/private-ports.ts";
+import { withFormerRoutes } from "../network/private-ports.ts";
 import { pinClasses } from "../routes/route-classes.ts";
 import { desiredReplicas } from "../scaling.ts";
 import type { SavedObject } from "./object-commands.ts";
@@ -51,7 +51,7 @@ export function exportObjects(state: ClusterState): SavedObject[] {
           object,
           createdAtMs,
           ...(record && { record: pinClasses(state, record) }),
-          ...(service && { spec: withRetiredPorts(state, currentSpec(service)) }),
+          ...(service && { spec: withFormerRoutes(state, currentSpec(service)) }),
         };
       },
     );

@@ -1,4 +1,5 @@
-// Resolves all route records into the rules that are in force: one for each host and path.
+// Resolves all route records into the rules that are in force: one for each host and path. `apply`
+// reads them, so another result for the same records needs a new cluster version.
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";

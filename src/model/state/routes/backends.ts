@@ -3,6 +3,7 @@
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { filterIndex, groupIndex } from "../../../lib/map-index.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
+import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { listRestrictions } from "../../spec/network/restrictions.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import {
@@ -12,7 +13,11 @@ import {
   frontendKey,
   parseFrontendKey,
 } from "../frontends/frontend.ts";
-import { listCandidateFrontends, resolveTargetPort } from "../frontends/select-pods.ts";
+import {
+  listCandidateFrontends,
+  listCandidateServices,
+  resolveTargetPort,
+} from "../frontends/select-pods.ts";
 import { describeObject, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
 import {
   type ActiveRule,
@@ -21,7 +26,7 @@ import {
   type HostRule,
   rulesByBackend,
 } from "./active-rules.ts";
-import type { HeldBackend, RouteTarget } from "./route-record.ts";
+import type { RouteTarget } from "./route-record.ts";
 import { listWebhookRules, webhookBackend } from "./webhook-rules.ts";
 
 export const servicesByHost = groupIndex(
@@ -34,6 +39,14 @@ export function findServiceBackend(state: ClusterState, key: ServiceKey): Servic
   const name = findFrontend(state, key) ? undefined : parseFrontendKey(key);
   const service = name && state.services.get(serviceKey(name.namespace, name.name));
   return service?.spec.template.sandbox ? undefined : service;
+}
+
+/** Lists the services to which requests for a frontend may go. */
+export function listBackends(state: ClusterState, key: ServiceKey): readonly Service[] {
+  const frontend = findFrontend(state, key);
+  if (frontend !== undefined) return listCandidateServices(state, frontend);
+  const standIn = findServiceBackend(state, key);
+  return standIn ? [standIn] : [];
 }
 
 /** Lists the frontends through which requests may reach a service. */
@@ -57,12 +70,16 @@ type ServiceRoute = Route & {
   readonly port: number | undefined;
 };
 
-/** Lists the rules that lead to a service: its own, and those of route records. */
-export function listRulesOf(state: ClusterState, { spec }: Service): readonly ServiceRoute[] {
+/** Lists the rules that lead to a service: its own, and those through all or some frontends. */
+export function listRulesOf(
+  state: ClusterState,
+  { spec }: Service,
+  through?: readonly ServiceKey[],
+): readonly ServiceRoute[] {
   const byBackend = rulesByBackend(activeRules(state));
   if (byBackend.size === 0) return spec.ingress;
   const routes: ServiceRoute[] = [...spec.ingress];
-  for (const key of listFrontendKeys(state, serviceKeyOf(spec))) {
+  for (const key of through ?? listFrontendKeys(state, serviceKeyOf(spec))) {
     for (const rule of new Set(byBackend.get(key))) {
       for (const target of rule.targets) {
         if (backendKeyOf(rule, target) !== key) continue;
@@ -74,32 +91,35 @@ export function listRulesOf(state: ClusterState, { spec }: Service): readonly Se
   return routes;
 }
 
-function heldKeyOf(namespace: string, { name, isService }: HeldBackend): ServiceKey {
-  return isService ? serviceKey(namespace, name) : frontendKey(namespace, name);
-}
-
 const holdersByBackend = groupIndex(
   ({ namespace, record }: ObjectWith<"route">) =>
-    (record.heldBackends ?? []).map((backend) => heldKeyOf(namespace, backend)),
+    (record.heldBackends ?? []).map(({ name }) => frontendKey(namespace, name)),
   (a, b) => compareText(a.name, b.name),
 );
 
-/** Groups the placeholders by the frontends and services that they hold. Cheap to diff. */
+/** Groups the placeholders by the frontends that they hold. Cheap to diff. */
 export function placeholdersByBackend(state: ClusterState) {
   return holdersByBackend(recordsOf(state, "route"));
 }
 
-/** Lists the container ports of a service that a placeholder holds, each with that object's name. */
-export function listHeldPorts(state: ClusterState, { spec }: Service) {
+/** Lists the container ports of a service that a placeholder holds, each with a path that it closes. */
+export function listHeldPorts(
+  state: ClusterState,
+  { spec }: Service,
+  through: readonly ServiceKey[],
+) {
   const byBackend = placeholdersByBackend(state);
   const held: { readonly name: string; readonly port: number | undefined }[] = [];
-  const own = serviceKeyOf(spec);
-  for (const key of byBackend.size > 0 ? [own, ...listFrontendKeys(state, own)] : []) {
+  for (const key of through) {
     for (const placeholder of byBackend.get(key) ?? []) {
-      for (const backend of placeholder.record.heldBackends ?? []) {
-        if (heldKeyOf(placeholder.namespace, backend) !== key) continue;
-        const port = findContainerPort(findFrontend(state, key), spec, { backend });
-        held.push({ name: describeObject(placeholder), port });
+      const {
+        rules: [rule],
+        heldBackends = [],
+      } = placeholder.record;
+      const name = rule ? hostRouteName(rule) : describeObject(placeholder);
+      for (const backend of heldBackends) {
+        if (frontendKey(placeholder.namespace, backend.name) !== key) continue;
+        held.push({ name, port: findContainerPort(findFrontend(state, key), spec, { backend }) });
       }
     }
   }

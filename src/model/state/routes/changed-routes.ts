@@ -3,11 +3,10 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { findFrontend, frontendKey, parseFrontendKey } from "../frontends/frontend.ts";
-import { listCandidateServices } from "../frontends/select-pods.ts";
+import { frontendKey } from "../frontends/frontend.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { activeRules, rulesByBackend } from "./active-rules.ts";
-import { findServiceBackend, placeholdersByBackend, servicesByHost } from "./backends.ts";
+import { listBackends, placeholdersByBackend, servicesByHost } from "./backends.ts";
 
 /** Lists the frontends whose records have changed, or the rules that lead to them. */
 export function listEditedFrontends(
@@ -21,14 +20,8 @@ export function listEditedFrontends(
   return [
     ...edited.map(({ namespace, name }) => frontendKey(namespace, name)),
     ...diffMaps(routesOf(before), routesOf(after)).map(({ key }) => key),
-    ...listChangedHolds(before, after).filter(parseFrontendKey),
+    ...diffMaps(placeholdersByBackend(before), placeholdersByBackend(after)).map(({ key }) => key),
   ];
-}
-
-function listChangedHolds(before: ClusterState, after: ClusterState): readonly ServiceKey[] {
-  return diffMaps(placeholdersByBackend(before), placeholdersByBackend(after)).map(
-    ({ key }) => key,
-  );
 }
 
 /**
@@ -39,15 +32,9 @@ export function listServicesWithChangedRoutes(
   before: ClusterState,
   after: ClusterState,
 ): readonly ServiceKey[] {
-  const services = listChangedHolds(before, after).flatMap((key) => after.services.get(key) ?? []);
-  for (const key of listEditedFrontends(before, after)) {
-    for (const state of [before, after]) {
-      const frontend = findFrontend(state, key);
-      const standIn = findServiceBackend(state, key);
-      if (frontend !== undefined) services.push(...listCandidateServices(state, frontend));
-      if (standIn !== undefined) services.push(standIn);
-    }
-  }
+  const services = listEditedFrontends(before, after).flatMap((key) =>
+    [before, after].flatMap((state) => listBackends(state, key)),
+  );
   for (const change of diffMaps(before.services, after.services)) {
     if (change.before?.spec === change.after?.spec) continue;
     if (change.after !== undefined) services.push(change.after);

@@ -56,14 +56,7 @@ export const routeRecordSchema = z.object({
   /** If set, the rules get their TLS from these gateways, which may also narrow their hosts. */
   parents: z.array(parentSchema).optional(),
   /** For a placeholder: the backends of its origin, whose published ports stay limited. */
-  heldBackends: z
-    .array(
-      backendSchema.extend({
-        /** It names a service and its container port, to which no frontend need lead. */
-        isService: optionalTrue,
-      }),
-    )
-    .optional(),
+  heldBackends: z.array(backendSchema).optional(),
 });
 
 const listenerSchema = z.object({

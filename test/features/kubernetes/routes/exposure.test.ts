@@ -1,9 +1,8 @@
 // Neither a refusal, a deletion nor an older manifest serves a restricted path to everyone.
 
-import t, { type Test } from "tap";
+import t from "tap";
 import { explainUrl } from "../../../../src/features/ingress/ingress-handlers.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
-import { listLimitedPorts } from "../../../../src/model/state/network/private-ports.ts";
 import {
   exportObjects,
   toRestoreCommand,
@@ -11,16 +10,7 @@ import {
 import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
-import {
-  application,
-  backendOf,
-  ingress,
-  manifest,
-  namespace,
-  refusedFields,
-  rule,
-  startRoutes,
-} from "./fixture.ts";
+import { ingress, manifest, namespace, refusedFields, rule, startRoutes } from "./fixture.ts";
 
 const gatewayApi = "gateway.networking.k8s.io/v1";
 const nginx = "nginx.ingress.kubernetes.io";
@@ -82,168 +72,6 @@ t.test("the path of a refused restricted route is closed, in either order", asyn
       t.same(await listNames(kube), [], "deleting the file leaves nothing");
     }
   }
-});
-
-const balancer = manifest("v1", "Service", "lb", {
-  type: "LoadBalancer",
-  selector: { app: "a" },
-  ports: [{ port: 8088, targetPort: 8080 }],
-});
-
-async function startBalancer(t: Test) {
-  const { kube, plan } = await startRoutes(t);
-  await kube.apply(balancer);
-  const isLimited = () =>
-    plan().publishedPorts.find(({ port }) => port === 8088)?.allow !== undefined;
-  return { kube, isLimited };
-}
-
-t.test(
-  "a published port stays private when its restricted route no longer leads there",
-  async (t) => {
-    const changes: Record<string, (kube: KubeHarness) => ReturnType<KubeHarness["request"]>> = {
-      "a deletion": (kube) => kube.request("DELETE", kube.pathOf(admin(office))),
-      "another backend": (kube) =>
-        kube.tryApply(admin(office, { rules: [rule("shop.test", "/admin", "b")] })),
-      "a deleted backend": (kube) =>
-        kube.request("DELETE", "/api/v1/namespaces/default/services/a"),
-    };
-    for (const [name, change] of Object.entries(changes)) {
-      const { kube, isLimited } = await startBalancer(t);
-      await kube.apply(admin(office));
-      t.match((await change(kube)).warnings, "stay closed to the public", name);
-      await kube.apply(ingress("blog", { rules: [rule("blog.test", "/", "b")] }));
-      await kube.delete("Ingress", "blog");
-      t.ok(isLimited(), name);
-      const placeholder = (await listNames(kube)).find((each) => each.endsWith(".closed"));
-      const { warnings } = await kube.request("DELETE", kube.pathOf(admin({}, {}, placeholder)));
-      t.match(warnings, "Port 8088/tcp of Service default/lb is no longer private");
-      t.notOk(isLimited());
-    }
-  },
-);
-
-t.test("a balancer stays private while its workload is replaced", async (t) => {
-  const { kube, isLimited } = await startBalancer(t);
-  await kube.apply(admin(office));
-  await kube.delete("Ingress", "admin");
-  await kube.delete("Pod", "a");
-  kube.run();
-  await kube.apply(...application("a"));
-  t.ok(isLimited());
-});
-
-t.test("a host port stays private until its pod is deleted", async (t) => {
-  const ports = [{ name: "http", containerPort: 8080, hostPort: 8088 }];
-  const containers = [{ name: "main", image: "web:1", ports }];
-  const names = { Ingress: "admin", Service: "a" };
-  for (const kinds of [
-    ["Ingress", "Service"],
-    ["Service", "Ingress"],
-  ] as const) {
-    await using kube = await KubeHarness.start();
-    await kube.apply(...application("a", { containers }), admin(office));
-    for (const kind of kinds) {
-      await kube.delete(kind, names[kind]);
-      const { state } = kube.cluster;
-      const limited = [...state.services.values()].flatMap((each) => listLimitedPorts(state, each));
-      t.equal(limited.length, 1, `without its ${kind}`);
-    }
-    await kube.delete("Pod", "a");
-    t.same(await listNames(kube), []);
-  }
-});
-
-t.test(
-  "a host port that returns without its Ingress stays private, also in a restore",
-  async (t) => {
-    const deployment = (hostPort?: number) => {
-      const ports = [{ name: "http", containerPort: 8080, hostPort }];
-      const spec = { containers: [{ name: "main", image: "web:1", ports }] };
-      const labels = { app: "a" };
-      const template = { metadata: { labels }, spec };
-      return manifest("apps/v1", "Deployment", "a", {
-        selector: { matchLabels: labels },
-        template,
-      });
-    };
-    await using kube = await KubeHarness.start();
-    await kube.apply(deployment(8088), ...application("a").slice(1), admin(office));
-    kube.run();
-    await kube.apply(deployment());
-    await kube.delete("Ingress", "admin");
-    await kube.apply(deployment(8088));
-    await using restored = await KubeHarness.start();
-    for (const saved of exportObjects(kube.cluster.state))
-      restored.cluster.submit(toRestoreCommand(restored.cluster.state, saved, 0));
-    for (const { state } of [kube.cluster, restored.cluster])
-      t.equal(
-        [...state.services.values()].flatMap((each) => listLimitedPorts(state, each)).length,
-        1,
-      );
-  },
-);
-
-t.test("a backend that returns ends its placeholder", async (t) => {
-  const { kube } = await startBalancer(t);
-  await kube.apply(admin(office, {}, "a"));
-  await kube.delete("Service", "a");
-  t.same(await listNames(kube), ["a", "service.a.closed"]);
-  await kube.apply(...application("a"));
-  t.same(await listNames(kube), ["a"]);
-});
-
-t.test("a restricted route with a wrong port keeps each port of its pods private", async (t) => {
-  const { kube, isLimited } = await startBalancer(t);
-  const backend = { service: { name: "a", port: { number: 8080 } } };
-  await kube.apply(admin(office, { rules: undefined, defaultBackend: backend }));
-  t.ok(isLimited());
-});
-
-t.test("a placeholder lasts only while it keeps a port private", async (t) => {
-  const ends: Record<string, (kube: KubeHarness) => Promise<unknown>> = {
-    "a new route": (kube) => kube.apply(admin(office, {}, "renamed")),
-    "no balancer": (kube) => kube.delete("Service", "lb"),
-    "a confirmation": (kube) =>
-      kube.apply({ ...balancer, metadata: { ...balancer.metadata, annotations: confirmed } }),
-  };
-  for (const [name, end] of Object.entries(ends)) {
-    const { kube, isLimited } = await startBalancer(t);
-    await kube.apply(site, admin(office));
-    await kube.delete("Ingress", "admin");
-    await kube.delete("Ingress", "web");
-    t.ok(isLimited(), "after the broader route has gone too");
-    await end(kube);
-    t.notOk((await listNames(kube)).includes("admin.closed"), name);
-  }
-});
-
-t.test("a published port does not lead around a placeholder", async (t) => {
-  const { kube, isLimited } = await startBalancer(t);
-  const pattern = rule("shop.test", "/v[0-9]+/.*", "a", "ImplementationSpecific");
-  const onlyDefault = admin(middleware, { rules: undefined, defaultBackend: backendOf("a") });
-  for (const refused of [
-    admin(middleware),
-    adminRoute(office),
-    admin(office, { rules: [pattern] }),
-    onlyDefault,
-  ]) {
-    t.notOk(isLimited());
-    await kube.tryApply(refused);
-    t.ok(isLimited(), refused.kind);
-    const body = await kube.get("Ingress", "admin.closed");
-    body.metadata.labels.team = "shop";
-    t.has(await kube.request("PUT", kube.pathOf(body), { body }), { status: 200 });
-    t.ok(isLimited(), "after an edit of the placeholder");
-    await kube.delete("Ingress", "admin.closed");
-  }
-  await kube.tryApply(onlyDefault);
-  await kube.apply(site);
-  t.ok(isLimited(), "after the rest of the manifest");
-  await kube.apply(admin(office));
-  t.same(await listNames(kube), ["admin", "web"]);
-  await kube.delete("Ingress", "admin");
-  t.ok(isLimited(), "after a removal");
 });
 
 t.test("a placeholder is an alert, and lasts until its path has a route", async (t) => {
