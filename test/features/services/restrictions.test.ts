@@ -72,8 +72,8 @@ t.test(
       [{ ...open, host: "b.test" }],
     ])
       t.match(
-        (await preview(api, put(routes, ["9000:8000"]))).warnings.join(),
-        /^Port 9000\/tcp .* stays private, .* route a.test\/ no longer .* write `0.0.0.0:9000:8000`/,
+        (await preview(api, put(routes, ["9000:8000"]))).refusal?.message,
+        /^Port 9000\/tcp .* is private because of a.test\/, .* writing `0.0.0.0:9000:8000`/,
       );
     for (const ports of [["0.0.0.0:9000:8000"], ["2222:22"]])
       t.strictSame(await preview(api, put([], ports)), { warnings: [], protection: [] });
@@ -83,15 +83,23 @@ t.test(
   },
 );
 
-t.test("each deploy mentions a former route, until the port names an address", async (t) => {
-  await using api = await KubeHarness.start();
-  api.cluster.submit(put([restricted], ["9000:8000"]));
-  api.cluster.submit(put([], ["9000:8000"]));
-  t.match((await preview(api, put([], ["9001:8000"]))).warnings.join(), "stays private");
-  t.match((await preview(api, put([], ["9000:8000", "22"]))).warnings.join(), "stays private");
-  api.cluster.submit(put([], ["0.0.0.0:9000:8000"]));
-  t.same((await preview(api, put([], ["9000:8000"]))).warnings, []);
-});
+t.test(
+  "a port stays private if a rollback takes its route away, and each deploy says so",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    api.cluster.submit(put([restricted], ["9000:8000"]));
+    const rollback = { ...put([], ["9000:8000"]), release: { source: 1 } };
+    t.match((await preview(api, rollback)).warnings.join(), /^Port 9000\/tcp .* stays private/);
+    api.cluster.submit(rollback);
+    t.match((await preview(api, put([], ["9001:8000"]))).warnings.join(), "stays private");
+    t.match((await preview(api, put([], ["9000:8000", "22"]))).warnings.join(), "stays private");
+    for (const ports of [["0.0.0.0:9000:8000"], []]) {
+      t.same((await preview(api, put([], ports))).warnings, []);
+      api.cluster.submit(put([], ports));
+      t.match((await preview(api, put([], ["9000:8000"]))).warnings.join(), "stays private");
+    }
+  },
+);
 
 t.test(
   "a host port that left with its route stays private in a rollback and a restore",

@@ -6,7 +6,6 @@ import type { ServiceKey } from "../../../lib/index.ts";
 import { diffMaps, type MapChange, withEntry } from "../../../lib/persistent-map.ts";
 import type { PortSpec } from "../../spec/index.ts";
 import type { PortRoute } from "../../spec/network/ingress-spec.ts";
-import { namesAddress } from "../../spec/network/public-ports.ts";
 import type { ApplyResult } from "../apply-result.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { type Frontend, findFrontend, frontendKey } from "../frontends/frontend.ts";
@@ -123,12 +122,12 @@ function listForService(before: ClusterState, after: ClusterState, service: Serv
   // A restored spec brings its own.
   known.push(...(spec.formerRoutes ?? []));
   if (known.length === 0) return [];
-  const ports = listAllPorts(service).filter((port) => !namesAddress(spec, port));
-  return selectNeeded(known, listLastingRoutes(after, service), ports.map(toBypass));
+  const ports = withAbsentPorts(listAllPorts(service).map(toBypass), service.formerRoutes);
+  return selectNeeded(known, listLastingRoutes(after, service), ports);
 }
 
 function listForFrontend(before: ClusterState, after: ClusterState, frontend: Frontend) {
-  if (frontend.record.isPublic) return [];
+  const key = frontendKey(frontend.namespace, frontend.name);
   const listPorts = ({ record }: Frontend) =>
     record.ports.flatMap((own) =>
       [own.nodePort, own.publication && own.port].map(
@@ -138,7 +137,7 @@ function listForFrontend(before: ClusterState, after: ClusterState, frontend: Fr
       ),
     );
   const known = [before, after].flatMap((state) => {
-    const version = findFrontend(state, frontendKey(frontend.namespace, frontend.name));
+    const version = findFrontend(state, key);
     if (version === undefined) return [];
     const isLimited = listLimitedFrontendPorts(state, version).length > 0;
     const services = isLimited ? listCandidateServices(state, version) : [];
@@ -148,7 +147,15 @@ function listForFrontend(before: ClusterState, after: ClusterState, frontend: Fr
   if (known.length === 0) return [];
   const services = listCandidateServices(after, frontend);
   const current = services.flatMap((each) => listLastingRoutes(after, each));
-  return selectNeeded(known, current, listPorts(frontend));
+  const stored = (findFrontend(before, key) ?? frontend).record.formerRoutes;
+  return selectNeeded(known, current, withAbsentPorts(listPorts(frontend), stored));
+}
+
+/** A former route outlasts its port, or the opening of it, because a rollback may undo that. */
+function withAbsentPorts(ports: readonly Bypass[], stored: readonly PortRoute[] = []): Bypass[] {
+  const unused = stored.filter((route) => !ports.some((isBypassed) => isBypassed(route)));
+  const absent = new Set(unused.map(({ port }) => port));
+  return [...ports, ...absent.values().map((port) => (route: PortRoute) => route.port === port)];
 }
 
 function selectBypassed(routes: readonly CurrentRoute[], ports: readonly Bypass[]): PortRoute[] {

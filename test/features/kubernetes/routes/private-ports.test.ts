@@ -170,6 +170,11 @@ t.test("a removal says how to open the ports, and that opens them", async (t) =>
   t.match((await kube.tryApply(balancer("http"))).warnings, "stays private");
   await kube.apply(balancer(8080, confirmed), deployment("1", { hostIP: "0.0.0.0" }));
   t.same(listPrivate(kube.cluster.state), []);
+  await kube.apply(balancer(22), deployment("1", { hostPort: undefined }));
+  kube.run();
+  t.same(listPrivate(kube.cluster.state), []);
+  await kube.apply(balancer(), deployment());
+  t.same(listPrivate(kube.cluster.state), both, "after a rollback");
 });
 
 t.test("ports open with their route, and with no other", async (t) => {
