@@ -17,6 +17,7 @@ import {
 import { directions } from "../../model/state/policies/policy-record.ts";
 import { limitsTraffic } from "../../model/state/policies/task-policy.ts";
 import { activeRules, resolveRules } from "../../model/state/routes/active-rules.ts";
+import { isPlaceholder, placeholderLabel } from "../../model/state/routes/placeholders.ts";
 import { rulesWithUsersSecret, usersSecretOf } from "../../model/state/routes/users-secrets.ts";
 import { findValueSet } from "../../model/state/secrets/value-sets.ts";
 import { describeAction } from "./actions.ts";
@@ -44,18 +45,29 @@ export function detectObjectAlerts(context: AlertContext): readonly AlertCandida
   ]);
   const byObject = Map.groupBy([...ofObjects, ...listPolicyGaps(context)], ({ object }) => object);
   return [...byObject].map(([object, problems]) => {
-    const texts = [...new Set(problems.map(({ text }) => text))].slice(0, maxListed);
     return {
       ...objectSubject(object, "setting_ignored"),
       severity: "warning",
       tasks: 0,
       sinceMs: undefined,
       delayMs: object.problems ? 0 : settleMs,
-      cause: `The ${describeObject(object)} will not work as written: ${texts.join("; ")}.`,
-      remedy: "Change or remove the setting, and apply the object again.",
+      ...describeProblems(object, problems),
       actions: [describeAction(object)],
     };
   });
+}
+
+function describeProblems(object: StoredObject, problems: readonly Problem[]) {
+  if (isPlaceholder(object))
+    return {
+      cause: `The ${describeObject(object)} is a placeholder that serves nobody, in place of a restricted object that was ${object.labels[placeholderLabel]}.`,
+      remedy: "Apply a valid object in its place. To lift the restriction, delete the placeholder.",
+    };
+  const texts = [...new Set(problems.map(({ text }) => text))].slice(0, maxListed);
+  return {
+    cause: `The ${describeObject(object)} will not work as written: ${texts.join("; ")}.`,
+    remedy: "Change or remove the setting, and apply the object again.",
+  };
 }
 
 export function detectIgnoredAllowList({

@@ -81,7 +81,10 @@ t.test("a placeholder is an alert, and lasts until its path has a route", async 
   t.equal(status, 422);
   t.match(warnings, "delete the Ingress default/admin.closed");
   await inspectObjects(kube);
-  t.match(causesOf(kube, "setting_ignored")["ingress/default/admin.closed"], "was refused");
+  t.match(
+    causesOf(kube, "setting_ignored")["ingress/default/admin.closed"],
+    /is a placeholder .* was refused/,
+  );
   const { routes } = explainUrl(kube.deps.facts(), new URL("http://shop.test/admin"));
   t.match(routes[0]?.outcome, "its restricted route was refused");
 
