@@ -16,10 +16,10 @@ import {
   sameValue,
   templateOf,
 } from "../../src/model/state/index.ts";
+import { listPortRoutes } from "../../src/model/state/network/port-routes.ts";
 import { listLimitedFrontendPorts } from "../../src/model/state/network/private-ports.ts";
 import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import { byAge } from "../../src/model/state/routes/active-rules.ts";
-import { listRulesOf } from "../../src/model/state/routes/backends.ts";
 import type { IndexedTable } from "../../src/proxy/table/indexed-table.ts";
 import { deleteObject, type ObjectArea, pick, putObject, type UserView } from "./object-area.ts";
 import { selectApp, workloads } from "./pod-specs.ts";
@@ -45,21 +45,22 @@ export const routeArea: ObjectArea = {
     ),
 };
 
-/** A port that was private because of a route stays so when that route no longer leads to its pods. */
+/** A port that was private because of a route opens only with it, unless it named a missing port. */
 function* checkPrivatePorts(before: ClusterState, after: ClusterState): Iterable<string> {
   for (const { key, frontend, port } of publishedByFrontends(after)) {
     const old = findFrontend(before, key);
-    if (old === undefined || old.record.ports[0]?.target !== frontend.record.ports[0]?.target)
-      continue;
+    if (old === undefined) continue;
     const findLimit = (state: ClusterState, of: Frontend) =>
       listLimitedFrontendPorts(state, of).find((each) => each.port.published === port.published)
         ?.limit;
     const limit = findLimit(before, old);
     if (limit?.kind !== "route" || findLimit(after, frontend) !== undefined) continue;
-    const rules = listCandidateServices(after, frontend).flatMap((each) =>
-      listRulesOf(after, each),
-    );
-    if (!rules.some(({ host }) => `${host}/` === limit.route))
+    const listNamesakes = (state: ClusterState, of: Frontend) =>
+      listCandidateServices(state, of)
+        .flatMap((each) => listPortRoutes(state, each))
+        .filter(({ name }) => name === limit.route);
+    const wasGuessed = listNamesakes(before, old).some((each) => each.port === undefined);
+    if (!wasGuessed && listNamesakes(after, frontend).every(({ isRestricted }) => isRestricted))
       yield `port ${port.published} of ${key} is no longer private, without ${limit.route}`;
   }
 }

@@ -336,7 +336,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   },
   rollback: rolloutRules,
   ...allow("publicPorts", "keepsPortsOpen"),
-  formerRoutes: allow("name", "port", "portName"),
+  formerRoutes: allow("name", "published", "target"),
   ...allow("onlyReportsHealth", "mayComplete", "givesUp", "rollsBackDatabase", "autoUpdate"),
   failover: allow("afterMs", "reconnect", "isFenced", "isUnfenced"),
   balance: allow(

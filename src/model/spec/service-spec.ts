@@ -3,7 +3,7 @@ import { autoscaleSpec } from "./autoscale-spec.ts";
 import type { BuildSpec } from "./images/build-spec.ts";
 import { maxJobCompletions, maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
-import { ingressRuleSpec, portRouteSpec } from "./network/ingress-spec.ts";
+import { formerRouteSpec, ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
 import { batchSpec } from "./pods/batch-spec.ts";
 import { containerInputFields } from "./pods/input-spec.ts";
@@ -492,7 +492,7 @@ export const serviceSpecSchema = z.strictObject({
   /** An upgrade has left its ports open to everyone, until the next deploy replaces the spec. */
   keepsPortsOpen: optionalTrue,
   /** Set only by a backup: the `formerRoutes` of the service. */
-  formerRoutes: z.array(portRouteSpec).optional(),
+  formerRoutes: z.array(formerRouteSpec).optional(),
   ingress: z.array(ingressRuleSpec),
   /** Absent if no network option is set. */
   network: networkSpec.optional(),

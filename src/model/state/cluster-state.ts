@@ -8,7 +8,7 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../spec/index.ts";
-import type { PortRoute } from "../spec/network/ingress-spec.ts";
+import type { FormerRoute } from "../spec/network/ingress-spec.ts";
 import type { Owners } from "./admission/resource.ts";
 import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
@@ -175,7 +175,7 @@ export type Service = {
    */
   readonly completedSlots?: readonly number[];
   /** Restricted routes that no longer lead to its published ports, and still keep them private. */
-  readonly formerRoutes?: readonly PortRoute[];
+  readonly formerRoutes?: readonly FormerRoute[];
   /** A job's active and most recently finished runs, ordered by number. */
   readonly runs?: readonly JobRun[];
   /** The wall-clock time up to which the schedule's due times have been handled. */

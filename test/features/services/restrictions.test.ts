@@ -18,6 +18,12 @@ function put(routes: readonly object[], ports: readonly (string | object)[] = []
   return { kind: "put_services", specs, nowMs: 0 } as const;
 }
 
+function listLimited({ cluster: { state } }: KubeHarness) {
+  return [...state.services.values()]
+    .flatMap((service) => listLimitedPorts(state, service))
+    .map(({ port }) => `${port.published}:${port.target}`);
+}
+
 function preview(api: KubeHarness, command: ReturnType<typeof put>) {
   api.sync();
   return api.deps.deployGate.preview([command], { author: "local", signal: api.deps.signal });
@@ -75,6 +81,8 @@ t.test(
         (await preview(api, put(routes, ["9000:8000"]))).refusal?.message,
         /^Port 9000\/tcp .* is private because of a.test\/, .* writing `0.0.0.0:9000:8000`/,
       );
+    for (const port of ["9001:8000", "9000:8001"])
+      t.match((await preview(api, put([], [port]))).refusal?.message, "is private because of");
     for (const ports of [["0.0.0.0:9000:8000"], ["2222:22"]])
       t.strictSame(await preview(api, put([], ports)), { warnings: [], protection: [] });
     const { refusal, warnings } = await preview(api, put([everyone], ["9000:8000"]));
@@ -131,6 +139,21 @@ t.test(
     t.ok(isPrivate(restored), "until the port names an address");
   },
 );
+
+t.test("a port stays private while its two numbers change in turn", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.submit(put([restricted], ["9000:8000", "2222:22"]));
+  for (const port of ["9001:8000", "9001:8001", "9002:8001", "9000:8000"]) {
+    api.cluster.submit(put([], [port, "2222:22"]));
+    t.same(listLimited(api), [port]);
+  }
+});
+
+t.test("the closed HTTPS port does not limit another port with its target", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.submit(put([restricted], ["443:8443", "9443:8443"]));
+  t.same(listLimited(api), ["443:8443"]);
+});
 
 t.test("a route that is confirmed as public has nothing to bypass", async (t) => {
   await using api = await KubeHarness.start();

@@ -271,7 +271,7 @@ const script: Script = {
         ports: [
           { protocol: "tcp", port: 88, target: "http", nodePort: 0, publication: "requested" },
         ],
-        formerRoutes: [{ name: "old.test/", port: 8080, portName: "http" }],
+        formerRoutes: [{ name: "old.test/", published: 88, target: 8080 }],
       },
       basedOn: 0,
       nowMs,

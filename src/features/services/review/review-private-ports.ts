@@ -48,7 +48,7 @@ function checkRemovedRoutes({ before, after }: ProposedChange, spec: ServiceSpec
   return listLimitedPorts(after, service).flatMap(({ port, limit }) => {
     if (limit.kind !== "route" || !limit.isFormer) return [];
     if (old.formerRoutes?.some(({ name }) => name === limit.route)) return [];
-    const message = `${describePort(port, key)} is private because of ${limit.route}, which would no longer lead there. Stop publishing it, or open it to everyone by writing \`${formatPublicEntry(spec, port)}\`.`;
+    const message = `${describePort(port, key)} is private because of ${limit.route}, and this file would leave it open to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(spec, port)}\`.`;
     return { kind: "error", code: "conflict", message };
   });
 }
@@ -139,7 +139,7 @@ function describeLimit({ port, limit, admitsNobody }: AddedLimit, owner: string)
   if (limit.kind === "internal")
     return `${subject} is closed, because all networks of the service are internal.`;
   if (limit.kind === "route" && limit.isFormer)
-    return `${subject} stays ${admitsNobody ? "closed" : "private"}, although the restricted route ${limit.route} no longer leads there.`;
+    return `${subject} stays ${admitsNobody ? "closed" : "private"}, as it was when the restricted route ${limit.route} led there.`;
   if (limit.kind === "route" && admitsNobody)
     return `${subject} is closed, because it bypasses the restrictions of ${limit.route}, which needs no published port.`;
   const reason =

@@ -158,11 +158,12 @@ export type ForwardAuth = z.infer<typeof forwardAuthSpec>;
 export type Cors = z.infer<typeof corsSpec>;
 export type ProxyOptions = z.infer<typeof proxyOptionsSpec>;
 
-/** A route's host and path, and the container port that it leads to. Without one, it may be any. */
-export const portRouteSpec = z.strictObject({
+/** A restricted route's host and path, and the published TCP port that bypassed it. */
+export const formerRouteSpec = z.strictObject({
   name: z.string(),
-  port: z.int().optional(),
-  portName: z.string().optional(),
+  published: z.int().optional(),
+  /** The container port. */
+  target: z.int(),
 });
 
-export type PortRoute = z.infer<typeof portRouteSpec>;
+export type FormerRoute = z.infer<typeof formerRouteSpec>;

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { balanceLocalities } from "../../spec/limits.ts";
-import { allowListSpec, portRouteSpec } from "../../spec/network/ingress-spec.ts";
+import { allowListSpec, formerRouteSpec } from "../../spec/network/ingress-spec.ts";
 import { classUsesSchema } from "../automation/route-class.ts";
 
 const text = z.string();
@@ -41,7 +41,7 @@ export const frontendRecordSchema = z.object({
   /** An upgrade has left them open to everyone, until the next write replaces the record. */
   keepsPortsOpen: optionalTrue,
   /** Restricted routes that no longer lead to its pods, and still keep its ports private. */
-  formerRoutes: z.array(portRouteSpec).optional(),
+  formerRoutes: z.array(formerRouteSpec).optional(),
   classes: classUsesSchema.optional(),
   includesUnready: optionalTrue,
   /** Routes all connections from one client address to the same pod. */

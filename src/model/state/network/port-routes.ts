@@ -3,14 +3,17 @@
 
 import type { PortSpec } from "../../spec/index.ts";
 import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
-import type { PortRoute } from "../../spec/network/ingress-spec.ts";
+import type { FormerRoute } from "../../spec/network/ingress-spec.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
 import { turnsClientsAway } from "../../spec/network/restrictions.ts";
 import { forwardsToReplicas } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findFrontend } from "../frontends/frontend.ts";
-import type { FrontendPort } from "../frontends/frontend-record.ts";
-import { selectsTemplate } from "../frontends/select-pods.ts";
+import { type Frontend, findFrontend, listPublishedPorts } from "../frontends/frontend.ts";
+import {
+  listCandidateServices,
+  resolveTargetPort,
+  selectsTemplate,
+} from "../frontends/select-pods.ts";
 import {
   listFrontendKeys,
   listHeldPorts,
@@ -20,22 +23,50 @@ import {
 
 export const httpsPort = 443;
 
-/** A restricted route turns some clients away. */
-export type CurrentRoute = PortRoute & { readonly isRestricted: boolean };
+export type PortRoute = {
+  readonly name: string;
+  /** The container port. A route that names a missing port may mean any of them. */
+  readonly port: number | undefined;
+  /** Whether it turns some clients away. */
+  readonly isRestricted: boolean;
+};
+
+/** A published port, and where it leads. */
+export type Exposure = {
+  readonly port: PortSpec;
+  /** Each has the port again, with a container port of that service as its target. */
+  readonly backends: readonly { readonly service: Service; readonly port: PortSpec }[];
+};
+
+export function toOwnExposure(service: Service, port: PortSpec): Exposure {
+  return { port, backends: [{ service, port }] };
+}
+
+/** Lists the exposures of all or some ports of a frontend. */
+export function listFrontendExposures(
+  state: ClusterState,
+  frontend: Frontend,
+  ports = frontend.record.ports,
+): readonly Exposure[] {
+  return ports.flatMap((own) =>
+    listPublishedPorts({ ...frontend.record, ports: [own] }).map((port) => {
+      const backends = listCandidateServices(state, frontend).flatMap((service) => {
+        const { sandbox } = service.spec.template;
+        const target = sandbox && resolveTargetPort(own, sandbox);
+        return target === undefined ? [] : { service, port: { ...port, target } };
+      });
+      return { port, backends };
+    }),
+  );
+}
 
 /** Lists the routes and placeholders that lead to a service. */
 export function listPortRoutes(
   state: ClusterState,
   service: Service,
   through = listFrontendKeys(state, serviceKeyOf(service.spec)),
-): readonly CurrentRoute[] {
-  const routes: CurrentRoute[] = [];
-  const add = (name: string, port: number | undefined, isRestricted: boolean) => {
-    const portName = service.spec.template.sandbox?.ports.find(
-      (each) => each.port === port && each.protocol === "tcp",
-    )?.name;
-    routes.push({ name, ...(port && { port }), ...(portName && { portName }), isRestricted });
-  };
+): readonly PortRoute[] {
+  const routes: PortRoute[] = [];
   for (const rule of listRulesOf(state, service, through)) {
     if (!forwardsToReplicas(rule)) continue;
     const name = hostRouteName(rule);
@@ -43,14 +74,15 @@ export function listPortRoutes(
     const isRestricted =
       turnsClientsAway(rule.options) ||
       (isShared && hasRestrictedClaim(state, { host: rule.host, name }));
-    add(name, rule.port, isRestricted);
+    routes.push({ name, port: rule.port, isRestricted });
   }
-  for (const { name, port } of listHeldPorts(state, service, through)) add(name, port, true);
+  for (const held of listHeldPorts(state, service, through))
+    routes.push({ ...held, isRestricted: true });
   return routes;
 }
 
 /** Omits the routes that lead only to earlier revisions or relabeled pods, which no backup has. */
-export function listLastingRoutes(state: ClusterState, service: Service): readonly CurrentRoute[] {
+export function listLastingRoutes(state: ClusterState, service: Service): readonly PortRoute[] {
   const through = listFrontendKeys(state, serviceKeyOf(service.spec)).filter((key) => {
     const frontend = findFrontend(state, key);
     return frontend === undefined || selectsTemplate(frontend, service);
@@ -73,18 +105,17 @@ function hasRestrictedClaim(
  * for the service's own host names, to any target.
  */
 export function bypasses(port: PortSpec, route: PortRoute): boolean {
-  const { protocol, target, count = 1 } = port;
-  const { port: routed = target } = route;
-  if (protocol !== "tcp") return false;
-  return (target <= routed && routed < target + count) || coversPort(port, httpsPort);
+  if (port.protocol !== "tcp") return false;
+  return leadsTo(port, route.port ?? port.target) || coversPort(port, httpsPort);
 }
 
-/** Like {@link bypasses}, for a frontend that may have no pods to resolve its target now. */
-export function frontendBypasses(
-  { protocol, target }: FrontendPort,
-  published: number | undefined,
-  { port, portName }: PortRoute,
-): boolean {
-  if (protocol !== "tcp") return false;
-  return target === (port ?? target) || target === portName || published === httpsPort;
+export function leadsTo({ target, count = 1 }: PortSpec, containerPort: number): boolean {
+  return target <= containerPort && containerPort < target + count;
+}
+
+/** A port is still the one of a former route if only one of its two numbers has changed. */
+export function hadRoute({ port, backends }: Exposure, { published, target }: FormerRoute) {
+  if (port.protocol !== "tcp") return false;
+  if (published !== undefined && coversPort(port, published)) return true;
+  return backends.some((each) => leadsTo(each.port, target));
 }

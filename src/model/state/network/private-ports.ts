@@ -4,21 +4,23 @@
 import { countIndex } from "../../../lib/map-index.ts";
 import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
 import { findDatabaseName } from "../../spec/network/database-ports.ts";
-import type { PortRoute } from "../../spec/network/ingress-spec.ts";
+import type { FormerRoute } from "../../spec/network/ingress-spec.ts";
 import { networkName } from "../../spec/network/network-names.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
 import { namesAddress } from "../../spec/network/public-ports.ts";
 import { limitsClients } from "../../spec/network/restrictions.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { allowedSourcesOf, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
-import { listCandidateServices, resolveTargetPort } from "../frontends/select-pods.ts";
+import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
 import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version.ts";
 import {
   bypasses,
-  type CurrentRoute,
-  frontendBypasses,
+  type Exposure,
+  hadRoute,
   httpsPort,
+  listFrontendExposures,
   listPortRoutes,
+  type PortRoute,
+  toOwnExposure,
 } from "./port-routes.ts";
 
 type PortLimit =
@@ -77,7 +79,7 @@ export function listLimitedPorts(
     const limit =
       findDatabase(port, ports) ??
       findBypassedRoute(port, routes) ??
-      toFormerLimit(service.formerRoutes?.find((route) => bypasses(port, route)));
+      findFormerRoute(toOwnExposure(service, port), service.formerRoutes);
     if (limit !== undefined) limited.push({ port, limit });
   }
   return limited;
@@ -94,22 +96,18 @@ export function listLimitedFrontendPorts(
   if (limitsClients(allowedSourcesOf(state, frontend))) return [];
   const limited: LimitedPort[] = [];
   for (const own of record.ports) {
-    for (const port of listPublishedPorts({ ...record, ports: [own] })) {
+    for (const exposure of listFrontendExposures(state, frontend, [own])) {
+      const { port, backends } = exposure;
       // A target with a name is known only from the pods, which may come later.
       let limit = findDatabase({
         ...port,
         target: typeof own.target === "number" ? own.target : own.port,
       });
-      for (const service of listCandidateServices(state, frontend)) {
-        const { sandbox } = service.spec.template;
-        const target = sandbox && resolveTargetPort(own, sandbox);
-        if (target === undefined) continue;
-        limit ??= findDatabase({ ...port, target });
-        limit ??= findBypassedRoute({ ...port, target }, listPortRoutes(state, service));
+      for (const backend of backends) {
+        limit ??= findDatabase(backend.port);
+        limit ??= findBypassedRoute(backend.port, listPortRoutes(state, backend.service));
       }
-      limit ??= toFormerLimit(
-        record.formerRoutes?.find((route) => frontendBypasses(own, port.published, route)),
-      );
+      limit ??= findFormerRoute(exposure, record.formerRoutes);
       if (limit !== undefined) limited.push({ port, limit });
     }
   }
@@ -118,12 +116,9 @@ export function listLimitedFrontendPorts(
 
 /** Returns a spec to save, with what keeps its ports private besides its routes. */
 export function withFormerRoutes(state: ClusterState, spec: ServiceSpec): ServiceSpec {
-  const ports = listOwnPorts(spec);
-  const formerRoutes = state.services
-    .get(serviceKeyOf(spec))
-    ?.formerRoutes?.filter((route) => ports.some((port) => bypasses(port, route)));
+  const formerRoutes = state.services.get(serviceKeyOf(spec))?.formerRoutes;
   const { formerRoutes: _restored, ...rest } = spec;
-  return formerRoutes?.length ? { ...rest, formerRoutes } : rest;
+  return formerRoutes ? { ...rest, formerRoutes: [...formerRoutes] } : rest;
 }
 
 export function hasPrivatePorts(state: ClusterState): boolean {
@@ -141,12 +136,16 @@ function findDatabase(port: PortSpec, siblings: readonly PortSpec[] = []): PortL
   return hasSibling(-1) && hasSibling(1) ? undefined : { kind: "database", database };
 }
 
-function findBypassedRoute(port: PortSpec, routes: readonly CurrentRoute[]): PortLimit | undefined {
+function findBypassedRoute(port: PortSpec, routes: readonly PortRoute[]): PortLimit | undefined {
   const route = routes.find((each) => each.isRestricted && bypasses(port, each));
   return route && { kind: "route", route: route.name };
 }
 
-function toFormerLimit(route: PortRoute | undefined): PortLimit | undefined {
+function findFormerRoute(
+  exposure: Exposure,
+  routes: readonly FormerRoute[] = [],
+): PortLimit | undefined {
+  const route = routes.find((each) => hadRoute(exposure, each));
   return route && { kind: "route", route: route.name, isFormer: true };
 }
 

@@ -83,8 +83,16 @@ const losses: Record<string, (kube: KubeHarness) => Promise<unknown>> = {
     kube.apply(admin(office, { rules: [rule("shop.test", "/admin", "b")] })),
   "another selector": (kube) => kube.apply(backend("2")),
   "other pod labels": (kube) => kube.apply(deployment("2")),
-  "another port of that name": (kube) =>
-    kube.apply(backend(), deployment("1", { name: "web" }), balancer("web")),
+  "a renamed port": async (kube) => {
+    await kube.apply(balancer("http"));
+    await kube.delete("Ingress", "admin");
+    await kube.apply(balancer("web"), deployment("1", { name: "web" }));
+  },
+  "a new target that the pods lack so far": (kube) => kube.apply(balancer("web")),
+  "another container port": async (kube) => {
+    await kube.delete("Ingress", "admin");
+    await kube.apply(balancer(9090), deployment("1", { containerPort: 9090 }));
+  },
   "a rollback to other labels": async (kube) => {
     await kube.apply(backend("2"), deployment("2", {}, 1));
     kube.run();
@@ -170,7 +178,10 @@ t.test("a removal says how to open the ports, and that opens them", async (t) =>
   t.match((await kube.tryApply(balancer("http"))).warnings, "stays private");
   await kube.apply(balancer(8080, confirmed), deployment("1", { hostIP: "0.0.0.0" }));
   t.same(listPrivate(kube.cluster.state), []);
-  await kube.apply(balancer(22), deployment("1", { hostPort: undefined }));
+  await kube.apply(
+    { ...balancer(), spec: { ports: [{ port: 22 }] } },
+    deployment("1", { hostPort: undefined }),
+  );
   kube.run();
   t.same(listPrivate(kube.cluster.state), []);
   await kube.apply(balancer(), deployment());
@@ -192,14 +203,12 @@ t.test("ports open with their route, and with no other", async (t) => {
   t.notOk(plan().publishedPorts.some(({ allow }) => allow));
 });
 
-t.test("a route with a wrong port keeps each port private, until it is corrected", async (t) => {
-  const wrong = admin(office, { rules: undefined, defaultBackend: backendOf("a", { number: 81 }) });
-  const right = admin(office, { rules: undefined, defaultBackend: backendOf("a") });
-  await using kube = await start(balancer(22), wrong);
+t.test("a route with a wrong port keeps each port private, but only while it exists", async (t) => {
+  await using kube = await start(balancer(22), admin());
+  t.same(listPrivate(kube.cluster.state), [8089]);
+  await kube.apply(deployment("1", { name: "web" }));
   t.same(listPrivate(kube.cluster.state), both);
   await kube.delete("Ingress", "admin");
-  t.same(listPrivate(kube.cluster.state), both);
-  await kube.apply(right);
   t.same(listPrivate(kube.cluster.state), [8089]);
 });
 
