@@ -92,11 +92,11 @@ t.test(
 );
 
 t.test(
-  "a port stays private if a rollback takes its route away, and each deploy says so",
+  "a port stays private if a rollback changes its target, and each deploy says so",
   async (t) => {
     await using api = await KubeHarness.start();
     api.cluster.submit(put([restricted], ["9000:8000"]));
-    const rollback = { ...put([], ["9000:8000"]), release: { source: 1 } };
+    const rollback = { ...put([restricted], ["9000:8001"]), release: { source: 1 } };
     t.match((await preview(api, rollback)).warnings.join(), /^Port 9000\/tcp .* stays private/);
     api.cluster.submit(rollback);
     t.match((await preview(api, put([], ["9001:8000"]))).warnings.join(), "stays private");
@@ -137,6 +137,23 @@ t.test(
     t.ok(isPrivate(restored));
     restored.cluster.submit(put([], ports));
     t.ok(isPrivate(restored), "until the port names an address");
+  },
+);
+
+t.test(
+  "a renamed service takes over a private port only with its route or an address",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    const first = put([restricted], ["9000:8000"]);
+    api.cluster.submit(first);
+    const rename = async ({ specs, ...command }: ReturnType<typeof put>) => {
+      const renamed = specs.map((spec) => ({ ...spec, name: "renamed" }));
+      const remove = first.specs.map(serviceKeyOf);
+      return (await preview(api, { ...command, specs: renamed, ...{ remove } })).refusal?.message;
+    };
+    t.match(await rename(put([], ["9000:8000"])), /renamed is private because of a.test\/admin/);
+    t.equal(await rename(first), undefined);
+    t.equal(await rename(put([], ["0.0.0.0:9000:8000"])), undefined);
   },
 );
 

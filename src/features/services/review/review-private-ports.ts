@@ -1,6 +1,6 @@
 // Says which published ports a change keeps from the public or opens, and how to open them.
 
-import { formatPortSpec, type PortSpec, type ServiceSpec } from "../../../model/spec/index.ts";
+import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
 import { formatPublicEntry, namesAddress } from "../../../model/spec/network/public-ports.ts";
 import {
   allowedSourcesOf,
@@ -17,10 +17,10 @@ import {
   listOwnPorts,
 } from "../../../model/state/network/private-ports.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
-import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import { listServicesWithChangedRoutes } from "../../../model/state/routes/changed-routes.ts";
+import { checkRemovedRoutes } from "./check-removed-routes.ts";
 import { type Finding, toWarnings } from "./finding.ts";
-import { isVisible, listClientSpecs, type ProposedChange } from "./proposed-change.ts";
+import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
 type AddedLimit = LimitedPort & { readonly admitsNobody: boolean };
 
@@ -36,21 +36,7 @@ export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
   }
   const mayAffectFrontends = keys.size > 0 || before.objects !== after.objects;
   if (mayAffectFrontends) notices.push(...describeFrontends(change));
-  const specs = change.commands.some(isProjectRollback) ? [] : listClientSpecs(change);
-  return [...specs.flatMap((spec) => checkRemovedRoutes(change, spec)), ...toWarnings(notices)];
-}
-
-/** Without the route, the same file would make the port public after `down` or on another cluster. */
-function checkRemovedRoutes({ before, after }: ProposedChange, spec: ServiceSpec): Finding[] {
-  const key = serviceKeyOf(spec);
-  const [old, service] = [before.services.get(key), after.services.get(key)];
-  if (old === undefined || service?.formerRoutes === undefined) return [];
-  return listLimitedPorts(after, service).flatMap(({ port, limit }) => {
-    if (limit.kind !== "route" || !limit.isFormer) return [];
-    if (old.formerRoutes?.some(({ name }) => name === limit.route)) return [];
-    const message = `${describePort(port, key)} is private because of ${limit.route}, and this file would leave it open to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(spec, port)}\`.`;
-    return { kind: "error", code: "conflict", message };
-  });
+  return [...checkRemovedRoutes(change), ...toWarnings(notices)];
 }
 
 function describePort({ published, target, protocol }: PortSpec, owner: string): string {
