@@ -38,7 +38,7 @@ export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
     return listOwnPorts(spec).flatMap((port): Finding | [] => {
       const route = namesAddress(spec, port) ? undefined : findLostRoute(port);
       if (route === undefined) return [];
-      const message = `Port ${port.published ?? port.target}/${port.protocol} of ${key} is private because of ${route}, and this file would leave it open to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(spec, port)}\`.`;
+      const message = `Port ${port.published ?? port.target}/${port.protocol} of ${key} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(spec, port)}\`.`;
       return { kind: "error", code: "conflict", message };
     });
   });
