@@ -39,7 +39,7 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
   {
     name: "keeps a lagging standby in sync",
     section: "bounded loss",
-    seeds: 400,
+    seeds: 1_500,
     file: "features/replication/replicator/rules.ts",
     find: "(inSync.includes(node) ? maxLossMs :",
     replace: "(inSync.includes(node) ? 1e9 :",

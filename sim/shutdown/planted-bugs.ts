@@ -56,8 +56,8 @@ export const plantedShutdownBugs: readonly PlantedStorageBug[] = [
     section: "undisturbed upgrade",
     seeds: 50,
     file: "node/fencing/fence-watch.ts",
-    find: "|| !extension.request()) return;",
-    replace: "|| extension) return;",
+    find: "    extension.request();",
+    replace: "    if (extension) return;",
   },
   {
     name: "promotes a standby within an extended lease",

@@ -10,6 +10,7 @@ import { plantedReleaseBugs } from "../../sim/releases/planted-bugs.ts";
 import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
 import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
+import { plantedShutdownBugs } from "../../sim/shutdown/planted-bugs.ts";
 import { plantedStaleDiskBugs } from "../../sim/stale-disk/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
@@ -24,6 +25,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedFailoverBugs,
     ...plantedRotationBugs,
     ...plantedRunnerBugs,
+    ...plantedShutdownBugs,
     ...plantedStaleDiskBugs,
     ...plantedStorageBugs,
     ...plantedReplicationBugs,

@@ -47,7 +47,7 @@ t.test("each planted bug breaks its promise", { skip: notFull ?? false }, async 
   const searches: BugSearch[] = [];
   await findPlantedBugs(
     { name: "replication", bugs },
-    { threads, onResult: (search) => searches.push(search) },
+    { threads, requiresSection: true, onResult: (search) => searches.push(search) },
   );
   t.equal(searches.length, bugs.length);
   for (const { bug, failure } of searches)
