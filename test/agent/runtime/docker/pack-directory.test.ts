@@ -29,7 +29,9 @@ t.test("files may vanish, and a link that replaces a directory is not followed",
     for (const name of ["gone", "swapped"]) rmSync(join(data, name), { recursive: true });
     symlinkSync(join(root, "outside"), join(data, "swapped"));
   });
-  t.equal(String(execFileSync("tar", ["-t"], { input })), "./\n./a\n./swapped\n");
+  // Without the option, tar may exit before the archive's padding is written.
+  const names = execFileSync("tar", ["-t", "--ignore-zeros"], { input });
+  t.equal(String(names), "./\n./a\n./swapped\n");
 });
 
 t.test("a file that shrinks fails the archive, since tar pads it with zeros", async (t) => {
