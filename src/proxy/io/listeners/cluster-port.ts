@@ -41,6 +41,7 @@ import {
   connectUnix,
 } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 import { relay } from "../sockets/relay.ts";
 import { type ConnectionLimit, RelayIdleness } from "./connection-limit.ts";
 import { ConnectionQueue } from "./connection-queue.ts";
@@ -127,7 +128,6 @@ export class ClusterPort {
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
       ALPNProtocols: [...dataProtocols, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
-      handshakeTimeout: handshakeTimeoutMs,
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
     this.#tls.on("tlsClientError", (_error, socket) => socket.destroy());
@@ -186,17 +186,21 @@ export class ClusterPort {
 
   #classify(socket: Socket, release: () => void): void {
     const key = peerKey(socket);
-    this.#permits.set(key, release);
     const giveUp = () => socket.destroy();
-    const timer = setTimeout(giveUp, classifyTimeoutMs);
-    socket.once("end", giveUp);
-    socket.once("close", () => {
+    let timer = setPeerTimeout(giveUp, classifyTimeoutMs);
+    const finish = () => {
       clearTimeout(timer);
       release();
-      if (this.#permits.get(key) === release) this.#permits.delete(key);
+    };
+    this.#permits.set(key, finish);
+    socket.once("end", giveUp);
+    socket.once("close", () => {
+      finish();
+      if (this.#permits.get(key) === finish) this.#permits.delete(key);
     });
     socket.once("data", (first: Buffer) => {
       clearTimeout(timer);
+      if (first[0] === tlsFirst) timer = setPeerTimeout(giveUp, handshakeTimeoutMs);
       socket.off("end", giveUp);
       socket.pause();
       socket.unshift(first);

@@ -9,6 +9,7 @@ import {
 import { formatClosingResponse, formatLocalResponse } from "../http1/local-response.ts";
 import { classifyTimeoutMs } from "../limits.ts";
 import { linger } from "../sockets/linger.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 
 export type ReadinessSource = {
   readonly readiness: (isStrict: boolean) => Readiness;
@@ -20,7 +21,7 @@ const refusal = `This port accepts only TLS and libp2p, and GET ${readinessPath}
 /** Answers an unencrypted connection to the cluster port, and closes it. */
 export function serveReadiness(socket: Socket, source: ReadinessSource): void {
   let bytes = Buffer.alloc(0);
-  const timer = setTimeout(() => socket.destroy(), classifyTimeoutMs);
+  const timer = setPeerTimeout(() => socket.destroy(), classifyTimeoutMs);
   const onData = (chunk: Buffer) => {
     bytes = Buffer.concat([bytes, chunk]);
     const request = parseReadinessRequest(bytes);

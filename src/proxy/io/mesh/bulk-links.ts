@@ -117,7 +117,7 @@ export class BulkLinkPool implements Disposable {
     const bulkId = link.lastId + 1;
     const result = await openMeshStream(link, {
       request: { kind: frameKinds.join, payload: encodeJoin(shared.id, id) },
-      deadlineMs: performance.now() + tunnelTimeoutMs,
+      timeoutMs: tunnelTimeoutMs,
       createStream: () => (shared.has(id) ? stream.join(link, bulkId) : discardingStream),
     });
     if (typeof result === "string") return;

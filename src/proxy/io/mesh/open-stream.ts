@@ -3,48 +3,45 @@
 import type { ConnectionFailure } from "../../discovery/index.ts";
 import { frameKinds, type MeshFrame } from "../../mesh-frames.ts";
 import { connectTimeoutMs, lagTimeoutsMax, slowOpenMs } from "../limits.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
 
 export type OpenStreamOptions<S extends MeshStream> = {
   /** An `open` or `join` frame. */
   readonly request: Omit<MeshFrame, "stream">;
-  /** On the `performance.now` clock. */
-  readonly deadlineMs: number;
+  /** Counted from the request, however long the link took to connect. */
+  readonly timeoutMs: number;
   /** Called synchronously on `opened`, since the task's first data may follow in the same read. */
   readonly createStream: (link: MeshLink, id: number) => S;
 };
 
 /**
- * The result is `unreachable` if the link closes or stays silent after a ping. The deadline is
+ * The result is `unreachable` if the link closes or stays silent after a ping. The timeout is
  * extended only for a link that is alive but congested.
  */
 export function openMeshStream<S extends MeshStream>(
   link: MeshLink,
-  { request, deadlineMs, createStream }: OpenStreamOptions<S>,
+  { request, timeoutMs, createStream }: OpenStreamOptions<S>,
 ): Promise<S | ConnectionFailure> {
   const { promise, resolve } = Promise.withResolvers<S | ConnectionFailure>();
   const id = link.lastId + 1;
-  const remainingMs = () => Math.max(1, Math.floor(deadlineMs - performance.now()));
   const fail = (failure: ConnectionFailure) => {
     link.detach(id, frameKinds.reset);
     resolve(failure);
   };
-  const checkLiveness = (timeoutMs: number, timeoutsLeft: number) => {
+  const checkLiveness = (waitMs: number, timeoutsLeft: number) => {
     const { reads } = link;
     link.ping();
-    timer = setTimeout(
+    timer = setPeerTimeout(
       () => {
         if (link.reads === reads) fail("unreachable");
         else if (link.lagMs < slowOpenMs || timeoutsLeft === 0) fail("absent");
         else checkLiveness(connectTimeoutMs, timeoutsLeft - 1);
       },
-      Math.min(timeoutMs, connectTimeoutMs),
+      Math.min(waitMs, connectTimeoutMs),
     );
   };
-  let timer = setTimeout(
-    () => checkLiveness(remainingMs(), lagTimeoutsMax),
-    Math.min(slowOpenMs, remainingMs() / 2),
-  );
+  let timer = setTimeout(() => checkLiveness(timeoutMs - slowOpenMs, lagTimeoutsMax), slowOpenMs);
   link.attach(id, {
     onFrame: ({ kind }) => {
       if (kind === frameKinds.opened) {

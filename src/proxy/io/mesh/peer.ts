@@ -10,6 +10,7 @@ import {
   probesMax,
   tunnelTimeoutMs,
 } from "../limits.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 import { type BulkLinkBudget, BulkLinkPool } from "./bulk-links.ts";
 import { MeshLink, type MeshStream } from "./link.ts";
 import { type OpenStreamOptions, openMeshStream } from "./open-stream.ts";
@@ -46,7 +47,7 @@ export class MeshPeer {
   ): Promise<S | ConnectionFailure> {
     this.#usedAtMs = performance.now();
     const request = { kind: frameKinds.open, payload: Buffer.from(JSON.stringify(connection)) };
-    const options = { request, createStream, deadlineMs: this.#usedAtMs + connectTimeoutMs };
+    const options = { request, createStream, timeoutMs: connectTimeoutMs };
     // A partition may have healed unnoticed. A new link detects that sooner than a stalled one.
     if (this.#current?.isStalled === true) this.#current = undefined;
     const known = this.#current;
@@ -56,7 +57,7 @@ export class MeshPeer {
       if (result !== "unreachable" || !known.isClosed) return result;
     }
     if (this.#isDisposed || this.#probeTimer !== undefined) return "unreachable";
-    if (this.#current === undefined) await this.#awaitLink(options.deadlineMs);
+    if (this.#current === undefined) await this.#awaitLink();
     return this.#current === undefined ? "unreachable" : this.#openOn(this.#current, options);
   }
 
@@ -102,14 +103,11 @@ export class MeshPeer {
     return result;
   }
 
-  async #awaitLink(deadlineMs: number): Promise<void> {
+  async #awaitLink(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     if (this.#waiting.size === 0) void this.#connect();
     this.#waiting.add(resolve);
-    const timer = setTimeout(
-      () => this.#recordFailure(),
-      Math.min(Math.max(1, deadlineMs - performance.now()), connectTimeoutMs),
-    );
+    const timer = setPeerTimeout(() => this.#recordFailure(), connectTimeoutMs);
     await promise;
     clearTimeout(timer);
   }
@@ -144,7 +142,7 @@ export class MeshPeer {
     });
     this.#links.add(link);
     link.ping();
-    const timer = setTimeout(() => link.destroy(), tunnelTimeoutMs);
+    const timer = setPeerTimeout(() => link.destroy(), tunnelTimeoutMs);
     return promise.finally(() => clearTimeout(timer));
   }
 

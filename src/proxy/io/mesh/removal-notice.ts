@@ -3,6 +3,7 @@ import type { TLSSocket } from "node:tls";
 import { z } from "zod";
 import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { noticeMaxBytes, tunnelTimeoutMs } from "../limits.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 import { connectNode, type NodeAddress, type TlsIdentity } from "./data-path.ts";
 
 /**
@@ -48,7 +49,7 @@ async function readToEnd(socket: Socket, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
   const fail = () => reject(new Error("The peer disconnected, timed out or sent too much data."));
-  const timer = setTimeout(fail, tunnelTimeoutMs);
+  const timer = setPeerTimeout(fail, tunnelTimeoutMs);
   socket.on("data", (chunk: Buffer) => {
     chunks.push(chunk);
     length += chunk.length;

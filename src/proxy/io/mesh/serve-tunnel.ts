@@ -10,6 +10,7 @@ import {
 } from "../../tunnel-preamble.ts";
 import { classifyTimeoutMs } from "../limits.ts";
 import { linger } from "../sockets/linger.ts";
+import { setPeerTimeout } from "../sockets/peer-timeout.ts";
 import { relay } from "../sockets/relay.ts";
 import { relayTo } from "../tcp-relay.ts";
 import type { FoundEndpoint } from "../upstream/find-endpoint.ts";
@@ -85,7 +86,7 @@ function endWithStatus(socket: Socket, status: number): void {
 function readPreamble(socket: Socket): Promise<Preamble | undefined> {
   const { promise, resolve } = Promise.withResolvers<Preamble | undefined>();
   let bytes = Buffer.alloc(0);
-  const timer = setTimeout(() => resolve(undefined), classifyTimeoutMs);
+  const timer = setPeerTimeout(() => resolve(undefined), classifyTimeoutMs);
   const onData = (chunk: Buffer) => {
     if (bytes.length + chunk.length > preambleMaxBytes) {
       resolve(undefined);

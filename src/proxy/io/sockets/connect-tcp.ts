@@ -1,8 +1,8 @@
 // Opens outbound TCP and unix connections, and handles socket errors.
 
 import { connect, type Socket } from "node:net";
-import { longestTimerMs } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
+import { setPeerTimeout } from "./peer-timeout.ts";
 import { ReplicaSocket } from "./replica-socket.ts";
 
 /** Idle time before the kernel sends TCP keep-alive probes. */
@@ -38,14 +38,11 @@ export function connectTcp({
   const options = { keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true };
   const socket = new ReplicaSocket({ ...options, allowHalfOpen: true });
   socket.connect({ host, port, ...source });
-  const timer = setTimeout(
-    () => {
-      socket.destroy(
-        new Error(`Connection to ${host}:${port} timed out after ${formatSeconds(timeoutMs)}.`),
-      );
-    },
-    Math.min(timeoutMs, longestTimerMs),
-  );
+  const timer = setPeerTimeout(() => {
+    socket.destroy(
+      new Error(`Connection to ${host}:${port} timed out after ${formatSeconds(timeoutMs)}.`),
+    );
+  }, timeoutMs);
   absorbErrors(socket);
   socket.once("error", reject);
   socket.once("close", () => clearTimeout(timer));

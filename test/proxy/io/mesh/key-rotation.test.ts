@@ -19,7 +19,7 @@ async function startPair(t: Test) {
     pair.dialer.configure(createTlsIdentity(tlsFiles(client[clientPhase])), undefined);
     pair.clusterPort.reconfigure({ ...configurations.b, tls: tlsFiles(server[serverPhase]) });
   };
-  return { ...pair, enter, dial: () => pair.dial(port) };
+  return { ...pair, enter, dial: () => pair.dial(port), tryDial: () => pair.tryDial(port) };
 }
 
 for (const [one, other, failure] of [
@@ -31,20 +31,20 @@ for (const [one, other, failure] of [
   t.test(`nodes in the phases ${one} and ${other} are ${failure ?? "connected"}`, async (t) => {
     const forward = await startPair(t);
     forward.enter(one, other);
-    t.equal((await forward.dial()).failure, failure);
+    t.equal(await forward.tryDial(), failure);
     const backward = await startPair(t);
     backward.enter(other, one);
-    t.equal((await backward.dial()).failure, failure);
+    t.equal(await backward.tryDial(), failure);
   });
 }
 
 t.test("a service connection outlives a rotation, and new ones get a new link", async (t) => {
-  const { enter, dial, links } = await startPair(t);
+  const { enter, dial, tryDial, links } = await startPair(t);
   enter("before", "before");
   const kept = await dial();
   for (const phase of ["trusting", "switched", "retired"] as const) {
     enter(phase, phase);
-    t.equal((await dial()).failure, undefined);
+    t.equal(await tryDial(), undefined);
     t.equal(await echo(kept.client, phase), phase);
   }
   t.equal(links.length, 2);
@@ -53,12 +53,12 @@ t.test("a service connection outlives a rotation, and new ones get a new link", 
 t.test("a certificate of the retired CA opens nothing, on an old link or a new one", async (t) => {
   const linked = await startPair(t);
   linked.enter("trusting", "trusting");
-  t.equal((await linked.dial()).failure, undefined);
+  t.equal(await linked.tryDial(), undefined);
   linked.enter("trusting", "retired");
-  t.equal((await linked.dial()).failure, "absent");
+  t.equal(await linked.tryDial(), "absent");
   const unlinked = await startPair(t);
   unlinked.enter("trusting", "retired");
-  t.equal((await unlinked.dial()).failure, "unreachable");
+  t.equal(await unlinked.tryDial(), "unreachable");
   t.equal(unlinked.links.length, 0);
 });
 

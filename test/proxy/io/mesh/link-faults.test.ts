@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { nodeId } from "../../../../src/lib/index.ts";
+import { assert, nodeId } from "../../../../src/lib/index.ts";
 import {
   connectTimeoutMs,
   linkPingMs,
@@ -65,14 +65,14 @@ t.test(
 );
 
 t.test("a partition that heals before the next connection causes no failure", async (t) => {
-  const { a, dial, network } = await startMeshPair(t);
+  const { a, dial, tryDial, network } = await startMeshPair(t);
   const port = await startEcho(t);
   const old = await dial(port);
   network.partition();
   for (const afterMs of [0, linkPingMs]) a.sweep(performance.now() + afterMs);
   await sleep(1.2 * connectTimeoutMs);
   network.heal();
-  t.equal((await dial(port)).failure, undefined);
+  t.equal(await tryDial(port), undefined);
   network.resume();
   t.equal(await echo(old.client, "old"), "old");
 });
@@ -87,11 +87,11 @@ t.test("a node that is unresponsive from the start costs only one timeout", asyn
 
 t.test("a slow authorization does not mark the node unreachable", async (t) => {
   const verdict = Promise.withResolvers<undefined>();
-  const { dial, network, open } = await startMeshPair(t, async ({ port }) =>
+  const { dial, tryDial, network, open } = await startMeshPair(t, async ({ port }) =>
     port === slow ? verdict.promise : undefined,
   );
   const slow = await startEcho(t);
-  t.equal((await dial(slow)).failure, "absent");
+  t.equal(await tryDial(slow), "absent");
   const { client } = await dial(await startEcho(t));
   verdict.resolve(undefined);
   t.equal(await echo(client, "next"), "next");
@@ -100,25 +100,25 @@ t.test("a slow authorization does not mark the node unreachable", async (t) => {
 });
 
 t.test("a connection on a congested link gets extra time", async (t) => {
-  const { dial, network } = await startMeshPair(t);
+  const { dial, tryDial, network } = await startMeshPair(t);
   const port = await startTcpServer(t, (socket) => {
     const talk = setInterval(() => socket.write("more"), 50);
     socket.on("close", () => clearInterval(talk));
   });
   await dial(port);
   network.stall();
-  const dialling = dial(port);
+  const dialling = tryDial(port);
   await sleep(1.2 * connectTimeoutMs);
   network.resume();
-  t.equal((await dialling).failure, undefined);
+  t.equal(await dialling, undefined);
 });
 
 t.test("a connection whose link was reset retries on a new one", async (t) => {
-  const { dial, network } = await startMeshPair(t);
+  const { dial, tryDial, network } = await startMeshPair(t);
   const port = await startEcho(t);
   const ending = untilEnded((await dial(port)).client);
   network.dropState();
-  t.equal((await dial(port)).failure, undefined);
+  t.equal(await tryDial(port), undefined);
   t.equal(await ending, "ECONNRESET");
 });
 
@@ -161,24 +161,22 @@ for (const [side, other] of [
   t.test(
     `once ${side} knows that ${other} was removed, connections are reset and refused`,
     async (t) => {
-      const { a, clusterPort, dial } = await startMeshPair(t);
+      const { a, clusterPort, dial, tryDial } = await startMeshPair(t);
       const port = await startEcho(t);
-      const { client, failure } = await dial(port);
-      // A client that was never connected would wait for its reset forever.
-      if (!t.equal(failure, undefined)) return;
+      const { client } = await dial(port);
       if (side === "a") a.updateNodes({ silentNodes: [], removedNodes: [nodeId(other)] });
       else clusterPort.refuse([nodeId(other)]);
       t.equal(await untilEnded(client), "ECONNRESET");
-      t.equal((await dial(port)).failure, "unreachable");
+      t.equal(await tryDial(port), "unreachable");
     },
   );
 }
 
 t.test("another cluster's certificate cannot open a link", async (t) => {
-  const { dialer, dial, links } = await startMeshPair(t);
+  const { dialer, tryDial, links } = await startMeshPair(t);
   const foreign = await (await makeAuthority("other")).issue(nodeId("a"));
   dialer.configure(createTlsIdentity({ ...foreign, ca: configurations.a.tls.ca }), undefined);
-  t.equal((await dial(80)).failure, "unreachable");
+  t.equal(await tryDial(80), "unreachable");
   t.equal(links.length, 0);
 });
 
@@ -219,7 +217,8 @@ t.test("a dial-out-only node is reached through the daemons' relay", async (t) =
   dialer.configure(createTlsIdentity(configurations.a.tls), path);
   const { client, carry } = await accept();
   const relayed = { ...node, port: await freePort(), isDetour: true };
-  await carry({ kind: "node", node: relayed, connection: connectionTo(await startEcho(t)) });
+  const connection = connectionTo(await startEcho(t));
+  assert((await carry({ kind: "node", node: relayed, connection })) === undefined, "it connects");
   t.equal(await echo(client, "round"), "round");
 });
 

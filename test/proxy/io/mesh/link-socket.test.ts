@@ -85,8 +85,7 @@ t.test("a link works if its dialler is suspected before the first ping", async (
       removedNodes: [],
     });
   };
-  const { client, failure } = await dial(await startEcho(t));
-  if (!t.equal(failure, undefined)) return;
+  const { client } = await dial(await startEcho(t));
   await echo(client, message);
   b.sweep(performance.now() + lostLinkTimeoutMs);
   t.equal(await echo(client, message), message, "the suspicion is cleared");

@@ -76,7 +76,7 @@ for (const kind of ["local", "node"] as const) {
     const { client, caller, carry } = await accept();
     client.end();
     await untilEnded(caller);
-    await carry(routeTo(await startEcho(t), kind));
+    assert((await carry(routeTo(await startEcho(t), kind))) === undefined, "it connects");
     t.equal(await untilEnded(client), "end");
   });
 
@@ -100,10 +100,9 @@ for (const kind of ["local", "node"] as const) {
   });
 
   t.test(`${kind}: a slow reader stalls only its own sender`, async (t) => {
-    const { accept, dial, routeTo } = await startMeshPair(t);
+    const { dial } = await startMeshPair(t);
     const { port, accepted } = await startTask(t);
-    const { client, caller, carry } = await accept();
-    await carry(routeTo(port, kind));
+    const { client, caller } = await dial(port, kind);
     const size = 32 * 1_048_576;
     (await accepted).end(Buffer.alloc(size));
     const other = await dial(await startEcho(t), kind);
@@ -151,11 +150,11 @@ for (const kind of ["local", "node"] as const) {
 
 t.test("the remote node authorizes a connection with the peer's identity", async (t) => {
   const authorized: unknown[] = [];
-  const { dial } = await startMeshPair(t, async (connection, nodes) => {
+  const { tryDial } = await startMeshPair(t, async (connection, nodes) => {
     authorized.push(connection, nodes.includes(nodeId("a")));
     return "refused";
   });
-  t.equal((await dial(80)).failure, "refused");
+  t.equal(await tryDial(80), "refused");
   t.strictSame(authorized, [connectionTo(80), true]);
 });
 

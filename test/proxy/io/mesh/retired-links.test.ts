@@ -16,21 +16,20 @@ t.test(
     // The notice precedes this reply on the link.
     t.equal(await echo(client, "kept"), "kept");
 
-    const next = await dial(port);
-    t.equal(next.failure, undefined);
+    await dial(port);
     t.equal(network.connections, 2);
   },
 );
 
 t.test("a retired proxy soon admits nothing, and ends a link with its last stream", async (t) => {
-  const { b, dial, links, open } = await startMeshPair(t);
+  const { b, dial, tryDial, links, open } = await startMeshPair(t);
   const port = await startEcho(t);
   const { client } = await dial(port);
   const nowMs = performance.now();
   b.retire(nowMs - retiredIdleMs);
   b.sweep(nowMs);
   t.equal(await echo(client, "kept"), "kept");
-  t.equal((await dial(port)).failure, "absent");
+  t.equal(await tryDial(port), "absent");
   t.equal(open.b, 1, "its outdated table authorized no other connection");
 
   client.end();
