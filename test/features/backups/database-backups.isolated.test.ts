@@ -1,8 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
+import { pack } from "tar-stream";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
+import { openExport } from "../../../src/features/volumes/io/databases/open-export.ts";
 import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { assert, nodeId } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
@@ -148,6 +150,17 @@ t.test(
   },
 );
 
+t.test("one dump does not stand for several databases, or for an unknown one", async (t) => {
+  const { backUp, deploy, pauses, mountpoint, hostPath, restic, engine } = await arrange(t);
+  pauses.isPossible = false;
+  writeFileSync(`${hostPath}/ibdata1`, "");
+  await t.rejects(backUp(), /It has several databases/);
+  for (const marker of [`${hostPath}/ibdata1`, `${mountpoint}/PG_VERSION`]) rmSync(marker);
+  deploy({ image: "redis:8" });
+  await t.rejects(backUp(), /Skein knows no tool for it/);
+  t.strictSame([engine.commands, restic.callsOf("backup")], [[], []]);
+});
+
 t.test("a backup is discarded if its database starts while it is read", async (t) => {
   const { backups, restic, deploy } = await arrange(t);
   deploy({ isStopped: true });
@@ -181,6 +194,33 @@ t.test("an export follows the same rule, also for another node", async (t) => {
   t.match(await exportVolume(), { wasPaused: false, warning: /Load the dump .*skein-backup.dump/ });
   engine.exitCode = 1;
   await t.rejects(exportVolume(), /Nor can it be dumped.*add --stop/);
+});
+
+t.test("an export fails if its database starts while it is read", async (t) => {
+  const { a, deploy } = await arrange(t);
+  deploy({ isStopped: true });
+  await using opened = await openExport(a.context, a.local, "data", options);
+  deploy({});
+  await t.rejects(buffer(opened.read(options)), /database in data has started meanwhile/);
+});
+
+t.test("a database whose files only the engine sees is dumped, or not exported", async (t) => {
+  const { a, deploy, mountpoint, engine } = await arrange(t);
+  rmSync(mountpoint, { recursive: true });
+  const archive = pack();
+  archive.entry({ name: "./PG_VERSION" }, "17");
+  archive.finalize();
+  a.files.set("data", await buffer(archive));
+  const exportVolume = async () => {
+    await using opened = await openExport(a.context, a.local, "data", options);
+    await buffer(opened.read(options));
+    return opened.warning;
+  };
+  await t.rejects(exportVolume(), /running PostgreSQL database, whose files the daemon cannot/);
+  deploy({ image: "postgres:17" });
+  t.match(await exportVolume(), /Load the dump/);
+  engine.exitCode = 1;
+  await t.rejects(exportVolume(), /cannot read its files directly. Nor can it be dumped/);
 });
 
 t.test("a daemon that starts deletes the copy that a crash has left", async (t) => {

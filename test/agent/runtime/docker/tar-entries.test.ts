@@ -10,6 +10,7 @@ import {
   readTarOwner,
   verifyTarComplete,
 } from "../../../../src/agent/runtime/io/docker/volumes/tar-entries.ts";
+import { computeChecksum } from "../../../../src/agent/runtime/io/docker/volumes/tar-parser.ts";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 
 const [folder, name] = ["d".repeat(90), "f".repeat(90)];
@@ -54,6 +55,21 @@ t.test("rejects truncated and corrupt archives, and paths that escape the volume
     buffer(prefixTarEntries("in", splitRandomly(tar("-P", "--transform=s,^,../,")))),
     /points outside/,
   );
+});
+
+t.test("rejects extended headers that are malformed or too large for memory", async (t) => {
+  const verify = (archive: Buffer) => buffer(verifyTarComplete(Readable.from([archive])));
+  const withRecord = (record: string) => {
+    const archive = tar("--format=pax", "--pax-option=note:=xx");
+    archive.write(record, archive.lastIndexOf("11 note=xx"));
+    return archive;
+  };
+  await t.rejects(verify(withRecord("11 size=-1")), /has an entry with an invalid size/);
+  await t.rejects(verify(withRecord("00 note=xx")), /has a corrupt name or attribute/);
+  const large = tar("--format=pax");
+  large.write((2 ** 30).toString(8), 124);
+  large.write(computeChecksum(large).toString(8).padStart(6, "0"), 148);
+  await t.rejects(verify(large), /larger than 1 MiB/);
 });
 
 t.test("many small files are passed on in few chunks", async (t) => {

@@ -1,0 +1,95 @@
+// What a database's restore refuses, or leaves to the restore of plain files.
+
+import t, { type Test } from "tap";
+import type { RouteInput } from "../../../src/api/contract/routes.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import type { RestorePhase } from "../../../src/model/state/backups/restore-record.ts";
+import { options } from "../../features/backups/backed-up-node.ts";
+import { startRestoredCluster } from "./restored-cluster.ts";
+
+const manifest = `name: shop
+services:
+  db: {image: "postgres:17", volumes: ["data:/var/lib/postgresql/data"]}
+  web: {image: "web:1", volumes: ["uploads:/uploads"]}
+volumes: {data: {}, uploads: {}}`;
+const saved = { PG_VERSION: "17", rows: "saved" };
+
+async function arrange(t: Test) {
+  const cluster = await startRestoredCluster(t, manifest);
+  const { client } = cluster;
+  const request = { params: { volume: "shop_data" }, signal: options.signal };
+  cluster.addBackup("shop_data", saved);
+  return {
+    ...cluster,
+    begin: (body: RouteInput<"beginRestore">["body"], volume = "shop_data") =>
+      client.call("beginRestore", { ...request, params: { volume }, body }),
+    advance: (phase: RestorePhase) =>
+      client.call("advanceRestore", { ...request, body: { attempt: 1, phase } }),
+    runStep: (fields: Partial<RouteInput<"runRestoreStep">["body"]>) => {
+      const body = { attempt: 1, position: 0, step: "download", ...fields } as const;
+      return Array.fromAsync(client.stream("runRestoreStep", { ...request, body }));
+    },
+  };
+}
+
+t.test("the API begins no restore over present data without consent", async (t) => {
+  const { begin, world } = await arrange(t);
+  await t.rejects(begin({}), /shop_data on a has data. Confirm its replacement/);
+  t.equal(world.state.restores, undefined);
+});
+
+t.test("no restore begins on a volume that is locked", async (t) => {
+  const { begin, context } = await arrange(t);
+  const lock = { volumes: ["shop_data"], nodes: [context.self], purpose: "copied" };
+  await using _held = await context.locks.acquire(lock, options);
+  await t.rejects(begin({ replace: true }), /Cannot restore shop_data now. It is being copied/);
+});
+
+t.test("plain files, archives and copies for another node stop no database", async (t) => {
+  const { begin, addBackup } = await arrange(t);
+  const plan = async (body: object, volume?: string) =>
+    (await begin({ ...body, dryRun: true }, volume)).restore;
+  t.strictSame((await plan({}))?.databases, [{ key: "shop/db" }]);
+  t.equal(await plan({ node: "b" }), null, "the data stays in use on its own node");
+  t.equal(await plan({ as: "shop_copy" }), null, "no service uses the new volume");
+  addBackup("shop_uploads", saved, { database: undefined });
+  t.equal(await plan({}, "shop_uploads"), null, "plain files");
+  t.equal(await plan({ snapshots: [] }, "shop_uploads"), null, "a snapshot of plain files");
+  addBackup("shop_data", saved, { isArchive: true });
+  t.equal(await plan({}), null, "an archive");
+});
+
+t.test("a store does not return to snapshots unless each member has one", async (t) => {
+  const { begin } = await arrange(t);
+  const snapshots = [{ volume: "shop_data", id: "1", atMs: 0 }];
+  await t.rejects(begin({ snapshots }), /shop_data has no snapshot/);
+});
+
+t.test("a step reads only the backup that was confirmed", async (t) => {
+  const { begin, runStep, restic } = await arrange(t);
+  await begin({ replace: true });
+  await t.rejects(runStep({ position: 1 }), /no volume at position 1/);
+  await t.rejects(runStep({ from: `${restic.address}/other` }), /This restore reads /);
+  restic.setSnapshots([]);
+  await t.rejects(runStep({}), /no longer has backup 00000001/);
+  t.strictSame(restic.callsOf("restore"), []);
+});
+
+t.test("a restore whose node was removed fails, and can still be undone", async (t) => {
+  const { begin, advance, runStep, context } = await arrange(t);
+  await begin({ replace: true });
+  await context.submit({ kind: "remove_node", nodeId: nodeId("a") }, options);
+  await t.rejects(runStep({}), /a was removed during the restore of shop_data/);
+  await advance("reverting");
+  t.strictSame(await runStep({ step: "revert" }), [
+    { step: "done", volume: "shop_data", node: "a" },
+  ]);
+});
+
+t.test("a restore that has begun to delete the replaced files cannot be undone", async (t) => {
+  const { begin, advance, restore, world } = await arrange(t);
+  await begin({ replace: true });
+  await advance("ending");
+  await t.rejects(restore("shop_data", { abort: true }), /can no longer be undone/);
+  t.equal(world.state.restores?.[0]?.phase, "ending");
+});

@@ -1,0 +1,88 @@
+// Which records of restores the state machine accepts, and what they do to services.
+
+import t from "tap";
+import { serviceKey } from "../../../src/lib/index.ts";
+import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
+import { isHalted } from "../../../src/model/state/releases/release.ts";
+import { parseValid } from "../../compose/parse.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { restoreOf } from "./restore-records.ts";
+
+const report = serviceKey("shop", "report");
+
+function arrange() {
+  const world = new FakeCluster(["n1"], {
+    behaviourOf: (_image, task) => (task.run === undefined ? "serves" : "completes"),
+  });
+  const { services: specs } = parseValid(`name: shop
+services:
+  db: {image: postgres}
+  web: {image: web}
+  report: {image: report, x-schedule: "@yearly"}`);
+  world.submit({ kind: "put_services", specs, nowMs: world.now });
+  return {
+    world,
+    record: (restore: Restore, more: { readonly hasEnded?: true } = {}) =>
+      world.submit({ kind: "record_restore", restore, ...more, nowMs: world.now }),
+    listHalted: () =>
+      [...world.state.services].filter(([, { spec }]) => isHalted(spec)).map(([key]) => key),
+  };
+}
+
+t.test("a restore is refused while another has one of its volumes or services", async (t) => {
+  const { world, record } = arrange();
+  const [shop, blog] = [restoreOf("shop"), restoreOf("blog")];
+  record(shop);
+  for (const [what, shared] of Object.entries({
+    volume: { data: [...blog.data, ...shop.data] },
+    database: { databases: shop.databases },
+    client: { clients: shop.clients },
+    "database that is its client": { clients: shop.databases },
+  }))
+    t.throws(() => record({ ...blog, ...shared }), /restore of shop_data has not finished/, what);
+  record(blog);
+  t.strictSame(world.state.restores, [shop, blog], "unrelated restores run side by side");
+});
+
+t.test("a command that was taken over can neither advance nor end the restore", async (t) => {
+  const { world, record, listHalted } = arrange();
+  const first = restoreOf("shop");
+  const second: Restore = { ...first, attempt: 2, phase: "replacing" };
+  record(first);
+  record(second);
+  t.throws(() => record({ ...first, phase: "starting" }), /taken over/);
+  t.throws(() => record(first, { hasEnded: true }), /taken over/);
+  t.strictSame(world.state.restores, [second]);
+  t.strictSame(listHalted().sort(), ["shop/db", "shop/web"]);
+});
+
+t.test("a late step does not bring back a restore that has ended", async (t) => {
+  const { world, record, listHalted } = arrange();
+  const restore = restoreOf("shop");
+  record(restore);
+  record(restore, { hasEnded: true });
+  t.throws(() => record({ ...restore, phase: "replacing" }), /taken over/);
+  t.strictSame([world.state.restores, listHalted()], [undefined, []]);
+});
+
+t.test("at most 100 restores are unfinished, and those can still end", async (t) => {
+  const { record } = arrange();
+  for (let number = 1; number <= 100; number += 1) record(restoreOf(`shop${number}`));
+  t.throws(() => record(restoreOf("blog")), /100 restores are unfinished/);
+  record(restoreOf("shop1"), { hasEnded: true });
+  t.doesNotThrow(() => record(restoreOf("blog")));
+});
+
+t.test("a restore ends the active run of a scheduled client, and keeps its history", async (t) => {
+  const { world, record } = arrange();
+  const trigger = () => world.submit({ kind: "trigger_job", service: report, nowMs: world.now });
+  const listRuns = () => world.state.services.get(report)?.runs?.map(({ state }) => state);
+  trigger();
+  world.run(10_000, undefined, 1_000);
+  trigger();
+  const restore = { ...restoreOf("shop"), clients: [{ key: report }] };
+  record(restore);
+  t.strictSame(listRuns(), ["succeeded", "active"], "a download stops nothing");
+  record({ ...restore, phase: "replacing" });
+  t.strictSame(listRuns(), ["succeeded", "replaced"]);
+});
