@@ -10,7 +10,7 @@ import { z } from "zod";
 import { root } from "../run.ts";
 import { ShapeTable } from "./shape-table.ts";
 
-const commit = "d549d4650";
+const commit = "b622c8ec7";
 
 export const outlinePath = join(root, "src/model/state/fsm/previous-outline.json");
 
@@ -22,7 +22,7 @@ export async function generateOutline(): Promise<string> {
   const { maxClusterVersion } = await load("model/state/fsm/cluster-version.ts");
   const { commandSchema } = await load("model/state/fsm/command-codec.ts");
   const { serviceSpecSchema } = await load("model/spec/service-spec.ts");
-  const backup = await load("features/cluster-backup/io/state/backup-format.ts");
+  const backup = await load("client/backup/backup-format.ts");
 
   const table = new ShapeTable();
   const release = {

@@ -170,8 +170,6 @@ const helloResponseSchema = z.object({
   pid: z.number(),
   /** Path of the entry script. */
   program: z.string().optional(),
-  /** Always true. After a rollback, a daemon of 0.5 sends patches only if it is set. */
-  hasPatches: z.boolean().optional(),
   /** 0 until the proxy has received a table. */
   tableVersion: z.number(),
 });

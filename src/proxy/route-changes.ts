@@ -18,7 +18,6 @@ import {
   tasksOnNode,
 } from "../model/state/index.ts";
 import { listPrivateClients } from "../model/state/network/port-clients.ts";
-import { hasPrivatePorts } from "../model/state/network/private-ports.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { listServicesWithChangedPolicies } from "../model/state/policies/task-policy.ts";
 import {
@@ -169,7 +168,7 @@ function selectSharedInputs({ state, self, httpPort, httpsPort }: RoutingInputs)
     httpsPort,
     zone: state.nodes.get(self)?.labels["zone"],
     range: state.addresses?.range,
-    privateClients: hasPrivatePorts(state) && listPrivateClients(state),
+    privateClients: listPrivateClients(state),
     classes: automationsOf(state, "routeClass"),
     issuer: state.https?.issuer,
     plainHosts: state.https?.plainHosts,

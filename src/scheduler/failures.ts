@@ -6,7 +6,6 @@ import { reportedFailure, uncodedFailure } from "../model/reasons/failure.ts";
 import type { FailureCode } from "../model/reasons/schemas.ts";
 import { givesUp, restartsAfterSuccess } from "../model/spec/restart-rules.ts";
 import { claimSpecsOf } from "../model/state/claims/claim-mounts.ts";
-import { clusterVersionOf, finishedWorkMinVersion } from "../model/state/fsm/cluster-version.ts";
 import {
   activeRolloutSpec,
   findUnmetConstraint,
@@ -67,7 +66,7 @@ export function stopFailedTasks(draft: PlanDraft, key: ServiceKey): void {
 function recordCompletion(draft: PlanDraft, task: Task): void {
   const state = draft.view.stateFor(task.service);
   const service = state.services.get(task.service);
-  if (service === undefined || clusterVersionOf(state) < finishedWorkMinVersion) return;
+  if (service === undefined) return;
   const status = draft.view.status(task);
   if (isUpToDate(service, task.revision) && restartsAfterSuccess(service.spec))
     draft.stop(task, { code: "stopped_for_update", revision: service.revision });

@@ -16,7 +16,7 @@ import { syncCheckProtocol } from "../../src/features/file-sync/io/check-rpc.ts"
 import { syncStateProtocol } from "../../src/features/file-sync/io/sync-state-rpc.ts";
 import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
 import { registryPinProtocol } from "../../src/features/images/io/start-registries.ts";
-import { logSearchProtocol, logsProtocol } from "../../src/features/logs/log-protocols.ts";
+import { logsProtocol, searchProtocolIdsOf06 } from "../../src/features/logs/log-protocols.ts";
 import { parseCurrentSample } from "../../src/features/metrics/io/usage-codec.ts";
 import { usageProtocol } from "../../src/features/metrics/io/usage-protocol.ts";
 import { valueKeyProtocol } from "../../src/features/secrets/io/key-service.ts";
@@ -30,7 +30,7 @@ import { blobVerifyProtocol } from "../../src/transport/blobs/verify-protocol.ts
 import { decodeMessage, encodeMessage } from "../../src/transport/rpc.ts";
 
 const messages = z.array(z.string().transform((hex) => Buffer.from(hex, "hex"))).min(1);
-/** Messages as the previous release encodes them, by protocol id. `rpc.test.ts` pins the frames around them. */
+/** Messages as 0.6 encodes them, by protocol id. `rpc.test.ts` pins the frames around them. */
 const released = z
   .record(z.string(), z.object({ request: messages, response: messages }))
   .parse(JSON.parse(readFileSync(new URL("peer-messages.json", import.meta.url), "utf8")));
@@ -46,7 +46,7 @@ const protocols = [
   nodeCheckProtocol,
   imagesProtocol,
   loadProtocol,
-  logSearchProtocol,
+  ...searchProtocolIdsOf06.map((id) => ({ ...logsProtocol, id })),
   logsProtocol,
   pingProtocol,
   syncStateProtocol,
@@ -62,7 +62,7 @@ const protocols = [
 ];
 
 for (const [id, samples] of Object.entries(released)) {
-  t.test(`${id} reads and writes the messages of the previous release`, async (t) => {
+  t.test(`${id} reads and writes the messages of 0.6`, async (t) => {
     const protocol = protocols.find((each) => each.id === id);
     if (protocol === undefined) throw new Error(`${id} is no longer defined`);
     for (const direction of ["request", "response"] as const) {
@@ -75,7 +75,7 @@ for (const [id, samples] of Object.entries(released)) {
   });
 }
 
-t.test("the usage rows of the previous release are decoded", async (t) => {
+t.test("the usage rows of 0.6 are decoded", async (t) => {
   const responses = released[usageProtocol.id]?.response ?? [];
   const tasks = responses.map(
     (bytes) => parseCurrentSample(decodeMessage(z.unknown(), bytes)).tasks.size,
@@ -83,7 +83,7 @@ t.test("the usage rows of the previous release are decoded", async (t) => {
   t.strictSame(tasks, [1]);
 });
 
-t.test("the duplex protocols keep the ids of the previous release", async (t) => {
+t.test("the duplex protocols keep the ids of 0.6", async (t) => {
   const { exec, attach, stat, download, upload, connect } = execProtocols;
   for (const { id } of [exec, attach]) t.equal(id, "/skein/console/1");
   for (const { id } of [stat, download, upload, connect]) t.equal(id, "/skein/console/2");

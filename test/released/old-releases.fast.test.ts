@@ -5,7 +5,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
-import { previousRelease } from "../../src/lib/releases.ts";
+import { currentRelease, previousRelease } from "../../src/lib/releases.ts";
 import * as versions from "../../src/model/state/fsm/cluster-version.ts";
 import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
 
@@ -35,16 +35,19 @@ const oldGates = Object.entries(versions)
   .filter(([, value]) => typeof value === "number" && value <= minClusterVersion)
   .map(([name]) => name);
 const oldMinor = `[0-${Number(previousRelease.split(".")[1]) - 1}]`;
+const oldVersion = `(?:${Array.from({ length: minClusterVersion + 1 }, (_, i) => i).join("|")})`;
 const comparison = "(?:[<>]=?|[!=]==)";
 const version = String.raw`\b(?:rules|rulesInForce|clusterVersion|clusterVersionOf)\b`;
 
 /** What a test for an old release looks like, each with an example that shows that it is found. */
 const patterns = Object.entries({
   "v >= storageMinVersion": String.raw`\b(?:${oldGates.join("|")})\b`,
-  "const readinessMinVersion = 8;": String.raw`\w+MinVersion = \d\b`,
-  "(report.rules ?? 1) < 8": String.raw`${version}(?:[^.&|]*\))? ${comparison} \d\b`,
-  "membersBelowVersion(8, facts)": String.raw`membersBelowVersion\(\d\b`,
-  "compareWithRelease(": String.raw`\b(?:isOperable|minClusterVersion|previousRelease|compareWithRelease)\b`,
+  "const readinessMinVersion = 8;": String.raw`\w+MinVersion = ${oldVersion}\b`,
+  "(report.rules ?? 1) < 8": String.raw`${version}(?:[^.&|]*\))? ${comparison} ${oldVersion}\b`,
+  "membersBelowVersion(8, facts)": String.raw`membersBelowVersion\(${oldVersion}\b`,
+  "isOperable(state)": String.raw`\b(?:isOperable|minClusterVersion|previousRelease)\b`,
+  // A comparison must name this release by its number, so that the next one finds it obsolete.
+  "compareWithRelease(v, currentRelease)": String.raw`compareWithRelease\((?![^()]*, "${RegExp.escape(currentRelease)}"\))`,
   'isOlderRelease(v, "0.5")': String.raw`isOlderRelease\(.*"`,
   'skeinVersion < "0.5"': String.raw`[vV]ersion [<>]=? "`,
   "proxy.revision < 3": String.raw`(?:proxy|hello|session)\.revision ${comparison}|minProxyRevision`,
@@ -73,7 +76,8 @@ t.test("each way to test for an old release is found", async (t) => {
   for (const line of ["const version = clusterVersionOf(state);", "8 <= clusterVersionOf(state)"])
     t.strictSame(findTests(line), [line]);
   t.strictSame(findTests("if (clusterVersionOf(state) < maxClusterVersion) wait();"), []);
-  t.strictSame(findTests("const releasesMinVersion = 10;"), []);
+  t.strictSame(findTests(`const mergeMinVersion = ${minClusterVersion + 1};`), []);
+  t.strictSame(findTests(`compareWithRelease(version, "${currentRelease}") < 0`), []);
 });
 
 t.test("only the state machine and the readers of stored data know old releases", async (t) => {

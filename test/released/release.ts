@@ -12,10 +12,11 @@ export const releases = {
   "0.3": { version: "0.3.0", commit: "98ce1d67" },
   "0.4": { version: "0.4.0", commit: "cede891cd" },
   "0.5": { version: "0.5.0", commit: "d549d4650" },
+  "0.6": { version: "0.6.0", commit: "b622c8ec7" },
 } as const satisfies Record<string, Release>;
 
 /** The only release whose daemons work together with this checkout's. */
-export const previousRelease: Release = releases["0.5"];
+export const previousRelease: Release = releases["0.6"];
 
 /**
  * Extracts a release's sources, linked to the current `node_modules`. Returns the path of its CLI.

@@ -234,7 +234,7 @@ t.test("streams over the limit are reset, and a silent caller loses its slot", a
   t.strictSame(await Array.fromAsync(call(n2, 1, options)), [1]);
 });
 
-/** Pull stream frames as release 0.5 encodes them. */
+/** Pull stream frames as release 0.6 encodes them. */
 const pullFrames = {
   one: "de0002a46b696e64a6616e73776572a6616e7377657201",
   next: "a46e657874",
@@ -242,7 +242,7 @@ const pullFrames = {
   failure: "de0003a46b696e64a76661696c757265a4636f6465a462757379a76d657373616765a24e6f",
 };
 
-t.test("a pull stream serves a caller of release 0.5", async (t) => {
+t.test("a pull stream serves a caller of release 0.6", async (t) => {
   const { a, b } = twoNodes();
   servePullStream(b, numbers, count);
   const caller = await dial(a);
@@ -255,7 +255,7 @@ t.test("a pull stream serves a caller of release 0.5", async (t) => {
   t.equal(await refused.next(), pullFrames.failure);
 });
 
-t.test("a pull stream calls a server of release 0.5", async (t) => {
+t.test("a pull stream calls a server of release 0.6", async (t) => {
   const { a, b } = twoNodes();
   const received = Promise.withResolvers<string[]>();
   serveDuplex(b, numbers, async (stream) => {

@@ -42,7 +42,7 @@ export async function prepareRestore(
   const { services } = values;
   const batches: ServiceSpec[][] = [];
   const created: ServiceSpec[] = [];
-  // Only a backup of an earlier release lacks the list of finished jobs.
+  // Only a backup of 0.5 or older lacks the list of finished jobs.
   const hasOldDefaults = content.finished === undefined;
   for (const batch of splitServicesIntoBatches(services)) {
     const checked = await checkServices(session, batch, hasOldDefaults);
@@ -53,8 +53,7 @@ export async function prepareRestore(
   const quotas = await findMissingQuotas(session, content);
   const owners = await prepareOwnerRestore(session, content);
   await warnOfLostPrivateRange(session, content);
-  const allFinished =
-    content.finished ?? (await assumeFinishedJobs(session, services, session.now()));
+  const allFinished = content.finished ?? assumeFinishedJobs(services, session.now());
   noteJobs(
     session,
     created,

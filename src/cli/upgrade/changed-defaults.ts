@@ -1,13 +1,12 @@
-// Lists, before an upgrade from the previous release, whom this release's new defaults affect.
+// Lists, before an upgrade to 0.7, whom the changed defaults affect.
 // The CLI does that, since the old daemons do not know them.
 
 import { describeChange } from "../../features/services/changed-defaults/changed-default.ts";
 import { changedDefaults } from "../../features/services/changed-defaults/table.ts";
 import { messageOf } from "../../lib/index.ts";
-import { awaitsUpgrade } from "../../lib/releases.ts";
+import { compareWithRelease } from "../../lib/releases.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import type { Session } from "../session/session.ts";
-import { privateBalancerDefault } from "./private-balancers.ts";
 
 type ReportSession = Pick<Session, "client" | "note" | "signal">;
 
@@ -28,7 +27,7 @@ export async function reportChangedDefaults(
   session: ReportSession,
   changes: readonly { readonly from: string; readonly to: string }[],
 ): Promise<readonly AffectingDefault[]> {
-  if (!changes.some(({ from, to }) => awaitsUpgrade(from) && !awaitsUpgrade(to))) return [];
+  if (!changes.some(({ from, to }) => isBefore07(from) && !isBefore07(to))) return [];
   try {
     const found = await findAffectingDefaults(session);
     for (const [when, heading] of Object.entries(headings)) {
@@ -43,12 +42,16 @@ export async function reportChangedDefaults(
   }
 }
 
+function isBefore07(version: string): boolean {
+  return compareWithRelease(version, "0.7") < 0;
+}
+
 async function findAffectingDefaults({ client, signal }: ReportSession) {
   const nodes = await client.call("listNodes", { signal });
   const services = await client.call("listServices", { query: {}, signal });
   const specs = services.map(({ spec }) => spec);
   const found: AffectingDefault[] = [];
-  for (const row of [...changedDefaults, privateBalancerDefault]) {
+  for (const row of changedDefaults) {
     const affected =
       row.when === "deploy" && row.listAffected === undefined
         ? specs.filter(row.hasOldDefault).map(serviceKeyOf)

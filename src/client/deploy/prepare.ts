@@ -1,9 +1,7 @@
 // Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
-import { awaitsUpgrade } from "../../lib/releases.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
-import { withoutNewSettings } from "../../model/spec/new-settings.ts";
 import { checkBackupSecrets } from "./check-backup-secrets.ts";
 import { checkTargetCluster } from "./check-cluster.ts";
 import { resolvePwdMounts, syncManifestFiles } from "./file-sync/deploy-steps.ts";
@@ -38,8 +36,7 @@ export async function prepareDeploy(
   options: PrepareOptions,
 ) {
   await checkTargetCluster(context, source.context);
-  const supported = await adaptToDaemon(context, source);
-  const relative = await resolvePwdMounts(context, supported, options);
+  const relative = await resolvePwdMounts(context, source, options);
   const { prepareTakeover, takeOver } = await import("./takeover/deploy-steps.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   const services = await uploadDependencies(context, manifest, options);
@@ -52,19 +49,6 @@ export async function prepareDeploy(
         (<Result>(apply: () => Promise<Result>) =>
           takeOver(context, { namespace: source.namespace, steps }, apply)),
   };
-}
-
-/** Leaves out the settings that a daemon of the previous release would reject. */
-async function adaptToDaemon(
-  { client, signal }: DeployContext,
-  manifest: Manifest,
-): Promise<Manifest> {
-  const { services } = manifest;
-  const adapted = services.map(withoutNewSettings);
-  if (adapted.every((spec, index) => spec === services[index])) return manifest;
-  const { version } = await client.call("status", { signal, skipValidation: true });
-  if (!awaitsUpgrade(version)) return manifest;
-  return { ...manifest, services: adapted };
 }
 
 /**

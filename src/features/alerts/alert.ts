@@ -48,7 +48,7 @@ export const alertReasons = {
   backup_overdue: "A volume's backup was due more than an hour ago.",
   backup_missing: "The cluster's backup leaves out data that nobody has excluded.",
   backup_unsafe:
-    "The last backup of a database is from Skein 0.5 or earlier, which read its files while they changed.",
+    "The last backup of a database is from a release before 0.6, which read its files while they changed.",
   restore_unfinished: "The restore of a database has not finished.",
   dump_not_loaded: "A database was restored with a dump, which has yet to be loaded.",
   backup_shrank:

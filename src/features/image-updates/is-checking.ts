@@ -1,7 +1,6 @@
 import { settingOff } from "../../model/state/automation/setting-names.ts";
 import { clusterSettingsOf } from "../../model/state/automation/settings-drift.ts";
 import { isRehearsal } from "../../model/state/backups/rehearsal.ts";
-import { clusterVersionOf, imageUpdatesMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import type { NodeContext } from "../../node/context.ts";
 
 export type CheckingDeps = Pick<NodeContext, "state" | "observations"> & {
@@ -11,7 +10,7 @@ export type CheckingDeps = Pick<NodeContext, "state" | "observations"> & {
 /** The flag of any node turns the checks off, so that they do not depend on which node leads. */
 export function isChecking({ settings, state, observations }: CheckingDeps): boolean {
   const current = state.get();
-  if (clusterVersionOf(current) < imageUpdatesMinVersion || isRehearsal(current)) return false;
+  if (isRehearsal(current)) return false;
   const isOff = (values: { readonly imageUpdateCheck?: string | undefined } | undefined) =>
     values?.imageUpdateCheck === settingOff;
   if (isOff(settings) || isOff(clusterSettingsOf(current))) return false;

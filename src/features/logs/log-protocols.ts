@@ -1,4 +1,4 @@
-// The peer protocols that read the log of one task.
+// The peer protocol that reads the log of one task.
 
 import { z } from "zod";
 import { searchMarksSchema } from "../../api/contract/observability/logs.ts";
@@ -16,9 +16,9 @@ const requestSchema = z.object({
   previous: z.boolean().optional(),
   untilMs: z.number().optional(),
   removedSinceMs: z.number().optional(),
-  /** A node of release 0.5 reports a failure only if this is set. */
-  acceptsFailure: z.boolean(),
-  /** A node of release 0.5 sends and expects a frame for each line. */
+  /** Ignored. A node of 0.6 rejects a request without it. */
+  acceptsFailure: z.boolean().optional(),
+  /** Ignored. Without it, a node of 0.6 sends a frame for each line. */
   acceptsBatches: z.boolean().optional(),
 });
 
@@ -30,11 +30,7 @@ const lineSchema = z.object({
 });
 
 /** A failure ends the stream. It is a frame, since a reset would discard the lines in transit. */
-const frameSchema = z.union([
-  z.array(lineSchema).readonly(),
-  lineSchema,
-  z.object({ failure: z.string() }),
-]);
+const frameSchema = z.union([z.array(lineSchema).readonly(), z.object({ failure: z.string() })]);
 
 export const logsProtocol = streamProtocol({
   id: "/skein/logs/1",
@@ -42,10 +38,8 @@ export const logsProtocol = streamProtocol({
   request: requestSchema,
   response: frameSchema,
 });
-/** For requests with `untilMs`. A node of release 0.5 also sends `match` here. */
-export const logSearchProtocol = { ...logsProtocol, id: "/skein/log-search/1" };
-/** Has its own id, so that a node of release 0.5 rejects these options instead of ignoring them. */
-export const lineSearchProtocol = { ...logsProtocol, id: "/skein/log-search/2" };
+/** The ids under which a node of 0.6 sends the same request for a search. */
+export const searchProtocolIdsOf06 = ["/skein/log-search/1", "/skein/log-search/2"];
 
 export type LogRequest = z.infer<typeof requestSchema>;
 export type LogFrame = z.infer<typeof frameSchema>;

@@ -18,22 +18,16 @@ import {
   type TaskStatus,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import {
-  type CallContext,
-  NotServedError,
-  type StreamClient,
-  serveStream,
-} from "../../transport/index.ts";
+import { type CallContext, type StreamClient, serveStream } from "../../transport/index.ts";
 import { type LocalLogDeps, readLocalLog } from "./local-logs.ts";
 import type { TaskLogOptions } from "./log-handlers.ts";
 import {
   type LogFrame,
   type LogRequest,
-  lineSearchProtocol,
-  logSearchProtocol,
   logsProtocol,
+  searchProtocolIdsOf06,
 } from "./log-protocols.ts";
-import { isLineSearch, type LogBatches, lineSearchSchema, searchLog } from "./log-search.ts";
+import { isLineSearch, type LogBatches, lineSearchSchema } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
 import type { SavedLogListing } from "./saved/find-saved-logs.ts";
 import type { LoggedTask } from "./saved/log-origin.ts";
@@ -65,14 +59,12 @@ const unchangedReopenMs = 60_000;
 export class TaskLogs {
   readonly #options: TaskLogsOptions & LocalLogDeps;
   readonly #callRead: StreamClient<LogRequest, LogFrame>;
-  readonly #callSearch: StreamClient<LogRequest, LogFrame>;
-  readonly #callLineSearch: StreamClient<LogRequest, LogFrame>;
 
   constructor(options: TaskLogsOptions) {
     this.#options = { ...options, containers: new TaskContainers(options.runtime) };
     this.#callRead = serveStream(options, logsProtocol, this.#serve.bind(this));
-    this.#callSearch = serveStream(options, logSearchProtocol, this.#serve.bind(this));
-    this.#callLineSearch = serveStream(options, lineSearchProtocol, this.#serve.bind(this));
+    for (const id of searchProtocolIdsOf06)
+      serveStream(options, { ...logsProtocol, id }, this.#serve.bind(this));
   }
 
   /**
@@ -243,25 +235,12 @@ export class TaskLogs {
 
   /** Reads the task's log once, until its current container exits. */
   async *readContainer(task: TaskLocation, options: TaskLogOptions): LogBatches {
-    const read = (changes?: Partial<TaskLogOptions>) => {
-      const call = options.untilMs === undefined ? this.#callRead : this.#callSearch;
-      return unwrapFrames(call(task.nodeId, toRequest(task, { ...options, ...changes }), options));
-    };
-    if (!isLineSearch(options)) return yield* read();
-    try {
-      const search = { ...toRequest(task, options), ...lineSearchSchema.parse(options) };
-      yield* unwrapFrames(this.#callLineSearch(task.nodeId, search, options));
-    } catch (error) {
-      if (!(error instanceof NotServedError)) throw error;
-      // A node of release 0.5 sends its whole log, and this node searches it.
-      yield* searchLog(({ follow }) => read({ follow, tail: undefined }), options);
-    }
+    yield* unwrapFrames(this.#callRead(task.nodeId, toRequest(task, options), options));
   }
 
   async *#serve(request: LogRequest, { signal }: CallContext): AsyncIterable<LogFrame> {
     try {
-      const batches = readLocalLog(this.#options, request.taskId, { ...request, signal });
-      for await (const lines of batches) yield* request.acceptsBatches ? [lines] : lines;
+      yield* readLocalLog(this.#options, request.taskId, { ...request, signal });
     } catch (error) {
       yield { failure: messageOf(error) };
     }
@@ -271,7 +250,7 @@ export class TaskLogs {
 async function* unwrapFrames(frames: AsyncIterable<LogFrame>): LogBatches {
   for await (const frame of frames) {
     if ("failure" in frame) throw new UnreadableLogError(frame.failure);
-    yield "text" in frame ? [frame] : frame;
+    yield frame;
   }
 }
 
@@ -287,6 +266,7 @@ function toRequest(task: TaskLocation, options: TaskLogOptions): LogRequest {
     follow,
     acceptsFailure: true,
     acceptsBatches: true,
+    ...(isLineSearch(options) && lineSearchSchema.parse(options)),
     ...(options.previous && { previous: true }),
     ...(tail === undefined ? {} : { tail }),
     ...(sinceMs === undefined ? {} : { sinceMs }),

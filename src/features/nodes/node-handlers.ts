@@ -14,10 +14,6 @@ import { type ClusterFacts, pendingFields } from "../../api/views/service-views.
 import type { Abortable, NodeId } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import {
-  budgetOverrideMinVersion,
-  clusterVersionOf,
-} from "../../model/state/fsm/cluster-version.ts";
-import {
   type ClusterNode,
   type Command,
   neededVolumesOn,
@@ -89,13 +85,12 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
       const check = () =>
         findRemovableNode(facts(), params.node, { isForced, mayBeSelf: query.self === "true" });
       const { id, name } = check();
-      // The removal stops the pods anyway, so a budget must not keep their volumes from moving.
-      const mayOverride = clusterVersionOf(facts().state) >= budgetOverrideMinVersion;
       const command: Command = {
         kind: "set_eligibility",
         nodeId: id,
         eligibility: "drain",
-        ...(isForced && mayOverride && { ignoresBudgets: true }),
+        // The removal stops the pods anyway, so a budget must not keep their volumes from moving.
+        ...(isForced && { ignoresBudgets: true }),
       };
       const drain = () => commit(submit, command, request);
       await handOverVolumes({ facts, drain, clock }, id, request);

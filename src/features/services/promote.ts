@@ -7,7 +7,6 @@ import type { CallerContext } from "../../api/server/handler.ts";
 import { diffService } from "../../api/views/changes.ts";
 import { type PromotionRequest, planPromotion } from "../../api/views/promotion-plan.ts";
 import { isPinned } from "../../model/spec/index.ts";
-import { clusterVersionOf, releasesMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import { type Command, pinValueVersions, serviceKeyOf } from "../../model/state/index.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
@@ -42,7 +41,6 @@ export async function promote(
     pinValueVersions(state, spec.hook ? spec : withUndeclaredProtection(state, spec)),
   );
   const diffs = specs.map((spec) => diffService(state.services.get(serviceKeyOf(spec)), spec));
-  const hasReleases = clusterVersionOf(state) >= releasesMinVersion;
   const last = releasesOf(state, from).at(-1);
   const commit = name === undefined && last?.outcome === "succeeded" ? last.commit : undefined;
   const versions = specs
@@ -51,14 +49,12 @@ export async function promote(
   const command: Command = {
     kind: "put_services",
     specs,
-    ...(hasReleases && { release: { promotedFrom: from, ...(commit && { commit }) } }),
+    release: { promotedFrom: from, ...(commit && { commit }) },
     // The specs repeat the target's own settings, which must not undo a concurrent change.
     ...versionPrecondition(Object.fromEntries(versions)),
     nowMs: deps.clock.now(),
   };
-  const changes = hasReleases
-    ? describeRedeploys(state, diffs, { specs, restart: [] }).changes
-    : diffs;
+  const changes = describeRedeploys(state, diffs, { specs, restart: [] });
   const images = specs.map(({ name, template: { image } }) => ({
     name,
     image,

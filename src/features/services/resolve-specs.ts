@@ -1,15 +1,6 @@
 import { withSecretsRestored } from "../../api/views/hide-secrets.ts";
-import { withoutDatabaseRollback } from "../../model/spec/database.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { withoutPublicPorts } from "../../model/spec/network/public-ports.ts";
-import { withoutRestartRules } from "../../model/spec/restart-rules.ts";
-import {
-  clusterVersionOf,
-  finishedWorkMinVersion,
-  releasesMinVersion,
-} from "../../model/state/fsm/cluster-version.ts";
 import { pinValueVersions } from "../../model/state/index.ts";
-import { hasPrivatePorts } from "../../model/state/network/private-ports.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
 import { type FindPlatformImages, withPlatformImages } from "../images/resolve-platforms.ts";
@@ -28,13 +19,7 @@ export async function resolveSpecs(
   { readmit, ...pinOptions }: SharedPinOptions & { readonly readmit?: boolean | undefined },
   removed: readonly ServiceSpec[] = [],
 ) {
-  // An unchanged file must stay deployable until every node is upgraded.
-  const hasReleases = clusterVersionOf(facts().state) >= releasesMinVersion;
-  let storable = hasReleases ? submitted : submitted.map(withoutDatabaseRollback);
-  if (!hasPrivatePorts(facts().state)) storable = storable.map(withoutPublicPorts);
-  if (clusterVersionOf(facts().state) < finishedWorkMinVersion)
-    storable = storable.map(withoutRestartRules);
-  let restored = withSecretsRestored(storable, facts().state);
+  let restored = withSecretsRestored(submitted, facts().state);
   if (!readmit && facts().state.revocations !== undefined) {
     const { withoutRevokedClients } = await import("./keep-revocations.ts");
     restored = restored.map((spec) => withoutRevokedClients(facts().state, spec, pinOptions.warn));

@@ -38,7 +38,7 @@ export function isDatabase(template: TaskTemplate): boolean {
   return containersOf(template).some((container) => keepsDatabase(container.template));
 }
 
-/** Removes the setting that a cluster with nodes of the previous release cannot store. */
+/** Removes the setting that lets a failed update roll a database back. */
 export function withoutDatabaseRollback(spec: ServiceSpec): ServiceSpec {
   const { rollsBackDatabase, ...rest } = spec;
   return rollsBackDatabase ? rest : spec;

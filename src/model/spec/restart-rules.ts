@@ -49,7 +49,7 @@ export function staysDownAfterFailure(spec: ServiceSpec): boolean {
   return spec.template.restart.condition === "none" || givesUp(spec);
 }
 
-/** Removes the settings that a cluster with nodes of the previous release cannot store. */
+/** Removes the settings that let a service complete or give up. */
 export function withoutRestartRules(spec: ServiceSpec): ServiceSpec {
   const { mayComplete, givesUp: isLimited, ...rest } = spec;
   return mayComplete || isLimited ? rest : spec;

@@ -189,7 +189,6 @@ async function handleControlRequest(
         revision: proxyRevision,
         pid: process.pid,
         program: process.argv[1],
-        hasPatches: true,
         tableVersion: engine.tableVersion,
       };
     case "configure":

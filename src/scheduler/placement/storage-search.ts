@@ -9,10 +9,6 @@ import {
   storageKind,
 } from "../../model/spec/index.ts";
 import {
-  awaitedStorageMinVersion,
-  clusterVersionOf,
-} from "../../model/state/fsm/cluster-version.ts";
-import {
   canBeProbed,
   describeData,
   findUnmetConstraint,
@@ -151,10 +147,7 @@ export function requireExternalVolume(
   if (node === undefined || !mustExistAlready(spec, mount)) return [];
   if (!listStorageToProbe(view.state).has(name)) return [];
   const probe = probeOf(view, node, name);
-  if (probe === undefined) {
-    const isProbed = clusterVersionOf(view.state) >= awaitedStorageMinVersion;
-    return isProbed ? awaitProbes(view, [node], name, { includesDown: false }) : [];
-  }
+  if (probe === undefined) return awaitProbes(view, [node], name, { includesDown: false });
   if (probe.isThere) return [];
   const why = `${node.node.name} does not have the external volume ${name}`;
   return [{ nodes: [], volume: name, why, decision: "missing" }];

@@ -47,7 +47,6 @@ export function followLogs(
   const search = async () => {
     let isFirst = true;
     for await (const entry of open({ since: undefined, signal: lifetime.signal })) {
-      if (entry.stream !== "missing" && entry.position === undefined) throw new Error(notSearched);
       if (isFirst) lines.clear();
       isFirst = false;
       lines.add(entry);
@@ -66,10 +65,6 @@ export function followLogs(
   const signal = AbortSignal.any([lifetime.signal, ended.signal]);
   return reconnectForever(filter || isBounded ? search : resume, onEnd, { ...lifetime, signal });
 }
-
-/** A daemon of release 0.5 ignores the search options, and sends all lines. */
-const notSearched =
-  "This node's version of Skein cannot run this search. Upgrade it, or connect to an upgraded node.";
 
 function sourceOf({ namespace, task, node }: LogEntry): string {
   return `${namespace}/${task}@${node}`;

@@ -217,26 +217,17 @@ services:
   const changes = specs.map(({ namespace, name }) => {
     return { action: "create", namespace, name, details: [] };
   });
-  const restoreAt = async (version: string) => {
-    const { session, noted, changed } = clusterWith(directory, {
-      "/v1/status": { ...statusWith({ hasQuorum: true }), version },
-      "/v1/services": { index: 8, changes },
-    });
-    await restore(session, "all.json", { detach: true });
-    const body = changed().at(-1)?.body as { finished?: unknown } | undefined;
-    return { notes: noted.join(""), finished: body?.finished };
-  };
-  const { notes, finished } = await restoreAt("0.6.0");
+  const { session, noted, changed } = clusterWith(directory, {
+    "/v1/services": { index: 8, changes },
+  });
+  await restore(session, "all.json", { detach: true });
+  const body = changed().at(-1)?.body as { finished?: unknown } | undefined;
   const jobs = ["load", "migrate", "web-pre-start-1"];
   t.strictSame(
-    finished,
+    body?.finished,
     jobs.map((name) => ({ namespace: "shop", name, atMs: 0 })),
   );
-  t.match(notes, /^The backup does not record.*\n( {2}skein job run shop\/\S+\n){3}$/);
-  t.strictSame(await restoreAt("0.5.0"), {
-    notes: "These jobs run again: shop/load, shop/migrate, shop/web-pre-start-1\n",
-    finished: undefined,
-  });
+  t.match(noted.join(""), /^The backup does not record.*\n( {2}skein job run shop\/\S+\n){3}$/);
 });
 
 t.test("restore does not wait for a job that already exists", async (t) => {

@@ -21,7 +21,7 @@ function session(services: readonly ServiceSpec[]) {
         services,
       };
       const status = {
-        ...{ version: "0.5.0", clusterId: "c", node: { id: "n", name: "n" }, leader: "n" },
+        ...{ version: "0.6.0", clusterId: "c", node: { id: "n", name: "n" }, leader: "n" },
         ...{ term: 1, commitIndex: 1, appliedIndex: 1, services: 1 },
         quorum: { hasQuorum: true, votersAlive: 1, voters: 1 },
         nodes: { total: 1, alive: 1 },

@@ -134,7 +134,6 @@ t.test("logs prints context lines in groups, as grep does", async (t) => {
   const { query, printed } = await runLogs(["db"], options, { entries });
   t.strictSame([query["before"], query["after"]], ["1", "2"]);
   t.equal(printed, "db.1 (n1) - a\ndb.1 (n1) | ready\n--\ndb.1 (n1) | ready\n");
-  await t.rejects(runLogs(["db"], options), /cannot show context lines/, "a daemon of 0.5");
   await t.rejects(runLogs(["db"], { contextLines: "2" }), /add --grep/);
   await t.rejects(runLogs(["db"], { ...options, access: true }), /no context lines/);
   await t.rejects(runLogs(["db"], { ...options, afterContext: "101" }), /from 0 to 100/);

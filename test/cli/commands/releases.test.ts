@@ -205,18 +205,6 @@ t.test("rollback after a change of replicas says what it does not restore", asyn
   t.equal(imagesIn("shop"), "web:2");
 });
 
-t.test("before the upgrade, only single services are rolled back and promoted", async (t) => {
-  const { cluster, deploy, history, rollBack, promote, imagesIn } = await start(t);
-  cluster.state = { ...cluster.state, rules: 9 };
-  deploy("prod", migrated(1));
-  deploy("shop", migrated(2));
-  t.match(await history(), /^notice: shop has no releases yet/);
-  for (const command of [rollBack, promote])
-    await t.rejects(command(), { message: /^Projects have no releases yet/ });
-  await promote("web");
-  t.equal(imagesIn("prod"), "migrate:2 web:2");
-});
-
 t.test("promote carries all images in one release, and names the other services", async (t) => {
   const { cluster, deploy, promote, imagesIn } = await start(t);
   const common = (tag: number) =>

@@ -91,6 +91,6 @@ t.test("status reports failing requests like the dashboard", async (t) => {
   t.match(text, /\n\nRequests are failing, .*: skein logs shop\/web\n$/);
 });
 
-t.test("status refuses a daemon from before the previous release", async (t) => {
-  await t.rejects(runStatus({ version: "0.4.0" }), { message: /^n1 runs Skein 0\.4\.0, .* old/ });
+t.test("status refuses a daemon from before 0.6", async (t) => {
+  await t.rejects(runStatus({ version: "0.5.0" }), { message: /^n1 runs Skein 0\.5\.0, .* old/ });
 });

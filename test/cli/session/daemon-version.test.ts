@@ -31,8 +31,8 @@ t.test("an error is blamed on the daemon's age only if that can be its cause", a
     forbidden: new ApiError("forbidden", ""),
   };
   for (const [version, expected] of [
-    ["0.2.0", ["route", "field", "response", "missing"]],
-    ["0.5.3", ["route", "field", "response"]],
+    ["0.5.3", ["route", "field", "response", "missing"]],
+    ["0.6.3", ["route", "field", "response"]],
     [`${currentRelease}.0-rc.1`, []],
   ] as const) {
     const blamed: string[] = [];
@@ -49,7 +49,7 @@ t.test("backup and export refuse a daemon whose settings the CLI may not know", 
   const message = /^n1 runs Skein 0\.99\.0, .* Upgrade the CLI\.$/;
   await t.rejects(backup(sessionOf("0.99.0"), "-", { secrets: false }), { message });
   await t.rejects(exportManifest(sessionOf("0.99.0"), "shop", {}), { message });
-  await t.rejects(backup(sessionOf("0.4.0"), "-", { secrets: false }), { message: /too old/ });
-  for (const version of ["0.5.0", `${currentRelease}.9`])
+  await t.rejects(backup(sessionOf("0.5.0"), "-", { secrets: false }), { message: /too old/ });
+  for (const version of ["0.6.0", `${currentRelease}.9`])
     await t.resolves(requireKnownSettings(sessionOf(version)), version);
 });

@@ -66,7 +66,7 @@ async function startTeam(t: Test) {
     offerImage: async () => ({ isThere: true, notices: [] }),
     listServices: async () => [...state.get().services.values()],
     listNodes: async () => [nodeDetail({ eligibility: "active" })],
-    status: async () => ({ ...statusWith({ hasQuorum: true }), version: "0.5.0" }),
+    status: async () => statusWith({ hasQuorum: true }),
   };
   const client = {
     call: (name: string, request: never) => {

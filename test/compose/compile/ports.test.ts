@@ -1,7 +1,6 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { formatPortSpec } from "../../../src/model/spec/index.ts";
-import { withoutNewSettings } from "../../../src/model/spec/new-settings.ts";
 import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 t.test("ports are parsed as in Compose, and round-trip through rendering", async (t) => {
@@ -68,7 +67,6 @@ t.test("endpoint_mode dnsrr is stored outside the template, and exported", async
   const spec = web("deploy: {endpoint_mode: dnsrr}");
   const plain = web("deploy: {endpoint_mode: vip}");
   t.strictSame(spec, { ...plain, network: { resolvesToTasks: true } });
-  t.strictSame(withoutNewSettings(spec), plain, "a daemon of 0.5 does not get it");
   const exported = renderManifestText({ namespace: spec.namespace, services: [spec] });
   t.strictSame(parseValid(exported).services, [spec]);
 });

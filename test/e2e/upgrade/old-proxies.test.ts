@@ -34,7 +34,7 @@ async function followGuide(t: Test, section: string, { cluster, directory, tarba
     return { status, output: stdout.replaceAll(/\bm(\d)\b/g, "n$1") };
   };
   const blocks = guide.blocks.filter((block) => block.section === section);
-  const replace = { "./skein-new.tgz": tarball, "0.6.0": ownVersion, "0.7.0": newVersion };
+  const replace = { "./skein-new.tgz": tarball, "0.7.0": ownVersion, "0.8.0": newVersion };
   const results = await runTranscript(blocks, { type, context: undefined, replace });
   checkTranscript(t, { ...guide, name: `${guide.name}#${section}` }, results);
 }

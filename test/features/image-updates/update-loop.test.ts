@@ -265,7 +265,6 @@ const ways: Record<string, (leader: Leader) => unknown> = {
       record: { ...clusterSettingsName, spec: { imageUpdateCheck: "off" } },
     }),
   "a node's flag": (leader) => Object.assign(leader.settings, { imageUpdateCheck: "off" }),
-  "cluster version 9": ({ world }) => Object.assign(world, { state: { ...world.state, rules: 9 } }),
 };
 
 for (const [way, turnOff] of Object.entries(ways)) {

@@ -193,26 +193,20 @@ t.test("a read that fails on another node is reported after its lines", async (t
   );
 });
 
-t.test("lines cross to another node in batches, and singly to and from release 0.5", async (t) => {
+t.test("lines cross to another node in batches, under each id that 0.6 calls", async (t) => {
   const hub = createMemoryNetwork();
   const { signal } = new AbortController();
   const node = startNode({ hub });
   const { id, nodeId: self } = task();
   const texts = Array.from({ length: 100 }, (_, index) => `line ${index}`);
   await node.run(id, 0, ...texts);
-  const line = { stream: "stdout", timeMs: 1, text: "old" } as const;
   const peer = { network: hub.join(nodeId("n2")), clock: systemClock };
-  const call = serveStream(peer, logsProtocol, async function* () {
-    yield line;
-  });
-  const request = { taskId: id, follow: false, acceptsFailure: true };
-  const batches = await Array.fromAsync(
-    call(self, { ...request, acceptsBatches: true }, { signal }),
-  );
-  t.equal(batches.length, 1);
-  t.strictSame(await Array.fromAsync(call(self, request, { signal })), batches[0]);
-  const old = node.logs.readContainer({ id, nodeId: nodeId("n2") }, { follow: false, signal });
-  t.strictSame(await Array.fromAsync(old), [[line]]);
+  for (const protocol of ["/skein/logs/1", "/skein/log-search/1", "/skein/log-search/2"]) {
+    const call = serveStream(peer, { ...logsProtocol, id: protocol }, async function* () {});
+    const frames = await Array.fromAsync(call(self, { taskId: id, follow: false }, { signal }));
+    const batches = frames.map((frame) => "failure" in frame || frame.map(({ text }) => text));
+    t.strictSame(batches, [texts], protocol);
+  }
 });
 
 t.test("the log of a stopped container is reopened only when its task changes", async (t) => {
@@ -242,26 +236,6 @@ t.test("the log of a stopped container is reopened only when its task changes", 
   report(1);
   await clock.advance(0);
   t.strictSame(await texts, ["one", "two"]);
-});
-
-t.test("the log of a node of release 0.5 is searched on the serving node", async (t) => {
-  const hub = createMemoryNetwork();
-  const node = startNode({ hub });
-  const remoteTask = task({ nodeId: nodeId("n2") });
-  node.setTasks(remoteTask);
-  const texts = ["error one", "before", "\x1b[1merror\x1b[0m two", "error ignored"];
-  const old = { network: hub.join(remoteTask.nodeId), clock: systemClock };
-  serveStream(old, logsProtocol, async function* ({ tail = texts.length }) {
-    for (const text of texts.slice(-tail)) yield { stream: "stdout", timeMs: 1, text } as const;
-  });
-  const { signal } = new AbortController();
-  const options = { follow: false, filter: "error !ignored", before: 1, tail: 1, signal };
-  const found = await Array.fromAsync(node.logs.read(() => true, options));
-  t.strictSame(
-    found.map(({ text }) => text),
-    texts.slice(1, 3),
-  );
-  t.equal(found[0]?.older?.count, 1);
 });
 
 t.test("a followed filter gets the earlier matches of a node that returns", async (t) => {

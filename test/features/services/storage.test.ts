@@ -80,7 +80,7 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
     return { kind: "accepted", index: world.state.index } as const;
   };
   const routes: Record<string, (request: never) => unknown> = {
-    status: () => ({ clusterId: "c1", version: "0.5.0" }),
+    status: () => ({ clusterId: "c1", version: "0.6.0" }),
     backup: () => ({
       isConfirmed: true,
       services: specs(),

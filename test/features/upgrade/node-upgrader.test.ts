@@ -239,11 +239,11 @@ t.test("verification runs at the cluster version of the previous package", async
   t.has(upgrader.status(), { current: { name: "2", rules: 8 }, previous: { name: "1", rules: 3 } });
 });
 
-t.test("this release fails the verification of one before the previous release", async (t) => {
+t.test("this release fails the verification of one before 0.6", async (t) => {
   const { data, installed, upgrader, launch, offer } = createNode(t);
   await offer("2", `exec ${root}/bin/skein daemon --data-dir ${data} --runtime process`);
   t.equal(await launch(), installed);
-  t.match(upgrader.status().failure, /^a rolling upgrade needs Skein 0\.5 .* Either .* Or stop /);
+  t.match(upgrader.status().failure, /^a rolling upgrade needs Skein 0\.6 .* Either .* Or stop /);
   t.strictSame(readdirSync(data), ["versions"], "it has not opened the node's data");
 });
 

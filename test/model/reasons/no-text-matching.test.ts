@@ -34,7 +34,6 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/features/policy/images/io/cosign.ts": [3, "cosign"],
   "src/features/replication/io/btrfs/tools.ts": [1, "btrfs-progs"],
   "src/client/rollout/rollout-failures.ts": [1, "a job's output"],
-  "src/features/services/changed-defaults/isolation.ts": [1, "the daemons of release 0.5"],
   "src/features/upgrade/io/exit-cause.ts": [1, "Node and the dynamic linker"],
   "src/lib/error-lines.ts": [2, "the output of applications"],
   "src/model/spec/diff/compare.ts": [2, "the keys of a flattened spec"],

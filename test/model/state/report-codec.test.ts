@@ -77,9 +77,3 @@ t.test("a sentence without a code is unknown, whatever it says", async (t) => {
   t.strictSame(report?.warnings, [uncoded(warning)]);
   t.strictSame(report?.pending?.[0]?.reasons, [uncoded(pending)]);
 });
-
-t.test("a pod in an oversized report of 0.5 has the code of its failed container", async (t) => {
-  const containers = [waitingContainer("init", exited), waitingContainer("app", notStarted)];
-  const report = receive({ tasks: [taskStatus({ message: notStarted.message, containers })] });
-  t.strictSame(reportedFailure(report?.tasks[0]), notStarted);
-});

@@ -188,18 +188,16 @@ t.test("logs resume after an interruption, without duplicates", async (t) => {
   t.strictSame(textsOf(lines), ["a", "b", "other", "c"]);
 });
 
-t.test("an interrupted search starts over, and refuses lines that were not searched", async (t) => {
+t.test("an interrupted search starts over", async (t) => {
   const { clock, signal } = createLifetime(t);
-  const [pipe, lines, reasons] = [new Pipe<LogEntry>(), new LogBuffer(), [] as string[]];
-  const onUpdate = (it?: { reason: string }) => it && reasons.push(it.reason);
-  void followLogs(() => pipe.read(signal), lines, onUpdate, { clock, signal, filter: "x" });
+  const [pipe, lines] = [new Pipe<LogEntry>(), new LogBuffer()];
+  const open = () => pipe.read(signal);
+  void followLogs(open, lines, () => undefined, { clock, signal, filter: "x" });
   const newer = logEntry("x2", 2, { position: "2", older: { count: 5, upTo: "1" } });
   pipe.write(newer, new Error("reset"), newer, logEntry("x1", 1, { position: "1" }));
-  pipe.write(logEntry("from release 0.5", 3));
   await clock.advance(250);
   t.strictSame(textsOf(lines), ["x1", "x2"]);
   t.equal(lines.older?.count, 5);
-  t.match(reasons.at(-1), "cannot run this search");
 });
 
 t.test("the log buffer counts evicted matches as older ones", async (t) => {

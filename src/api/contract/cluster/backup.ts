@@ -21,7 +21,7 @@ export const backupSchema = z.object({
   services: z.array(serviceSpecSchema),
   /** The services, as `NAMESPACE/NAME`, that only a release which went back had. They do not run. */
   leftOut: z.array(z.string()).optional(),
-  /** The jobs and services that have finished. A restore does not start them. Absent in 0.5. */
+  /** The jobs and services that have finished. A restore does not start them. */
   finished: z.array(finishedServiceSchema).optional(),
   /** There are Kubernetes objects. They and their services are exported separately. */
   hasObjects: z.boolean().optional(),

@@ -77,8 +77,8 @@ export const verificationOptionsSchema = z.object({ watchMs: z.number(), rules: 
 export const verificationMessageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
   z.object({ kind: z.literal("alive") }),
-  // The launcher of 0.5 requires `rulesInForce`.
-  z.object({ kind: z.literal("well"), rulesInForce: z.int() }),
+  // Only the launcher of 0.6 requires `rulesInForce`.
+  z.object({ kind: z.literal("well"), rulesInForce: z.int().optional() }),
   z.object({ kind: z.literal("unwell"), reason: z.string() }),
 ]);
 

@@ -1,6 +1,6 @@
 // The options of `skein logs --grep` for the lines around a match.
 
-import { type LogEntry, maxContextLines } from "../../../api/contract/index.ts";
+import { maxContextLines } from "../../../api/contract/index.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { LogQuery } from "./log-sources.ts";
 
@@ -43,17 +43,4 @@ function parseCount(flag: string, text: string | undefined): number | undefined 
     "usage",
     `${flag} takes a whole number from 0 to ${maxContextLines}, not "${text}". Write for example ${flag} 3`,
   );
-}
-
-/** Fails if the daemon has ignored the context options, as one of release 0.5 does. */
-export async function* requireContext(entries: AsyncIterable<LogEntry>): AsyncIterable<LogEntry> {
-  for await (const entry of entries) {
-    if (entry.position === undefined) {
-      throw new CliError(
-        "usage",
-        "This node's version of Skein cannot show context lines. Upgrade it, or connect to an upgraded node.",
-      );
-    }
-    yield entry;
-  }
 }

@@ -23,7 +23,7 @@ export async function listReleases(
   const releases = await client.call("listReleases", { params: { namespace }, signal });
   if (releases.length === 0) {
     session.note(
-      `notice: ${namespace} has no releases yet. They begin with the first deploy of a Compose file after every node runs Skein 0.6 or later. For the revisions of a service, name it.\n`,
+      `notice: ${namespace} has no releases yet. They begin with its next deploy of a Compose file. For the revisions of a service, name it.\n`,
     );
   }
   show(session, releases, () => (releases.length ? formatReleases(releases, session.now()) : ""));

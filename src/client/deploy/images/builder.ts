@@ -135,7 +135,7 @@ export class ImageBuilder {
       candidates.find((each) => normalizePlatform(each) === own) ?? candidates[0] ?? own;
     const remedy =
       build.keys.platforms.length > 1 && this.#nodes?.length
-        ? "A build for all of `build.platforms` needs Docker with buildx and the containerd image store, and nodes with Skein 0.5."
+        ? "A build for all of `build.platforms` needs Docker with buildx and the containerd image store."
         : "To choose another, set `platform`; to use several, list them in `build.platforms`.";
     this.#context.note(
       `notice: ${build.service} is built for ${chosen} only, and runs only on such nodes. ${remedy}\n`,

@@ -2,7 +2,6 @@
 
 import type { DeployContext } from "../../../api/client/deploy-context.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { awaitsUpgrade } from "../../../lib/releases.ts";
 import {
   loginName,
   type RegistryLogin,
@@ -88,12 +87,8 @@ async function canPullAny(
   candidate: Candidate,
   images: readonly string[],
 ): Promise<boolean> {
-  if (images.length === 0) return false;
-  const { version } = await client.call("status", { signal, skipValidation: true });
   for (const image of images) {
-    // The previous release tests only the login.
-    const body = awaitsUpgrade(version) ? candidate : { ...candidate, image };
-    const check = await client.call("checkLogin", { body, signal });
+    const check = await client.call("checkLogin", { body: { ...candidate, image }, signal });
     if (check.verdict === "refused") throw new Error(`the registry rejects them: ${check.reason}`);
     if (check.verdict === "unknown") throw new Error(`they cannot be tested: ${check.reason}`);
     if (check.isServed !== false) return true;

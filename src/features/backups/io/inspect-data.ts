@@ -44,7 +44,7 @@ export async function inspectOwnData(
   return activeTasks(deps, { volumes: [name], nodes: [self] }).length > 0 ? "present" : "empty";
 }
 
-/** Undefined if the node is down, cannot look, or has a version before 0.5. */
+/** Undefined if the node is down or cannot look. */
 export async function askNode(
   context: Context,
   { name, nodeId }: { readonly name: string; readonly nodeId: NodeId },

@@ -4,15 +4,10 @@ import { maxBackupErrorLength } from "../../../model/state/backups/backup-status
 import { describeStopRemedy } from "../../../model/state/backups/live-database.ts";
 import type { VolumeBackup } from "../../../model/state/backups/volume-backups.ts";
 import {
-  clusterVersionOf,
-  pausedBackupMinVersion,
-} from "../../../model/state/fsm/cluster-version.ts";
-import {
   type Capture,
   InconsistentDataError,
 } from "../../volumes/io/databases/capture-databases.ts";
 import type { LiveData } from "../../volumes/io/databases/live-data.ts";
-import type { BackupDeps } from "./backup-deps.ts";
 
 export type LiveRead = { readonly data: LiveData; readonly capture: Capture };
 
@@ -22,10 +17,9 @@ export function labelLiveRead({ isIdle, copy, database }: Capture) {
 }
 
 /** The status of a backup whose files were in use. */
-export function describeLiveRead({ state }: BackupDeps, { copy, hasDump }: Capture) {
+export function describeLiveRead({ copy, hasDump }: Capture) {
   if (copy === undefined) return { isLive: true, hasDump: hasDump || undefined } as const;
-  const isKnown = clusterVersionOf(state.get()) >= pausedBackupMinVersion;
-  return isKnown ? ({ wasPaused: true } as const) : {};
+  return { wasPaused: true } as const;
 }
 
 /** Completes the message about a database that can be neither copied nor dumped. */

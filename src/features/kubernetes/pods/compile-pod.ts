@@ -5,7 +5,6 @@ import { maxPodContainers } from "../../../model/spec/limits.ts";
 import { withPublicPorts } from "../../../model/spec/network/public-ports.ts";
 import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
 import type { PodContainer, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
-import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
 import { compileLifecycle } from "./compile-lifecycle.ts";
 import { compilePlacement } from "./compile-placement.ts";
 import { compilePorts, listPublicHostPorts } from "./compile-ports.ts";
@@ -93,6 +92,5 @@ function compileContainer(
 
 /** Adds what the pod spec says about its service. Unlike the template, every write renews it. */
 export function withPodSettings(service: ServiceSpec, pod: PodContext): ServiceSpec {
-  const publicPorts = hasPrivatePorts(pod.view.state) ? listPublicHostPorts(pod) : [];
-  return withPublicPorts(mergeParts(service, []), publicPorts);
+  return withPublicPorts(mergeParts(service, []), listPublicHostPorts(pod));
 }

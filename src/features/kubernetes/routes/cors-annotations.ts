@@ -3,7 +3,6 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { isCorsOrigin } from "../../../model/spec/network/ingress-patterns.ts";
 import type { Cors } from "../../../model/spec/network/ingress-spec.ts";
-import { clusterVersionOf, corsMinVersion } from "../../../model/state/fsm/cluster-version.ts";
 import { findObject, hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { Findings } from "../findings.ts";
@@ -54,14 +53,13 @@ export function enablesCors(ingress: IIngress): boolean {
 /** Annotations that an earlier release has stored without effect never keep an update out. */
 export function compileCors(
   ingress: IIngress,
-  { findings, previous, view }: WriteContext<IIngress>,
+  { findings, previous }: WriteContext<IIngress>,
 ): Cors | undefined {
   if (!enablesCors(ingress)) return undefined;
   const annotations = selectAnnotations(ingress);
   const isStored = previous !== undefined && sameValue(selectAnnotations(previous), annotations);
   if (!isStored) return translate(findings, annotations);
-  const isReadByAllNodes = clusterVersionOf(view.state) >= corsMinVersion;
-  const cors = isReadByAllNodes ? translate(new Findings(), annotations) : undefined;
+  const cors = translate(new Findings(), annotations);
   if (cors === undefined) alertOfMissingCors(findings, annotations);
   return cors;
 }
@@ -84,7 +82,7 @@ function alertOfMissingCors(findings: Findings, annotations: Annotations): void 
   if (faults.errors.length === 0)
     findings.alert(
       annotations["enable-cors"]?.at ?? "",
-      "was stored by a version of Skein without CORS. Once all nodes are upgraded, change the Ingress in any way, such as by adding an annotation",
+      "was stored by a version of Skein without CORS. Change the Ingress in any way, such as by adding an annotation",
     );
 }
 

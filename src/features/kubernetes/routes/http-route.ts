@@ -6,10 +6,6 @@ import { mask } from "../../../model/reasons/mask.ts";
 import { automationsOf } from "../../../model/state/automation/records.ts";
 import { findFrontend, frontendKey } from "../../../model/state/frontends/frontend.ts";
 import {
-  clusterVersionOf,
-  requiredGatewayMinVersion,
-} from "../../../model/state/fsm/cluster-version.ts";
-import {
   hasRecord,
   recordsOf,
   type StoredObject,
@@ -58,7 +54,6 @@ export const httpRoutes: Resource<IHTTPRoute> = {
       recordsOf(view.state, "gateway"),
       recordsOf(view.state, "namespace"),
       automationsOf(view.state, "routeClass"),
-      clusterVersionOf(view.state) >= requiredGatewayMinVersion,
       findMissingBackend(stored, view),
     ],
   },

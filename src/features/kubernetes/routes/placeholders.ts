@@ -4,7 +4,6 @@
 import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
 import { anyHost, hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
-import { hasPrivatePorts } from "../../../model/state/network/private-ports.ts";
 import { withoutObject } from "../../../model/state/objects/edit-objects.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
 import {
@@ -64,15 +63,14 @@ export async function closePaths(
   context: GuardContext,
 ): Promise<void> {
   const { state } = context.view;
-  const added = hasPrivatePorts(state) ? backends : [];
-  if (matches.length === 0 && added.length === 0) return;
+  if (matches.length === 0 && backends.length === 0) return;
   const name = placeholderNameOf(origin);
   const existing = findObject(state, name);
   const earlier = hasRecord(existing, "route") ? existing.record : undefined;
   const all = [...matches, ...(earlier?.rules ?? [])];
   const byName = new Map(all.map((match) => [hostRouteName(match), toClosedRule(match)]));
   const rules = [...byName.values()];
-  const held = [...added, ...(earlier?.heldBackends ?? [])];
+  const held = [...backends, ...(earlier?.heldBackends ?? [])];
   const heldBackends = [
     ...new Map(held.map((each) => [`${each.name} ${each.port}`, each])).values(),
   ];

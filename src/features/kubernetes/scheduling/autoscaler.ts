@@ -145,8 +145,8 @@ function createV1(feed: MetricsFeed): Resource<V1> {
   };
 }
 
-function compile(spec: AutoscalerSpec, { view, findings }: InspectContext): RecordOf<"scaling"> {
-  const rule = toScalingRule(spec, view.state);
+function compile(spec: AutoscalerSpec, { findings }: InspectContext): RecordOf<"scaling"> {
+  const rule = toScalingRule(spec);
   checkMemoryApplies(spec, rule, findings);
   return rule;
 }

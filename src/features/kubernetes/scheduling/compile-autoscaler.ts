@@ -8,11 +8,6 @@ import {
   maxHoldMs,
   maxWindowMs,
 } from "../../../model/spec/limits.ts";
-import {
-  clusterVersionOf,
-  memoryScalingMinVersion,
-} from "../../../model/state/fsm/cluster-version.ts";
-import type { ClusterState } from "../../../model/state/index.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { scalesByMemory } from "../../../model/state/scaling.ts";
@@ -144,7 +139,7 @@ export function checkMemoryApplies(
   if (metric === undefined || scalesByMemory(rule.autoscale)) return;
   findings.alert(
     `spec.metrics[${spec.metrics?.indexOf(metric)}]`,
-    "has no effect until this object changes while all nodes run Skein 0.6 or newer. Once they do, run: kubectl annotate hpa NAME upgraded=true",
+    "has no effect until this object changes, because a release before 0.6 stored it. Run: kubectl annotate hpa NAME upgraded=true",
   );
 }
 
@@ -176,7 +171,7 @@ function validateMetric(findings: Findings, path: string, { type, resource }: IM
     findings.invalid(`${at}.averageValue`, averageValue, "use an amount above 0");
 }
 
-export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): RecordOf<"scaling"> {
+export function toScalingRule(spec: AutoscalerSpec): RecordOf<"scaling"> {
   const {
     scaleTargetRef: { kind, name },
     minReplicas: min = 1,
@@ -184,11 +179,8 @@ export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): Record
     behavior,
   } = spec;
   const cpu = findMetric(spec, "cpu")?.resource?.target;
-  // Older nodes scale by the CPU metric alone. Without one, the version gate refuses the rule.
-  const hasOlderNodes = clusterVersionOf(state) < memoryScalingMinVersion;
-  const omitsMemory = cpu !== undefined && hasOlderNodes;
   const cpuMillis = cpu?.averageValue === undefined ? 0 : toInteger(cpu.averageValue, 1_000);
-  const memory = omitsMemory ? undefined : findMetric(spec, "memory")?.resource?.target;
+  const memory = findMetric(spec, "memory")?.resource?.target;
   const window = Math.max(minWindowSeconds, behavior?.scaleUp?.stabilizationWindowSeconds ?? 0);
   const cooldown = behavior?.scaleDown?.stabilizationWindowSeconds ?? defaultCooldownSeconds;
   return {
@@ -198,7 +190,7 @@ export function toScalingRule(spec: AutoscalerSpec, state: ClusterState): Record
       min,
       max,
       ...(cpu?.averageUtilization && { cpuPercent: cpu.averageUtilization }),
-      ...(cpuMillis > 0 && !hasOlderNodes && { cpuMillis }),
+      ...(cpuMillis > 0 && { cpuMillis }),
       ...(memory?.averageUtilization && { memoryPercent: memory.averageUtilization }),
       ...(memory?.averageValue !== undefined && { memoryBytes: toInteger(memory.averageValue, 1) }),
       windowMs: window * 1_000,

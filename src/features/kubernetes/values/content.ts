@@ -1,9 +1,5 @@
 // What ConfigMaps and Secrets share: their data and annotations are stored in a value set.
 
-import {
-  clusterVersionOf,
-  revocationsMinVersion,
-} from "../../../model/state/fsm/cluster-version.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { maxUsers, parseUsers } from "../../secrets/route-users.ts";
@@ -73,10 +69,7 @@ export function storeContent<T extends WithContent>(
   valueSets: ValueSets,
 ): Required<Pick<StoredKind<T>, "compile" | "load">> {
   return {
-    async compile(
-      object,
-      { view, previous, stored, findings, caller: { signal, proof }, isDryRun },
-    ) {
+    async compile(object, { previous, stored, findings, caller: { signal, proof }, isDryRun }) {
       const { content, document } = splitContent(object);
       if (previous && stored?.record && sameValue(splitContent(previous).content, content))
         return { document, record: stored.record };
@@ -92,8 +85,7 @@ export function storeContent<T extends WithContent>(
       const replaces = previous && hasRecord(stored, "values") ? stored : undefined;
       const options = { signal, proof, isDryRun, replaces };
       const record = await valueSets.write(name, { values, ...rest }, options);
-      const hasRevocations = clusterVersionOf(view.state) >= revocationsMinVersion;
-      if (object.kind !== "Secret" || !hasRevocations) return { document, record };
+      if (object.kind !== "Secret") return { document, record };
       if (parseUsers(values, usersFileKey).length > maxUsers)
         findings.warn(
           `data[${usersFileKey}]`,

@@ -1,10 +1,10 @@
-// A default that this release changes for what the previous release has deployed.
+// A default that a release changes for what an older one has deployed.
 
 import type { DeployContext } from "../../../api/client/deploy-context.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 
-/** A cluster of the previous release, as the CLI reads it. */
+/** A cluster before its upgrade, as the CLI reads it. */
 export type PreviousCluster = Pick<DeployContext, "client" | "signal"> & {
   readonly nodes: readonly NodeView[];
   /** Those of Compose services and of Kubernetes workloads, which have `template.sandbox`. */
@@ -44,4 +44,11 @@ export type ChangedDefault = Wording & (ChangeAtUpgrade | ChangeAtDeploy);
 
 export function describeChange({ change, remedy }: Wording): string {
   return remedy === undefined ? change : `${change} To keep the old behavior, ${remedy}.`;
+}
+
+export async function readObjects({ client, signal }: PreviousCluster) {
+  const { hasObjects } = await client.call("backup", { signal });
+  if (!hasObjects) return [];
+  const { objects } = await client.call("backupObjects", { body: {}, signal });
+  return objects;
 }

@@ -1,15 +1,8 @@
-// The changed defaults for finished work and for Docker logins.
+// The changed defaults for finished work.
 
-import {
-  containersOf,
-  isJobMode,
-  type ServiceSpec,
-  valueMountsOf,
-} from "../../../model/spec/index.ts";
+import { containersOf, isJobMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { mayBeOneShot } from "../../../model/spec/restart-rules.ts";
-import { isOneOffJob } from "../../../model/state/finished-work.ts";
-import { serviceKeyOf } from "../../../model/state/index.ts";
-import type { ChangedDefault, PreviousCluster } from "./changed-default.ts";
+import type { ChangedDefault } from "./changed-default.ts";
 
 export const finishedWorkDefaults: readonly ChangedDefault[] = [
   {
@@ -29,18 +22,6 @@ export const finishedWorkDefaults: readonly ChangedDefault[] = [
       isComposeService(spec) && spec.template.restart.maxAttempts !== undefined && !spec.givesUp,
     hasNewDefault: (spec) => spec.givesUp === true,
   },
-  {
-    when: "upgrade",
-    change: "A new value of a secret or config does not start a finished job.",
-    remedy: "start it with `skein job run`",
-    listAffected: ({ specs }) => specs.filter(isJobWithValues).map(serviceKeyOf),
-  },
-  {
-    when: "upgrade",
-    change: "A deploy replaces a stored Docker login only if the cluster cannot pull with it.",
-    remedy: "renew it with `skein registry login`",
-    listAffected: listUploadedLogins,
-  },
 ];
 
 function isComposeService({ mode, template }: ServiceSpec): boolean {
@@ -51,14 +32,4 @@ function isComposeService({ mode, template }: ServiceSpec): boolean {
 function repeatsAfterSuccess(spec: ServiceSpec): boolean {
   if (!isComposeService(spec) || spec.mayComplete !== undefined) return false;
   return containersOf(spec.template).some(({ template }) => mayBeOneShot(template));
-}
-
-function isJobWithValues(spec: ServiceSpec): boolean {
-  const { template } = spec;
-  return template.sandbox === undefined && isOneOffJob(spec) && valueMountsOf(template).length > 0;
-}
-
-async function listUploadedLogins({ client, signal }: PreviousCluster) {
-  const logins = await client.call("listValues", { query: { kind: "login" }, signal });
-  return logins.filter(({ goesWithUsers }) => goesWithUsers).map(({ name }) => name);
 }

@@ -1,9 +1,9 @@
-// Recognizes a service of the previous release after the changed defaults have reached it.
+// Recognizes a service of 0.5 after the changed defaults of 0.6 have reached it.
 
 import { compareSpecs, type ServiceSpec } from "../../../model/spec/index.ts";
-import { withoutNewSettings } from "../../../model/spec/new-settings.ts";
 import { isInternal } from "./ports.ts";
 import { withoutPasswordRedirects } from "./routes.ts";
+import { withoutSettingsOf06 } from "./settings-of-06.ts";
 import { onlyReadsVolumes } from "./table.ts";
 
 /** Whether the upgrade, or a deploy of the same file after it, explains all that differs. */
@@ -13,7 +13,7 @@ export function differsOnlyByNewDefaults(previous: ServiceSpec, current: Service
 
 function withOldDefaults(spec: ServiceSpec): ServiceSpec {
   return {
-    ...withoutPasswordRedirects(withoutNewSettings(spec)),
+    ...withoutPasswordRedirects(withoutSettingsOf06(spec)),
     ...(isInternal(spec) && { ports: [] }),
     ...(onlyReadsVolumes(spec) && { update: { ...spec.update, order: "stop-first" } }),
   };

@@ -25,7 +25,6 @@ import {
   templateOf,
 } from "../../../model/state/index.ts";
 import {
-  hasPrivatePorts,
   isClosed,
   listLimitedFrontendPorts,
   listLimitedPorts,
@@ -225,7 +224,7 @@ function isClosedPort(
 /** Whether the port's entry asks for everyone, or an upgrade must leave the port as it is. */
 function staysPublic(state: ClusterState, key: ServiceKey, port: PortSpec): boolean {
   const spec = state.services.get(key)?.spec;
-  if (spec === undefined || !hasPrivatePorts(state)) return true;
+  if (spec === undefined) return true;
   return spec.keepsPortsOpen === true || namesAddress(spec, port);
 }
 

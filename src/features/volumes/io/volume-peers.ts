@@ -41,7 +41,7 @@ const progressSchema = z.object({
   warning: z.string().optional(),
 });
 
-/** How a volume's node has dealt with its database. 0.5 sends neither field. */
+/** How a volume's node has dealt with its database. */
 const readingSchema = z.object({
   wasPaused: z.boolean().optional(),
   warning: z.string().optional(),

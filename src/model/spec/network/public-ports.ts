@@ -20,7 +20,7 @@ function identifyEntry(port: PortSpec): string {
   return isFixed ? `${formatRequestedPorts(port)}/${port.protocol}` : formatPortSpec(port);
 }
 
-/** Removes the settings that a cluster with nodes of the previous release cannot store. */
+/** Removes the settings that decide whether a port is private. */
 export function withoutPublicPorts(spec: ServiceSpec): ServiceSpec {
   const { publicPorts, keepsPortsOpen, formerRoutes, ...rest } = spec;
   return (publicPorts ?? keepsPortsOpen ?? formerRoutes) ? rest : spec;

@@ -4,7 +4,7 @@ import { previousRelease } from "../../../lib/releases.ts";
 import { clusterVersionOf } from "./cluster-version.ts";
 
 /** The cluster version of {@link previousRelease}. Below it, a daemon only replicates the log. */
-export const minClusterVersion = 9;
+export const minClusterVersion = 10;
 
 /** Whether controllers may act on the state. An empty state has the initial version. */
 export function isOperable(state: Parameters<typeof clusterVersionOf>[0]): boolean {

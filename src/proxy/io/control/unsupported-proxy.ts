@@ -6,8 +6,8 @@ import { formatStopProxyCommand, ProxyError } from "../../errors.ts";
 import type { ControlConnection } from "./control-connection.ts";
 import { stopProxy } from "./stop-proxy.ts";
 
-/** The revision of the previous release, which a daemon attaches to and hot-restarts. */
-const minProxyRevision = 7;
+/** The revision of release 0.6, which a daemon attaches to and hot-restarts. */
+const minProxyRevision = 8;
 
 export function isSupportedProxy({ protocol, revision }: ProxyHello): boolean {
   return protocol === controlProtocolVersion && revision >= minProxyRevision;

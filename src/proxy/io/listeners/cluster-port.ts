@@ -26,7 +26,7 @@ import {
   unclassifiedMax,
   unclassifiedPerSourceMax,
 } from "../limits.ts";
-import { dataProtocols, meshProtocol } from "../mesh/data-path.ts";
+import { dataProtocol, meshProtocol } from "../mesh/data-path.ts";
 import {
   confirmRemovals,
   readRemovalNotice,
@@ -127,7 +127,7 @@ export class ClusterPort {
       requestCert: true,
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
-      ALPNProtocols: [...dataProtocols, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
+      ALPNProtocols: [dataProtocol, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
     this.#tls.on("tlsClientError", (_error, socket) => socket.destroy());
@@ -358,7 +358,7 @@ export class ClusterPort {
 }
 
 function isNodeProtocol(name: TLSSocket["alpnProtocol"]): boolean {
-  return dataProtocols.includes(name || "") || name === meshProtocol || name === bulkProtocol;
+  return name === dataProtocol || name === meshProtocol || name === bulkProtocol;
 }
 
 /** Returns a key that is equal for a TCP socket and the TLS socket on top of it. */

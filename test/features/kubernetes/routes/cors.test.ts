@@ -1,7 +1,6 @@
 // The CORS annotations of ingress-nginx, from the API to a response of the proxy.
 
 import t from "tap";
-import { checkVersionGates } from "../../../../src/model/state/fsm/version-gate.ts";
 import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
 import { KubeHarness } from "../harness.ts";
 import { inspectObjects } from "../inspect.ts";
@@ -111,25 +110,15 @@ t.test("an invalid setting is refused", async (t) => {
     ]);
 });
 
-t.test("stored annotations apply from the first change after all nodes are upgraded", async (t) => {
+t.test("stored annotations apply from the first change", async (t) => {
   await using kube = await KubeHarness.start();
   const { cluster } = kube;
   const findRecord = () => findObject(cluster.state, name)?.record;
   t.match(await storeUnchecked(kube, site({ "enable-cors": "false" }), site({})), "without CORS");
 
-  cluster.state = { ...cluster.state, rules: 9 };
-  kube.sync();
-  t.match(await kube.tryApply(site({}, "/v1")), { status: 200, warnings: "without CORS" });
   t.notMatch(JSON.stringify(findRecord()), "cors");
-
-  cluster.state = { ...cluster.state, rules: 10 };
-  kube.sync();
   t.match(await kube.tryApply(site({}, "/v2")), { status: 200, warnings: /^$/ });
-  const object = findObject(cluster.state, name);
-  if (object === undefined) throw new Error("The Ingress is not stored.");
-  const put = { kind: "put_object", object, record: object.record, basedOn: 0, nowMs: 0 } as const;
-  const older = { state: { ...cluster.state, rules: 9 }, observations: cluster.observations };
-  t.match(checkVersionGates(put, older), /cors.* requires a newer version/);
+  t.match(JSON.stringify(findRecord()), "cors");
 });
 
 t.test("a stored invalid setting stays without CORS, with an alert", async (t) => {

@@ -4,7 +4,6 @@ import {
   resolveScalingPolicy,
 } from "../../../../src/features/autoscale/policy.ts";
 import { encodeDocument } from "../../../../src/features/kubernetes/io/body-codec.ts";
-import { memoryScalingMinVersion } from "../../../../src/model/state/fsm/cluster-version.ts";
 import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
 import { type Document, KubeHarness } from "../harness.ts";
 import { causesOf, inspectObjects } from "../inspect.ts";
@@ -53,6 +52,27 @@ async function listAlerts(api: KubeHarness): Promise<string> {
   return Object.values(causesOf(api, "setting_ignored")).join("\n");
 }
 
+/** Stores an autoscaler whose rule has only its CPU metric, as release 0.5 did. */
+async function storeUncompiled(api: KubeHarness, other: object): Promise<void> {
+  await api.apply(autoscaler(cpu));
+  const stored = findObject(api.cluster.state, { kind, namespace: "default", name: "web" });
+  if (stored?.record === undefined) throw new Error("The autoscaler is not stored.");
+  const { namespace, uid, generation, labels, owners, hasFinalizers, record, version } = stored;
+  const body = encodeDocument(autoscaler(cpu, other));
+  const object = {
+    kind,
+    namespace,
+    name: "web",
+    uid,
+    generation,
+    labels,
+    owners,
+    hasFinalizers,
+    body,
+  };
+  api.cluster.submit({ kind: "put_object", object, record, basedOn: version, nowMs: 0 });
+}
+
 t.test("a memory metric scales alone or beside CPU, and shows in the status", async (t) => {
   const row = { namespace: "default", services: ["web"], cpuMillis: 20, memoryBytes: 75 * 2 ** 20 };
   const sample: Document = { time: new Date(0).toISOString(), rows: [row], unreachable: [] };
@@ -82,15 +102,10 @@ t.test("the status says when a memory request is missing", async (t) => {
 });
 
 t.test(
-  "memory applies from the first change after the upgrade, and is an alert until then",
+  "a memory metric that 0.5 has stored is an alert, and applies from the next change",
   async (t) => {
     await using api = await startWith(deployment);
-    api.cluster.state = { ...api.cluster.state, rules: memoryScalingMinVersion - 1 };
-    t.match(
-      (await api.tryApply(autoscaler(cpu, memory))).warnings,
-      "will not work: spec.metrics[1]",
-    );
-    api.cluster.submit({ kind: "raise_rules", rules: memoryScalingMinVersion });
+    await storeUncompiled(api, memory);
     t.equal(autoscaleOf(api)?.memoryPercent, undefined);
     t.match(await listAlerts(api), /spec.metrics\[1\].*kubectl annotate/);
 
@@ -105,23 +120,7 @@ for (const [name, other] of Object.entries(ignored)) {
     await using api = await startWith(deployment);
     t.strictSame(refusedFields(await api.tryApply(autoscaler(cpu, other))), ["spec.metrics[1]"]);
 
-    await api.apply(autoscaler(cpu));
-    const stored = findObject(api.cluster.state, { kind, namespace: "default", name: "web" });
-    if (stored?.record === undefined) throw new Error("The autoscaler is not stored.");
-    const { namespace, uid, generation, labels, owners, hasFinalizers, record, version } = stored;
-    const body = encodeDocument(autoscaler(cpu, other));
-    const object = {
-      kind,
-      namespace,
-      name: "web",
-      uid,
-      generation,
-      labels,
-      owners,
-      hasFinalizers,
-      body,
-    };
-    api.cluster.submit({ kind: "put_object", object, record, basedOn: version, nowMs: 0 });
+    await storeUncompiled(api, other);
     t.equal((await patch(api, autoscaler(), { spec: { maxReplicas: 6 } })).status, 200);
     t.match(await listAlerts(api), "spec.metrics[1]");
     const changed = autoscaler(cpu, resource("hugepages-2Mi"));

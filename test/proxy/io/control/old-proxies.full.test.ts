@@ -212,12 +212,12 @@ t.test("at the limit of old proxies, a daemon keeps its proxy until one ends", a
   t.strictSame(node.proxy.warnings(), []);
 });
 
-const { commit } = releases["0.5"];
+const { commit } = releases["0.6"];
 const previousProgram = checkOutRelease(shortDirectory(t), commit);
 const skip = previousProgram === undefined && `this checkout does not have commit ${commit}`;
 
 t.test(
-  "a proxy of 0.5 raises no warning, and keeps its connections in a hot restart",
+  "a proxy of 0.6 raises no warning, and keeps its connections in a hot restart",
   { skip },
   async (t) => {
     const node = await startNode(

@@ -116,7 +116,7 @@ t.test("later connections to a node resume the TLS session", async (t) => {
   const far = createTlsServer({
     ...(await authority.issue(nodeId("n2"))),
     requestCert: true,
-    ALPNProtocols: ["skein-data/2"],
+    ALPNProtocols: ["skein-data/3"],
   });
   far.on("secureConnection", (socket) => {
     reused.push(socket.isSessionReused());
@@ -143,7 +143,7 @@ t.test("the data path rejects unauthenticated peers", async (t) => {
   await harness.route({ local: [tunnelTarget("a", replica.port)] });
   const { edgePort } = harness.configuration;
   const preamble = encodePreamble({ taskId: taskId("a"), target });
-  const data = { ALPNProtocols: ["skein-data/2"] };
+  const data = { ALPNProtocols: ["skein-data/3"] };
   const member = await authority.issue(nodeId("n2"));
   const foreign = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
   t.equal(await tlsExchange(edgePort, preamble, data), "", "without a certificate");

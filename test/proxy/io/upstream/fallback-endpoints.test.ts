@@ -16,7 +16,7 @@ import {
   web,
 } from "../../fixtures/harness.ts";
 
-const member = { ALPNProtocols: ["skein-data/2"], ...(await authority.issue(nodeId("n2"))) };
+const member = { ALPNProtocols: ["skein-data/3"], ...(await authority.issue(nodeId("n2"))) };
 
 t.test("a proxy with a stale table reaches the current replicas", async (t) => {
   const [n1, n2, n3] = [

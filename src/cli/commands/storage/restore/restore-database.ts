@@ -1,6 +1,5 @@
 // Implements `skein volume restore` for a database: plans, asks once, and reports the result.
 
-import { hasReason } from "../../../../api/contract/problem.ts";
 import type { RouteInput } from "../../../../api/contract/routes.ts";
 import type { RestorePlan } from "../../../../api/contract/storage/database-restores.ts";
 import type { BackupSource } from "../../../../api/contract/storage/volume-backups.ts";
@@ -29,13 +28,7 @@ export async function requestPlan(
   volume: string,
   body: Body,
 ): Promise<RestorePlan> {
-  try {
-    return await client.call("beginRestore", { params: { volume }, body, signal });
-  } catch (error) {
-    // A daemon of 0.5 restores only files.
-    if (!hasReason(error, "unknown_route")) throw error;
-    return { restore: null, isContinued: false, warnings: [] };
-  }
+  return await client.call("beginRestore", { params: { volume }, body, signal });
 }
 
 /** Returns false, and changes nothing, if the volume has no database that a service runs. */

@@ -12,10 +12,6 @@ import {
   describeUnfinishedRestore,
   findRestoreOfData,
 } from "../../../../model/state/backups/restores.ts";
-import {
-  clusterVersionOf,
-  restoresMinVersion,
-} from "../../../../model/state/fsm/cluster-version.ts";
 import type { ClusterState } from "../../../../model/state/index.ts";
 import type { BackupContext } from "../backup-peers.ts";
 import { fetchBackups, resolveAccess } from "../backup-requests.ts";
@@ -31,7 +27,6 @@ export async function beginRestore(
   const { params, body, signal } = request;
   await context.catchUp({ signal });
   const state = context.state.get();
-  if (clusterVersionOf(state) < restoresMinVersion) return noRestore;
   const unfinished = findRestoreOfData(state, body.as ?? params.volume);
   if (unfinished === undefined && body.onlyContinue) return noRestore;
   const plan = unfinished ? takeOver(unfinished, request) : await planRestore(context, request);

@@ -1,10 +1,10 @@
-import { withoutDatabaseRollback } from "./database.ts";
-import { withoutPublicPorts } from "./network/public-ports.ts";
-import { withoutRestartRules } from "./restart-rules.ts";
-import type { ServiceSpec } from "./service-spec.ts";
+import { withoutDatabaseRollback } from "../../../model/spec/database.ts";
+import { withoutPublicPorts } from "../../../model/spec/network/public-ports.ts";
+import { withoutRestartRules } from "../../../model/spec/restart-rules.ts";
+import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 
-/** Removes the settings that the previous release rejects. It keeps its own behavior without them. */
-export function withoutNewSettings(spec: ServiceSpec): ServiceSpec {
+/** Removes the settings that 0.6 has added to the spec of an unchanged file. */
+export function withoutSettingsOf06(spec: ServiceSpec): ServiceSpec {
   return withoutRestartRules(
     withoutPublicPorts(withoutDeclinedFence(withoutDatabaseRollback(withoutDnsRoundRobin(spec)))),
   );
