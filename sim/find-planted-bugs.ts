@@ -1,39 +1,38 @@
 import type { SeedFailure, SimJob } from "./job.ts";
 import { runJobs } from "./pool.ts";
-import type { PlantedBug, Simulation } from "./simulations.ts";
+import { findByName, type PlantedBug, type Simulation } from "./simulations.ts";
 
 export type BugSearch = {
   readonly bug: PlantedBug;
-  readonly runs: number;
+  /** The first failure that shows the bug. Undefined if no seed has one. */
   readonly failure: SeedFailure | undefined;
 };
 
 type SearchOptions = {
   readonly threads: number;
-  /** A bug can break several invariants. If set, the search goes on until its own check fails. */
-  readonly requiresSection?: boolean;
+  /** The seeds to try for a bug. By default, those from 1 to its budget. */
+  readonly seedsOf?: (bug: PlantedBug) => Pick<SimJob, "first" | "count">;
   onResult(search: BugSearch): void;
 };
 
-/** Runs each planted bug on the seeds from 1 until one fails or its budget is spent. */
+/** Runs each planted bug until a seed shows it or its seeds are spent. */
 export async function findPlantedBugs(
-  { name: simulation, bugs }: Pick<Simulation, "name" | "bugs">,
-  { threads, requiresSection = false, onResult }: SearchOptions,
+  { name: simulation, bugs, requiresSection = false }: Simulation,
+  { threads, seedsOf = ({ seeds }) => ({ first: 1, count: seeds }), onResult }: SearchOptions,
 ): Promise<void> {
   // Start the longest searches first, so that the threads finish together.
   const jobs = bugs
-    .toSorted((left, right) => right.seeds - left.seeds)
-    .map(({ name, seeds }): SimJob => ({ simulation, first: 1, count: seeds, bug: name }));
+    .map((bug): SimJob => ({ simulation, bug: bug.name, ...seedsOf(bug) }))
+    .toSorted((left, right) => right.count - left.count);
   while (jobs.length > 0) {
     await runJobs(jobs.splice(0), {
       threads,
       onResult: ({ job, runs, failure }) => {
-        const bug = bugs.find(({ name }) => name === job.bug);
-        if (bug === undefined) return true;
-        const isOtherCheck = failure !== undefined && !failure.why.startsWith(`${bug.section}:`);
-        if (requiresSection && isOtherCheck && failure.seed < bug.seeds)
-          jobs.push({ ...job, first: failure.seed + 1, count: bug.seeds - failure.seed });
-        else onResult({ bug, runs: job.first - 1 + runs, failure });
+        const bug = findByName(bugs, job.bug ?? "");
+        const isShown = !requiresSection || failure?.why.startsWith(`${bug.section}:`);
+        if (isShown) onResult({ bug, failure });
+        else if (runs === job.count) onResult({ bug, failure: undefined });
+        else jobs.push({ ...job, first: job.first + runs, count: job.count - runs });
         return true;
       },
     });

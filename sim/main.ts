@@ -3,7 +3,8 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
-import { findPlantedBugs } from "./find-planted-bugs.ts";
+import { type BugSearch, findPlantedBugs } from "./find-planted-bugs.ts";
+import { pinSeeds } from "./pinned-seeds.ts";
 import { defaultThreads } from "./pool.ts";
 import { runSeeds } from "./seeds.ts";
 import { type Simulation, simulations } from "./simulations.ts";
@@ -20,6 +21,8 @@ ${simulations.map(({ name, summary }) => `  ${name.padEnd(7)} ${summary}`).join(
   npm run sim -- --planted             plants each known bug and expects to find it
   npm run sim -- --planted --bug TEXT  only those with the text in their name
   npm run sim -- --seed S --bug TEXT   replays a seed with a planted bug
+  npm run sim -- --pin                 renews the pinned seeds that no longer show their bugs,
+                                       in the named simulation or else in all
 
   --threads N   worker threads (default: one per core)`;
 
@@ -35,6 +38,7 @@ const { values, positionals } = parseArgs({
     seed: { type: "string" },
     trace: { type: "boolean", default: false },
     planted: { type: "boolean", default: false },
+    pin: { type: "boolean", default: false },
     bug: { type: "string" },
     threads: { type: "string", default: String(defaultThreads()) },
     help: { type: "boolean", default: false },
@@ -50,6 +54,7 @@ async function main(): Promise<boolean> {
     return true;
   }
   const simulation = findSimulation(positionals);
+  if (values.pin) return await pin(positionals.length === 0 ? simulations : [simulation], threads);
   if (values.planted) return await findPlanted(simulation, threads);
   if (values.seed !== undefined)
     return await replay(simulation, parsePositiveInt("seed", values.seed));
@@ -136,20 +141,33 @@ async function replay({ name, bugs, run }: Simulation, seed: number): Promise<bo
 async function findPlanted(simulation: Simulation, threads: number): Promise<boolean> {
   const bugs = simulation.bugs.filter(({ name }) => name.includes(values.bug ?? ""));
   let found = 0;
-  await findPlantedBugs(
-    { ...simulation, bugs },
-    {
-      threads,
-      onResult: ({ bug, failure, runs }) => {
-        const text =
-          failure === undefined
-            ? `NOT FOUND in ${runs} seeds`
-            : `seed ${failure.seed} of ${bug.seeds}: ${failure.why.split("\n")[0]}`;
-        console.log(`${bug.name} (${bug.section}): ${text}`);
-        if (failure !== undefined) found += 1;
-      },
-    },
-  );
+  const onResult = (search: BugSearch) => {
+    printSearch(search);
+    if (search.failure !== undefined) found += 1;
+  };
+  await findPlantedBugs({ ...simulation, bugs }, { threads, onResult });
   console.log(`${found} of ${bugs.length} planted bugs found`);
   return found === bugs.length;
+}
+
+async function pin(selected: readonly Simulation[], threads: number): Promise<boolean> {
+  let missing = 0;
+  const onResult = (search: BugSearch) => {
+    printSearch(search);
+    if (search.failure === undefined) missing += 1;
+  };
+  for (const simulation of selected) {
+    console.log(`${simulation.name}: checking the seeds of ${simulation.bugs.length} planted bugs`);
+    await pinSeeds(simulation, { threads, onResult });
+  }
+  console.log(missing === 0 ? "every pinned seed shows its bug" : `bugs not found: ${missing}`);
+  return missing === 0;
+}
+
+function printSearch({ bug, failure }: BugSearch): void {
+  const text =
+    failure === undefined
+      ? `NOT FOUND in ${bug.seeds} seeds`
+      : `seed ${failure.seed} of ${bug.seeds}: ${failure.why.split("\n")[0]}`;
+  console.log(`${bug.name} (${bug.section}): ${text}`);
 }

@@ -52,6 +52,11 @@ export type Simulation = {
   readonly name: string;
   readonly summary: string;
   readonly bugs: readonly PlantedBug[];
+  /**
+   * A bug can break several invariants. If set, only a failure whose message begins with the bug's
+   * section shows it.
+   */
+  readonly requiresSection?: boolean;
   /** @throws if the bug cannot be planted. */
   prepare(bug: string): Promise<unknown>;
   /** @throws if an invariant is violated. */
@@ -119,6 +124,7 @@ const overload: Simulation = {
   name: "overload",
   summary: "gossip on nodes that lack CPU time for two minutes",
   bugs: plantedOverloadBugs,
+  requiresSection: true,
   prepare: (bug) => overloadWorlds.load(bug),
   run: async ({ bug, ...options }) => {
     const world = bug === undefined ? { runOverloadWorld } : await overloadWorlds.load(bug);
@@ -232,6 +238,7 @@ const storage: Simulation = {
   name: "storage",
   summary: "volumes and paths with contents, and the commands that move or delete them",
   bugs: plantedStorageBugs,
+  requiresSection: true,
   prepare: (bug) => storageWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const run =
@@ -250,6 +257,7 @@ const replication: Simulation = {
   name: "replication",
   summary: "a database with standby copies, through conversions, moves, restores and failovers",
   bugs: plantedReplicationBugs,
+  requiresSection: true,
   prepare: (bug) => replicationWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const world = bug === undefined ? { runReplicationWorld } : await replicationWorlds.load(bug);
@@ -267,6 +275,7 @@ const shutdown: Simulation = {
   name: "shutdown",
   summary: "a replicated database through reboots and upgrades, and faults during them",
   bugs: plantedShutdownBugs,
+  requiresSection: true,
   prepare: (bug) => shutdownWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const world = bug === undefined ? { runShutdownWorld } : await shutdownWorlds.load(bug);
@@ -284,6 +293,7 @@ const releases: Simulation = {
   name: "releases",
   summary: "a project with migrations and a store, through good, bad and overlapping deploys",
   bugs: plantedReleaseBugs,
+  requiresSection: true,
   prepare: (bug) => releaseWorlds.load(bug),
   run: async ({ bug, ...options }) => {
     const world = bug === undefined ? { runReleaseWorld } : await releaseWorlds.load(bug);
@@ -301,6 +311,7 @@ const failover: Simulation = {
   name: "failover",
   summary: "whole nodes with a replicated volume, whose primary is cut off, hangs or crashes",
   bugs: plantedFailoverBugs,
+  requiresSection: true,
   prepare: (bug) => failoverWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const world = bug === undefined ? { runFailoverSimulation } : await failoverWorlds.load(bug);
@@ -318,6 +329,7 @@ const rotation: Simulation = {
   name: "rotation",
   summary: "whole nodes that rotate the cluster key, while voters change and secrets are written",
   bugs: plantedRotationBugs,
+  requiresSection: true,
   prepare: (bug) => rotationWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const world = bug === undefined ? { runRotationWorld } : await rotationWorlds.load(bug);
@@ -335,6 +347,7 @@ const staleDisk: Simulation = {
   name: "stale-disk",
   summary: "whole nodes whose disks go back to a snapshot, or are cloned while they run",
   bugs: plantedStaleDiskBugs,
+  requiresSection: true,
   prepare: (bug) => staleDiskWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const world = bug === undefined ? { runStaleDiskWorld } : await staleDiskWorlds.load(bug);

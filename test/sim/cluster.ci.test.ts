@@ -1,10 +1,9 @@
 import t from "tap";
-import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
 import { runClusterSimulation } from "../../sim/cluster/world.ts";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 /**
  * Seeds that found bugs:
@@ -21,8 +20,6 @@ const regressionSeeds = [232, 72_012, 74_184, 74_347, 200_430, 200_495];
  * with `npm run sim -- cluster --seeds N --from random`.
  */
 const usualSeeds = perTier({ gate: 4, full: 16 });
-/** Bugs that need more seeds are covered only by `npm run sim -- cluster --planted`. */
-const maxSeedsHere = 20;
 
 t.test("the cluster's invariants hold in simulated runs, and all runs recover", async (t) => {
   for (const [first, count] of [
@@ -62,17 +59,4 @@ t.test("a cluster run is determined by its seed", async (t) => {
   t.equal(traces[0]?.join("\n") === traces[1]?.join("\n"), true);
 });
 
-t.test("the cluster simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedClusterBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(plantedClusterBugs.length >= 20 && bugs.length >= 8, `${bugs.length} here`);
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "cluster", bugs },
-    { threads: defaultThreads(), onResult: (search) => searches.push(search) },
-  );
-  for (const { bug, failure } of searches) {
-    const found = `a cluster that ${bug.name} (${bug.section}) within ${bug.seeds} seeds`;
-    t.ok(failure !== undefined, `${found}, at ${failure?.seed}`);
-  }
-  t.equal(searches.length, bugs.length);
-});
+testPlantedBugs(t, "cluster");

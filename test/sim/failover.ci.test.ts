@@ -1,10 +1,9 @@
 import t from "tap";
 import { runFailoverSimulation } from "../../sim/cluster/failover.ts";
-import { plantedFailoverBugs } from "../../sim/cluster/planted-failover-bugs.ts";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const count = perTier({ gate: 6, full: 50 });
 const threads = defaultThreads();
@@ -30,12 +29,4 @@ t.test("a failover run is determined by its seed", async (t) => {
   t.strictSame(traces[0], traces[1]);
 });
 
-t.test("each planted bug fails its check", async (t) => {
-  const bugs = plantedFailoverBugs.filter(({ file }) => !notFull || file.startsWith("raft/"));
-  const searches: BugSearch[] = [];
-  const onResult = (search: BugSearch) => searches.push(search);
-  await findPlantedBugs({ name: "failover", bugs }, { threads, requiresSection: true, onResult });
-  t.ok(searches.length > 0);
-  for (const { bug, failure } of searches)
-    t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-});
+testPlantedBugs(t, "failover");

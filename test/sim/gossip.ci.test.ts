@@ -1,16 +1,13 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
-import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { runGossipWorld } from "../../sim/gossip/world.ts";
 import { importWithEdit } from "../../sim/planted-source.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
-import { freshSeed, notFull, perTier } from "../tier.ts";
+import { freshSeed, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const knownSeeds = perTier({ gate: 3, full: 15 });
 const freshSeeds = perTier({ gate: 3, full: 15 });
-/** Bugs that need more seeds are covered only by `npm run sim -- gossip --planted`. */
-const maxSeedsHere = 30;
 
 t.test("gossip's invariants hold in simulated runs, and all runs converge", async (t) => {
   const fresh = freshSeed();
@@ -35,20 +32,7 @@ t.test("a gossip run is determined by its seed", async (t) => {
   t.equal(traces[0]?.join("\n") === traces[1]?.join("\n"), true);
 });
 
-t.test("the gossip simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedGossipBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(plantedGossipBugs.length >= 15 && bugs.length >= 10, `${bugs.length} here`);
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "gossip", bugs },
-    { threads: defaultThreads(), onResult: (search) => searches.push(search) },
-  );
-  for (const { bug, failure } of searches) {
-    const found = `a node that ${bug.name} (${bug.section}) within ${bug.seeds} seeds`;
-    t.ok(failure !== undefined, `${found}, at ${failure?.seed}`);
-  }
-  t.equal(searches.length, bugs.length);
-});
+testPlantedBugs(t, "gossip");
 
 t.test("planting a bug fails if its text is not in the source", async (t) => {
   const url = new URL("../../sim/gossip/world.ts", import.meta.url);

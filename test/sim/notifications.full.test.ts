@@ -1,6 +1,7 @@
 import t from "tap";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 t.test("every alert and its end reach every receiver in simulated runs", async (t) => {
   const count = 24;
@@ -13,3 +14,5 @@ t.test("every alert and its end reach every receiver in simulated runs", async (
   );
   t.ok((totals["faults"] ?? 0) > count);
 });
+
+testPlantedBugs(t, "notifications");

@@ -2,6 +2,7 @@ import t from "tap";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 t.test(
   "the invariants of objects and pods hold in simulated runs, and all runs recover",
@@ -13,3 +14,5 @@ t.test(
       t.ok((totals[name] ?? 0) > count, name);
   },
 );
+
+testPlantedBugs(t, "objects");

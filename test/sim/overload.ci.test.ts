@@ -1,11 +1,10 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { countGossipCosts } from "../../sim/gossip/costs.ts";
 import { costOf } from "../../sim/gossip/cpu.ts";
-import { plantedOverloadBugs } from "../../sim/gossip/planted-overload-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 /** The first seed that leads to suspicions, since the merge gate runs only one. */
 const firstSeed = 2;
@@ -17,24 +16,7 @@ t.test("starved nodes return to their idle cost by themselves", async (t) => {
   t.equal(failure?.why, undefined, `${count} seeds; see a failure with: ${replay}`);
 });
 
-t.test(
-  "the overload simulation detects its planted bugs",
-  { skip: notFull ?? false },
-  async (t) => {
-    const searches: BugSearch[] = [];
-    await findPlantedBugs(
-      { name: "overload", bugs: plantedOverloadBugs },
-      {
-        threads: defaultThreads(),
-        requiresSection: true,
-        onResult: (search) => searches.push(search),
-      },
-    );
-    for (const { bug, failure } of searches)
-      t.match(failure?.why, new RegExp(`^${bug.section}:`), `a node that ${bug.name}`);
-    t.equal(searches.length, plantedOverloadBugs.length);
-  },
-);
+testPlantedBugs(t, "overload");
 
 t.test("a node's costs do not grow with the cluster", { skip: notFull ?? false }, async (t) => {
   const [small, ...larger] = [

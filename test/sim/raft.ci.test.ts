@@ -1,10 +1,10 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { harmlessVariants, plantedRaftBugs } from "../../sim/raft/planted-bugs.ts";
+import { harmlessVariants } from "../../sim/raft/planted-bugs.ts";
 import { runRaftWorld } from "../../sim/raft/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
-import { freshSeed, isLong, notFull, perTier } from "../tier.ts";
+import { freshSeed, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 /**
  * Seeds that found bugs. 537: a segment's directory entry was not durable. 2066517058: a simulated
@@ -14,8 +14,6 @@ const regressionSeeds = [537, 2_066_517_058];
 const knownSeeds = perTier({ gate: 40, full: 150 });
 const freshSeeds = perTier({ gate: 40, full: 850 });
 const variantSeeds = perTier({ gate: 5, full: 50 });
-/** Bugs that need more seeds are covered only by `npm run sim -- --planted`. */
-const maxSeedsHere = isLong ? 1_500 : 500;
 
 t.test("Raft's safety properties hold in simulated runs, and all runs recover", async (t) => {
   const fresh = freshSeed();
@@ -64,23 +62,4 @@ for (const variant of harmlessVariants) {
   });
 }
 
-t.test("the Raft simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedRaftBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(
-    plantedRaftBugs.length >= 20 && bugs.length >= 20,
-    `${bugs.length} of ${plantedRaftBugs.length}`,
-  );
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "raft", bugs },
-    {
-      threads: defaultThreads(),
-      onResult: (search) => searches.push(search),
-    },
-  );
-  for (const { bug, failure } of searches) {
-    const found = `a node that ${bug.name} (${bug.section}) within ${bug.seeds} seeds`;
-    t.ok(failure !== undefined, `${found}, at ${failure?.seed}`);
-  }
-  t.equal(searches.length, bugs.length);
-});
+testPlantedBugs(t, "raft");

@@ -1,10 +1,9 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { changes, faults } from "../../sim/releases/actions.ts";
-import { plantedReleaseBugs as bugs } from "../../sim/releases/planted-bugs.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const count = perTier({ gate: 3, full: 1_000 });
 // Loading the simulator in another thread costs more than a few seeds do.
@@ -29,13 +28,4 @@ t.test("every release ends on one side in simulated runs", async (t) => {
     t.ok((totals[event] ?? 0) >= count / 20, `${event}: ${totals[event]} times`);
 });
 
-t.test("each planted bug breaks its promise", { skip: notFull ?? false }, async (t) => {
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "releases", bugs },
-    { threads, requiresSection: true, onResult: (search) => searches.push(search) },
-  );
-  t.equal(searches.length, bugs.length);
-  for (const { bug, failure } of searches)
-    t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-});
+testPlantedBugs(t, "releases");

@@ -1,11 +1,10 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { commands, faults } from "../../sim/replication/actions.ts";
-import { plantedReplicationBugs as bugs } from "../../sim/replication/planted-bugs.ts";
 import { runReplicationWorld } from "../../sim/replication/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const count = perTier({ gate: 40, full: 1_000 });
 const threads = defaultThreads();
@@ -43,13 +42,4 @@ t.test("a replication run is determined by its seed", async (t) => {
   t.strictSame(traces[0], traces[1]);
 });
 
-t.test("each planted bug breaks its promise", { skip: notFull ?? false }, async (t) => {
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "replication", bugs },
-    { threads, requiresSection: true, onResult: (search) => searches.push(search) },
-  );
-  t.equal(searches.length, bugs.length);
-  for (const { bug, failure } of searches)
-    t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-});
+testPlantedBugs(t, "replication");

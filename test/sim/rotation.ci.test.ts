@@ -1,10 +1,9 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { plantedRotationBugs } from "../../sim/rotation/planted-bugs.ts";
 import { runRotationWorld } from "../../sim/rotation/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const count = perTier({ gate: 10, full: 100 });
 const threads = defaultThreads();
@@ -30,12 +29,4 @@ t.test("a rotation run is determined by its seed", async (t) => {
   t.strictSame(traces[0], traces[1]);
 });
 
-t.test("each planted bug fails its check", async (t) => {
-  const bugs = notFull ? plantedRotationBugs.slice(0, 1) : plantedRotationBugs;
-  const searches: BugSearch[] = [];
-  const onResult = (search: BugSearch) => searches.push(search);
-  await findPlantedBugs({ name: "rotation", bugs }, { threads, onResult });
-  t.equal(searches.length, bugs.length);
-  for (const { bug, failure } of searches)
-    t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-});
+testPlantedBugs(t, "rotation");

@@ -1,15 +1,12 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { runRunnerWorld } from "../../sim/runner/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
-import { freshSeed, notFull, perTier } from "../tier.ts";
+import { freshSeed, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const knownSeeds = perTier({ gate: 10, full: 40 });
 const freshSeeds = perTier({ gate: 10, full: 100 });
-/** Bugs that need more seeds are covered only by `npm run sim -- runner --planted`. */
-const maxSeedsHere = 30;
 
 t.test("the Raft runner's invariants hold in simulated runs, and all runs recover", async (t) => {
   const fresh = freshSeed();
@@ -51,17 +48,4 @@ t.test("a runner run is determined by its seed, on both stores", async (t) => {
   }
 });
 
-t.test("the runner simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedRunnerBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(plantedRunnerBugs.length >= 30 && bugs.length >= 15, `${bugs.length} here`);
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "runner", bugs },
-    { threads: defaultThreads(), onResult: (search) => searches.push(search) },
-  );
-  for (const { bug, failure } of searches) {
-    const found = `a node that ${bug.name} (${bug.section}) within ${bug.seeds} seeds`;
-    t.ok(failure !== undefined, `${found}, at ${failure?.seed}`);
-  }
-  t.equal(searches.length, bugs.length);
-});
+testPlantedBugs(t, "runner");

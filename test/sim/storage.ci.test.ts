@@ -1,11 +1,10 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { changes, faults, volumeCommands } from "../../sim/storage/actions.ts";
-import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 import { runStorageWorld } from "../../sim/storage/world.ts";
 import { notFull, perTier } from "../tier.ts";
+import { testPlantedBugs } from "./planted-bugs.ts";
 
 const count = perTier({ gate: 70, full: 1_000 });
 const waits = [
@@ -70,13 +69,4 @@ t.test("a storage run is determined by its seed", async (t) => {
   t.strictSame(traces[0], traces[1]);
 });
 
-t.test("each planted bug violates its invariant", { skip: notFull ?? false }, async (t) => {
-  const searches: BugSearch[] = [];
-  await findPlantedBugs(
-    { name: "storage", bugs: plantedStorageBugs },
-    { threads: defaultThreads(), onResult: (search) => searches.push(search) },
-  );
-  for (const { bug, failure } of searches)
-    t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-  t.equal(new Set(searches.map(({ bug }) => bug.section)).size, 9, "eight invariants and liveness");
-});
+testPlantedBugs(t, "storage");

@@ -1,0 +1,31 @@
+import type { Test } from "tap";
+import { findPlantedBugs } from "../../sim/find-planted-bugs.ts";
+import { findUnpinnedBugs } from "../../sim/pinned-seeds.ts";
+import { defaultThreads } from "../../sim/pool.ts";
+import { findByName, simulations } from "../../sim/simulations.ts";
+import { notFull, notLong } from "../tier.ts";
+
+/** Adds the cases that show a simulation to detect each of its planted bugs. */
+export function testPlantedBugs(t: Test, name: string): void {
+  const simulation = findByName(simulations, name);
+  const threads = defaultThreads();
+
+  t.test("each planted bug shows on its pinned seed", { skip: notFull ?? false }, async (t) => {
+    const unpinned = await findUnpinnedBugs(simulation, { threads });
+    const remedy = `no pinned seed shows it. Find one with: npm run sim -- ${name} --pin`;
+    for (const bug of simulation.bugs) {
+      if (unpinned.includes(bug)) t.fail(`${bug.name}: ${remedy}`);
+      else t.pass(bug.name);
+    }
+  });
+
+  t.test("a search finds each planted bug", { skip: notLong ?? false }, async (t) => {
+    t.plan(simulation.bugs.length);
+    await findPlantedBugs(simulation, {
+      threads,
+      onResult: ({ bug, failure }) => {
+        t.ok(failure, `${bug.name} (${bug.section}), within ${bug.seeds} seeds`);
+      },
+    });
+  });
+}
