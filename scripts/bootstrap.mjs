@@ -84,9 +84,10 @@ function isInstalled() {
  * terminal's Ctrl-C therefore reaches it twice.)
  */
 async function run(command, args, options) {
-  const child = spawn(command, args, { cwd: root, ...options });
+  // Listen first: a signal just after the start would end only this process, and leave the command.
   const pass = (signal) => child.kill(signal);
   for (const signal of terminationSignals) process.on(signal, pass);
+  const child = spawn(command, args, { cwd: root, ...options });
   const end = await new Promise((resolve) => {
     child.on("error", (error) => {
       console.error(`skein: cannot run ${command}: ${error.message}`);
