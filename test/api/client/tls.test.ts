@@ -112,6 +112,8 @@ t.test(
       if (before === undefined) delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
       else process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = before;
     });
+    // Node warns about the value 0, which this case sets on purpose.
+    t.capture(process, "emitWarning");
     for (const value of ["1", "0"]) {
       process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = value;
       await t.rejects(send(impostor), { code: "unreachable" });

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { parse } from "yaml";
+import { parse, type Tags } from "yaml";
 import { formatProblem } from "../../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { manifestSchema } from "../../../src/compose/schema/json-schema.ts";
@@ -113,6 +113,15 @@ const structural =
 /** Matches problems in the syntax of a single string. */
 const withinText = /option|`x-ports: |`network_mode: /;
 
+/** The merge tags of Compose leave the value that the schema describes as it is. */
+const mergeTags = ["!reset", "!override"].flatMap(
+  (tag): Tags => [
+    { tag, resolve: (text: string) => text },
+    { tag, collection: "map" },
+    { tag, collection: "seq" },
+  ],
+);
+
 t.test("The JSON Schema and the parser agree on the corpus", async (t) => {
   const folder = new URL("../corpus/", import.meta.url);
   let refused = 0;
@@ -125,7 +134,7 @@ t.test("The JSON Schema and the parser agree on the corpus", async (t) => {
     const isRefused = messages.some((line) => structural.test(line) && !withinText.test(line));
     if (isRefused) refused += 1;
     t.equal(
-      accepts(root, parse(text, { merge: true })),
+      accepts(root, parse(text, { merge: true, customTags: mergeTags })),
       !isRefused,
       `${name}: ${messages.join(" | ")}`,
     );

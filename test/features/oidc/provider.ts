@@ -1,13 +1,17 @@
 // A real OpenID Connect provider on loopback, and a person who signs in there.
 
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { exportJWK, generateKeyPair } from "jose";
-import Provider from "oidc-provider";
+import Provider, { type Adapter, type AdapterPayload } from "oidc-provider";
 import type { TestScope } from "../../e2e/directory.ts";
 
 export const clientId = "skein";
+
+const hourSeconds = 3_600;
+const fortnightSeconds = 14 * 24 * hourSeconds;
 
 export async function startProvider(t: Pick<TestScope, "teardown">) {
   const server = createServer();
@@ -32,7 +36,29 @@ export async function startProvider(t: Pick<TestScope, "teardown">) {
       },
     ],
     jwks: { keys: [await exportJWK(privateKey)] },
-    features: { deviceFlow: { enabled: true } },
+    // The library prints a warning for each of these settings that is left at its default.
+    adapter: createStore,
+    features: {
+      devInteractions: { enabled: false },
+      deviceFlow: {
+        enabled: true,
+        userCodeConfirmSource: (context, form) => {
+          context.body = form;
+        },
+        successSource: (context) => {
+          context.body = "signed in";
+        },
+      },
+    },
+    ttl: {
+      AccessToken: hourSeconds,
+      DeviceCode: hourSeconds / 6,
+      Grant: fortnightSeconds,
+      IdToken: hourSeconds,
+      Interaction: hourSeconds,
+      RefreshToken: fortnightSeconds,
+      Session: fortnightSeconds,
+    },
     claims: { openid: ["sub"], email: ["email", "email_verified"], groups: ["groups"] },
     // Puts the claims of all scopes into the ID token.
     conformIdTokenClaims: false,
@@ -51,8 +77,41 @@ export async function startProvider(t: Pick<TestScope, "teardown">) {
   provider.on("refresh_token.consumed", () => {
     state.refreshes += 1;
   });
-  server.on("request", provider.callback());
+  const serveProvider = provider.callback();
+  server.on("request", (request, response) => {
+    if (request.url?.startsWith("/interaction/")) void serveSignIn(provider, request, response);
+    else void serveProvider(request, response);
+  });
   return state;
+}
+
+/** A form that signs in any account, and grants the client all that it asks for. */
+async function serveSignIn(provider: Provider, request: IncomingMessage, response: ServerResponse) {
+  if (request.method === "GET") return void response.end(`<form action="${request.url}"></form>`);
+  const accountId = new URLSearchParams(await text(request)).get("login") ?? "";
+  const { params } = await provider.interactionDetails(request, response);
+  const grant = new provider.Grant({ accountId, clientId });
+  grant.addOIDCScope(String(params["scope"]));
+  const result = { login: { accountId }, consent: { grantId: await grant.save() } };
+  await provider.interactionFinished(request, response, result);
+}
+
+/** Keeps one kind of the provider's records in memory. */
+function createStore(): Adapter {
+  const records = new Map<string, AdapterPayload>();
+  return {
+    upsert: async (id, record) => void records.set(id, record),
+    find: async (id) => records.get(id),
+    findByUid: async (uid) => records.values().find((record) => record.uid === uid),
+    findByUserCode: async (code) => records.values().find((record) => record.userCode === code),
+    consume: async (id) => {
+      records.set(id, { ...records.get(id), consumed: Math.floor(Date.now() / 1_000) });
+    },
+    destroy: async (id) => void records.delete(id),
+    revokeByGrantId: async (grantId) => {
+      for (const [id, record] of records) if (record.grantId === grantId) records.delete(id);
+    },
+  };
 }
 
 /** Does what a browser does with the URL that `skein login` prints: submits each form. */
