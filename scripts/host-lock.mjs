@@ -14,25 +14,43 @@ import { connect, createServer } from "node:net";
  * @param {object} options
  * @param {string} options.description What other processes get as `holder` while they wait.
  * @param {(holder: string) => void} options.onWait
+ * @param {() => void} [options.onWanted] Called when another process begins to wait for the lock.
  * @param {AbortSignal | undefined} [options.signal]
  * @returns {Promise<() => void>} A function that releases the lock.
  */
-export async function acquireHostLock(name, { description, onWait, signal }) {
+export async function acquireHostLock(name, { description, onWait, onWanted, signal }) {
   if (process.platform !== "linux") return () => undefined;
-  const path = `\0skein-lock-${name}`;
+  const path = pathOf(name);
   for (;;) {
     signal?.throwIfAborted();
-    const release = await tryToListen(path, description);
+    const release = await tryToListen(path, description, onWanted);
     if (release !== undefined) return release;
     await waitForHolder(path, onWait, signal);
   }
 }
 
 /**
+ * Waits until the present holder of a lock has released it, without taking it.
+ *
+ * @param {string} name
+ * @param {(holder: string) => void} onWait Not called if the lock is free.
+ * @param {AbortSignal} signal Ends the wait without an error.
+ */
+export async function waitForRelease(name, onWait, signal) {
+  await waitForHolder(pathOf(name), onWait, signal);
+}
+
+/** @param {string} name */
+function pathOf(name) {
+  return `\0skein-lock-${name}`;
+}
+
+/**
  * @param {string} path
  * @param {string} description
+ * @param {(() => void) | undefined} onWanted
  */
-async function tryToListen(path, description) {
+async function tryToListen(path, description, onWanted) {
   /** @type {Set<import("node:net").Socket>} */
   const waiters = new Set();
   const server = createServer((waiter) => {
@@ -40,6 +58,7 @@ async function tryToListen(path, description) {
     waiter.on("close", () => waiters.delete(waiter));
     waiter.on("error", () => undefined); // It has given up waiting.
     waiter.unref().write(description);
+    onWanted?.();
   });
   try {
     await once(server.listen(path).unref(), "listening");

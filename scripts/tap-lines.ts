@@ -42,6 +42,7 @@ export class TapLines {
     if (this.#isDiagnostics(line, text, indent)) return;
     const subtest = text.match(/^# Subtest: (.*)$/)?.[1];
     if (subtest !== undefined) {
+      this.#closed = -1;
       this.#leaveTo(indent);
       this.#path.push({ indent, name: subtest });
       return;
@@ -50,7 +51,7 @@ export class TapLines {
       this.#closed = indent;
       return;
     }
-    const result = text.match(/^(not )?ok \d+(?: - (.*?))?(?: # (.*))?$/);
+    const result = text.match(/^(not )?ok(?: \d+)?(?: - (.*?))?(?: # (.*))?$/);
     if (result === null) return;
     this.#result(result[1] === undefined, result[2] ?? "", result[3] ?? "", indent);
   }

@@ -1,134 +1,146 @@
-// Runs test files in parallel processes and merges their TAP output.
+// Runs a job's test files, and gives each its result.
 
-import { spawn } from "node:child_process";
-import { addAbortListener } from "node:events";
-import { chmodSync, mkdirSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
-import { createInterface } from "node:readline";
-import { createOwnedDirectory, ownerVariable } from "./leftovers/owner.ts";
-import { stopOwnedProcesses } from "./leftovers/processes.ts";
-import { root } from "./run.ts";
+import { stringify } from "yaml";
+import { TapLines, type TapTotals } from "./tap-lines.ts";
+import { type ProcessEnd, runProcess, runsTogether, type TestProcess } from "./test-process.ts";
 
-/** A process that runs one test file, or the files of a folder. */
-export interface TestJob {
-  readonly name: string;
-  readonly files: readonly string[];
-  readonly timeoutSeconds: number;
-  /** Runs at the lowest CPU priority. */
-  readonly isLowPriority?: boolean;
-  /** The first seed of its property tests and simulations. They have a fixed one by default. */
-  readonly seed?: string | undefined;
-  /** A command that runs the job's command, as `nsenter` does. */
-  readonly wrapper?: readonly string[] | undefined;
-}
+/** One test file, or the files of a folder, which share a process. */
+export type TestJob = TestProcess & { readonly name: string };
 
-export type JobResult = {
-  /** Its TAP output. */
-  readonly lines: readonly string[];
-  /** How its process failed. Undefined if it exited with 0. */
-  readonly problem: string | undefined;
-  readonly tookMs: number;
-};
+export type FileResult = TapTotals & { readonly file: string; readonly tookMs: number };
 
-type JobOptions = {
+export type JobOptions = {
   readonly env: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
+  /** Gets the output of each process at its end, as a TAP subtest. */
+  readonly onOutput: (lines: readonly string[]) => void;
+  /**
+   * Called as soon as a file ends, unless the signal has interrupted it. A later result of the same
+   * file replaces this one.
+   */
+  readonly onResult: (result: FileResult) => void;
 };
 
 /** `test-together.ts` prints this line after each file. */
-export const endOfFile = /^# (\S+) took (\d+) ms$/;
+const endOfFile = /^# (\S+) took (\d+) ms$/;
 
-/** A hanging test reports its own timeout. If it cannot, it is stopped this many seconds later. */
-const graceSeconds = 15;
+/** With this many stuck cases in a file, its other cases would probably get stuck too. */
+const maxStuckCases = 3;
 
 /**
- * Runs jobs with bounded concurrency, and emits one TAP stream in which each is a subtest. tap's
- * own runner is not used: it preloads modules into every process, including those that tests spawn,
- * which dominates the run time of small files and CLI commands.
+ * If a file ends the process, the files after it get a new one. If a case is stuck, its file starts
+ * again without that case. tap's own runner is not used: it preloads modules into every process,
+ * including those that tests spawn, which dominates the run time of small files and CLI commands.
  */
-export async function runJobs<Job extends TestJob>(
-  jobs: readonly Job[],
-  options: JobOptions & {
-    readonly concurrency: number;
-    readonly onLine: (line: string) => void;
-    /** Not called for a job that the signal interrupts. */
-    readonly onResult: (job: Job, result: JobResult) => void;
-  },
-): Promise<void> {
-  const { concurrency, signal, onLine, onResult } = options;
-  const queue = [...jobs];
-  let ended = 0;
-  onLine("TAP version 14");
-  async function work(): Promise<void> {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
-      if (signal.aborted) return;
-      const result = await runJob(job, options);
-      if (signal.aborted) return;
-      // If a file has ended the process, the files after it get a new one.
-      const startedCount = result.lines.filter((line) => endOfFile.test(line)).length + 1;
-      const notStarted = job.files.slice(startedCount);
-      if (notStarted.length > 0) queue.unshift({ ...job, files: notStarted });
-      const { lines, problem, tookMs } = result;
-      ended += 1;
-      onLine(`# Subtest: ${job.name}`);
-      for (const line of lines) if (line !== "TAP version 14") onLine(`    ${line}`);
-      onLine(`${problem === undefined ? "" : "not "}ok ${ended} - ${job.name} # time=${tookMs}ms`);
-      if (problem !== undefined) for (const line of ["---", problem, "..."]) onLine(`  ${line}`);
-      onResult({ ...job, files: job.files.slice(0, startedCount) }, result);
+export async function runJob(job: TestJob, options: JobOptions): Promise<void> {
+  const stuckCases: { id: string; file: string; failure: string }[] = [];
+  const stuckIn = (file: string) => stuckCases.filter((each) => each.file === file);
+  const onResult = (result: FileResult) => {
+    const timeouts = stuckIn(result.file).map(({ failure }) => failure);
+    options.onResult({ ...result, failures: [...timeouts, ...result.failures] });
+  };
+  let { files } = job;
+  while (files.length > 0 && !options.signal.aborted) {
+    const skippedIds = stuckCases.map(({ id }) => id);
+    const { end, startedCount } = await runOnce({ ...job, files }, skippedIds, {
+      ...options,
+      onResult,
+    });
+    const { stuck } = end;
+    const isCase = stuck?.at !== undefined && stuck.file === files[startedCount - 1];
+    const isNew = isCase && !skippedIds.includes(stuck.id);
+    if (isNew) stuckCases.push({ ...stuck, failure: describeEnd(end) });
+    const startsAgain = isNew && stuckIn(stuck.file).length < maxStuckCases;
+    files = files.slice(startsAgain ? startedCount - 1 : startedCount);
+  }
+}
+
+async function runOnce(job: TestJob, skippedIds: readonly string[], options: JobOptions) {
+  const { env, signal, onOutput, onResult } = options;
+  const startedAt = performance.now();
+  const lines: string[] = [];
+  const results: FileResult[] = [];
+  let parser = new TapLines(() => undefined);
+  const onLine = (line: string) => {
+    if (line !== "TAP version 14") lines.push(line);
+    parser.push(line);
+    const [, file, ms] = endOfFile.exec(line) ?? [];
+    if (file === undefined || signal.aborted) return;
+    const result = { ...parser.totals, file, tookMs: Number(ms) };
+    results.push(result);
+    parser = new TapLines(() => undefined);
+    onResult(result);
+  };
+  const end = await runProcess(job, { env, signal, skippedIds, onLine });
+  const tookMs = Math.round(performance.now() - startedAt);
+  if (signal.aborted) {
+    // The files that have ended keep their results, so their output is needed too.
+    const complete = lines.slice(0, lines.findLastIndex((line) => endOfFile.test(line)) + 1);
+    const name = `${job.name}, until it was interrupted`;
+    if (results.length > 0) onOutput(formatSubtest(name, complete, { problem: undefined }, tookMs));
+  } else {
+    onOutput(formatSubtest(job.name, lines, end, tookMs));
+    for (const result of concludeProcess(job, { results, rest: parser.totals, end, tookMs })) {
+      onResult(result);
     }
   }
-  await Promise.all(Array.from({ length: concurrency }, work));
-  onLine(`1..${ended}`);
+  return { end, startedCount: results.length + 1 };
 }
 
-/** Resolves when the job's process has ended, and every process that it started. */
-async function runJob(job: TestJob, { env, signal }: JobOptions): Promise<JobResult> {
-  const { files, timeoutSeconds, isLowPriority = false, seed, wrapper = [] } = job;
-  const startedAt = performance.now();
-  const { owner, variables } = createJobDirectory();
-  const argv = files.length === 1 ? files : ["scripts/test-together.ts", ...files];
-  const command = [...wrapper, process.execPath, ...argv];
-  const child = spawn("nice", ["-n", isLowPriority ? "19" : "0", ...command], {
-    cwd: root,
-    stdio: ["ignore", "pipe", "inherit"],
-    env: {
-      ...process.env,
-      ...env,
-      ...variables,
-      SIM_FROM: seed,
-      TAP_TIMEOUT: String(timeoutSeconds),
-    },
-  });
-  const lines: string[] = [];
-  const reader = createInterface({ input: child.stdout }).on("line", (line) => lines.push(line));
-  const hasRead = new Promise((resolve) => reader.once("close", resolve));
+type EndedProcess = {
+  /** Of the files that have ended. */
+  readonly results: readonly FileResult[];
+  /** Of the output after them. */
+  readonly rest: TapTotals;
+  readonly end: ProcessEnd;
+  readonly tookMs: number;
+};
 
-  const { promise: ended, resolve: end } = Promise.withResolvers<string | undefined>();
-  child.once("error", (error) => end(`cannot start: ${error.message}`));
-  child.once("exit", (code, exitSignal) => {
-    end(code === 0 ? undefined : `exited: ${exitSignal ?? `status ${code}`}`);
+/** The results that the end of a process adds or changes. */
+function concludeProcess(job: TestJob, ended: EndedProcess): readonly FileResult[] {
+  const { results, rest, end } = ended;
+  const file = job.files[results.length];
+  if (file !== undefined) {
+    const tookMs = results.reduce((ms, result) => ms - result.tookMs, ended.tookMs);
+    const hasPassed = end.problem === undefined && !runsTogether(job);
+    const isExplained = rest.failures.length > 0 && end.stuck === undefined;
+    const failures =
+      hasPassed || isExplained ? rest.failures : [...rest.failures, describeEnd(end)];
+    return [{ ...rest, failures, file, tookMs }];
+  }
+  const addFailures = (failures: readonly string[]) => (result: FileResult) => ({
+    ...result,
+    failures: [...result.failures, ...failures],
   });
-  const limitSeconds = timeoutSeconds + graceSeconds;
-  const timer = setTimeout(() => end(`stopped: after ${limitSeconds} s`), limitSeconds * 1_000);
-  using _interruption = addAbortListener(signal, () => end("stopped: by a signal"));
-  const problem = await ended;
-  clearTimeout(timer);
-
-  // A test that fails or crashes can leave daemons, which would hold the next job's addresses.
-  await stopOwnedProcesses(owner);
-  await hasRead;
-  return { lines, problem, tookMs: Math.round(performance.now() - startedAt) };
+  if (end.stuck !== undefined) {
+    const { file } = end.stuck;
+    return results.filter((result) => result.file === file).map(addFailures([describeEnd(end)]));
+  }
+  // A process that fails after its last file does not show which one is at fault.
+  if (rest.failures.length > 0) return results.map(addFailures(rest.failures));
+  const isExplained = results.some(({ failures }) => failures.length > 0);
+  if (end.problem === undefined || isExplained) return [];
+  return results.map(addFailures([end.problem]));
 }
 
-/** Gives a job a name, and a temporary and a home directory, which the runner removes at its end. */
-function createJobDirectory() {
-  // Not in the checkout: sockets are created here, and their paths are limited to 107 bytes.
-  const directory = createOwnedDirectory(tmpdir());
-  // As root, some tests switch to another user.
-  chmodSync(directory, 0o711);
-  const home = join(directory, "home");
-  mkdirSync(home);
-  const owner = basename(directory);
-  return { owner, variables: { [ownerVariable]: owner, TMPDIR: directory, HOME: home } };
+function describeEnd({ problem = "exited before its end", stuck }: ProcessEnd): string {
+  return stuck === undefined ? problem : `${stuck.name}: ${problem}`;
+}
+
+function formatSubtest(name: string, output: readonly string[], end: ProcessEnd, tookMs: number) {
+  const { problem, stuck } = end;
+  const details = stuck && {
+    at: stuck.at ?? stuck.file,
+    pending: stuck.pending.join("\n"),
+  };
+  const diagnostics = stringify({ problem: describeEnd(end), ...details }, { lineWidth: 0 });
+  const block = ["---", ...diagnostics.trimEnd().split("\n"), "..."];
+  return [
+    `# Subtest: ${name}`,
+    ...output.map((line) => `    ${line}`),
+    // After a plan, the result below would only be a summary, whose diagnostics are not printed.
+    ...(stuck ? [`    # Subtest: ${stuck.name}`] : []),
+    `${problem === undefined ? "ok" : "not ok"} - ${name} # time=${tookMs}ms`,
+    ...(problem === undefined ? [] : block.map((line) => `  ${line}`)),
+  ];
 }

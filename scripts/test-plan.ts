@@ -1,8 +1,10 @@
 // Decides from a test file's path when and how it runs. The tags in `NAME.TAG….test.ts` are
 // described in CONTRIBUTING.md.
 
-import { basename } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import type { SandboxEngine, TestEngine } from "./engines/engines.ts";
+import { root } from "./run.ts";
 import type { TestJob } from "./test-jobs.ts";
 import { type Tier, tiers } from "./test-tiers.ts";
 
@@ -11,6 +13,8 @@ const knownTags: readonly string[] = [...tiers, ...modes];
 
 /** Timeouts for a hanging job, far above what any takes on a busy host. */
 const timeoutSeconds = { fast: 1_200, ci: 900, full: 2_400, long: 7_200 } as const;
+/** The limit of each case in `npm test`. With the time to examine it, a stuck one fails in a minute. */
+const caseTimeoutSeconds = 45;
 
 /** The tier that `--tier` and `--long` ask for. */
 export function chooseTier(flags: { readonly tier: string; readonly long: boolean }): Tier {
@@ -28,7 +32,7 @@ function hasTag(file: string, tag: Tier | (typeof modes)[number]): boolean {
   return tags.includes(tag);
 }
 
-function tierOf(file: string): Tier {
+export function tierOf(file: string): Tier {
   const tagged = tiers.find((tier) => hasTag(file, tier));
   if (tagged !== undefined) return tagged;
   if (file.startsWith("test/e2e/")) return "full";
@@ -36,11 +40,30 @@ function tierOf(file: string): Tier {
 }
 
 /**
- * `fast` and `ci` run only their own files, because `.ci/run` runs one after the other. `full` loads
- * the long files too, which then list their cases as skipped.
+ * A tier runs its own files, and `long` also those of `full`. These two repeat a file of the merge
+ * gate only if they can add to it: seeds or cases, or an engine.
  */
 export function runsIn(file: string, tier: Tier): boolean {
-  return tier === "full" || tier === "long" || tierOf(file) === tier;
+  const own = tierOf(file);
+  if (own === tier) return true;
+  if (tier === "fast" || tier === "ci" || own === "long") return false;
+  return own === "full" || isEngineContract(file) || importsTier(file);
+}
+
+const filesThatImportTier = new Map([["test/tier.ts", true]]);
+
+/** Whether a file can behave differently by tier: it, or a test helper of it, imports `tier.ts`. */
+function importsTier(file: string): boolean {
+  return filesThatImportTier.getOrInsertComputed(file, () => {
+    if (!file.startsWith("test/") || !existsSync(join(root, file))) return false;
+    const source = readFileSync(join(root, file), "utf8");
+    const imports = source.matchAll(/^(?:import|export|\}) .*"(\.[^"]+\.ts)";$/gm);
+    return imports.some(([, path = ""]) => importsTier(join(dirname(file), path)));
+  });
+}
+
+function isEngineContract(file: string): boolean {
+  return file.startsWith("test/agent/runtime/docker/") && tierOf(file) !== "fast";
 }
 
 export type Phase = "unit" | "sim" | "e2e" | "alone";
@@ -72,21 +95,20 @@ function jobNameOf(file: string): string {
   return isGrouped && !hasTag(file, "isolated") ? areaOf(file) : file;
 }
 
-/** The jobs with the most files come first, so that no large one is left running at the end. */
 export function planJobs(files: readonly string[], tier: Tier): readonly PlannedJob[] {
-  return [...Map.groupBy([...new Set(files)].sort(), jobNameOf)]
-    .sort(([, a], [, b]) => b.length - a.length)
-    .map(([name, group]) => {
-      const [first = name] = group;
-      const phase = phaseOf(first);
-      return {
-        name,
-        phase,
-        files: group,
-        timeoutSeconds: timeoutSeconds[tier],
-        isLowPriority: phase === "sim",
-      };
-    });
+  return [...Map.groupBy([...new Set(files)].sort(), jobNameOf)].map(([name, group]) => {
+    const [first = name] = group;
+    const phase = phaseOf(first);
+    const isLimitedByCase = tier === "fast" && tierOf(first) === "fast";
+    return {
+      name,
+      phase,
+      files: group,
+      timeoutSeconds: timeoutSeconds[tier],
+      caseTimeoutSeconds: isLimitedByCase ? caseTimeoutSeconds : undefined,
+      isLowPriority: phase === "sim",
+    };
+  });
 }
 
 /** The engines that `setup:test` unpacks for a tier. */
@@ -111,12 +133,11 @@ export function assignEngines(
     const needsNoEngine = tier === "fast" || job.files.every((file) => tierOf(file) === "fast");
     if (needsNoEngine || isOnline(job)) return [job];
     if (job.name.startsWith("test/released/")) return [{ ...job, engine: "docker-host" }];
-    const isContract = job.name.startsWith("test/agent/runtime/docker/");
     // The oldest Podman gets only the main contracts, which are those of the ci tier.
     const others = otherEngines.filter(
       (name) => name !== "podman-old" || tierOf(job.name) === "ci",
     );
-    const repeated = isContract ? (["docker-host", ...others] as const) : [];
+    const repeated = isEngineContract(job.name) ? (["docker-host", ...others] as const) : [];
     return [{ ...job, engine: "docker-new" }, ...repeated.map((engine) => onEngine(job, engine))];
   });
 }
@@ -130,17 +151,10 @@ function isOnline({ files }: PlannedJob): boolean {
   return files.some((file) => hasTag(file, "online"));
 }
 
-/** Whether the job needs the host's own engine. The full tier only lists the cases of long files. */
+/** Whether the job needs the host's own engine. Lower tiers only list the cases of a long file. */
 export function usesHostEngine(job: PlannedJob, tier: Tier): boolean {
   const isOnlyListed = tier !== "long" && job.files.every((file) => tierOf(file) === "long");
   return isOnline(job) && !isOnlyListed;
-}
-
-/** The jobs of shard `i/n`; undefined if the text names no shard. */
-export function selectShard<T>(jobs: readonly T[], shard: string): readonly T[] | undefined {
-  const [index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.slice(1).map(Number) ?? [];
-  if (index < 1 || index > count) return undefined;
-  return jobs.filter((_, position) => position % count === index - 1);
 }
 
 const deferral = "runs with npm run test:full";

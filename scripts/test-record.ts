@@ -1,93 +1,161 @@
-// Keeps the test files that failed when they last ran, for `--failed`.
+// Keeps the results of a tier's files: for `--failed`, for their durations, and to resume a run.
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { TapLines } from "./tap-lines.ts";
-import { endOfFile, type JobResult } from "./test-jobs.ts";
-import { isDeferred, type PlannedJob } from "./test-plan.ts";
+import { createHash } from "node:crypto";
+import { appendFileSync, existsSync, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { writeFileAtomicSync } from "../src/lib/io/atomic-file.ts";
+import { root } from "./run.ts";
+import type { FileResult } from "./test-jobs.ts";
+import type { PlannedJob } from "./test-plan.ts";
 import type { Tier } from "./test-tiers.ts";
 
-/** How long a file took, ms. */
-export type FileTime = readonly [file: string, ms: number];
-
-type Failure = {
-  readonly file: string;
+export type RecordedResult = FileResult & {
   readonly engine?: PlannedJob["engine"];
-  /** The run's random seed, which `--failed` uses again. */
+  /** The run's random seed, which `--failed` and a resumed run use again. */
   readonly seed?: string | undefined;
+  /** The code that was tested, in words. */
+  readonly revision: string;
+  /** Of the test file. */
+  readonly hash: string;
+  readonly recordedAt: number;
+  /** How long its run had taken by then, without the breaks. */
+  readonly runMs: number;
 };
 
-export function listFileTimes(job: PlannedJob, { lines, tookMs }: JobResult): readonly FileTime[] {
-  if (job.files.length === 1) return [[job.name, tookMs]];
-  return lines.flatMap((line): FileTime[] => {
-    const [, file, ms] = endOfFile.exec(line) ?? [];
-    return file === undefined ? [] : [[file, Number(ms)]];
-  });
+type Key = Pick<RecordedResult, "file" | "engine">;
+
+/** An interrupted run is forgotten this long after its first result. */
+const maxRunAgeMs = 7 * 24 * 3_600_000;
+
+/** Identifies a file on an engine. */
+export function nameOf({ file, engine }: Key): string {
+  return engine === undefined ? file : `${file} on ${engine}`;
 }
 
-/** The files of a job that failed, or that did not run to their end because the process died. */
-export function findFailedFiles(
-  files: readonly string[],
-  { lines, problem }: JobResult,
-  tier: Tier,
-): readonly string[] {
-  const passed = new Set<string>();
-  let output: string[] = [];
-  for (const line of lines) {
-    const file = endOfFile.exec(line)?.[1];
-    if (file === undefined) {
-      output.push(line);
-      continue;
-    }
-    if (!hasFailure(output, tier)) passed.add(file);
-    output = [];
-  }
-  const others = files.filter((file) => !passed.has(file));
-  const isLastOutputClean = problem === undefined && !hasFailure(output, tier);
-  if (files.length === 1) return isLastOutputClean ? [] : files;
-  // A process that fails after all of its files have passed does not show which one is at fault.
-  return others.length === 0 && !isLastOutputClean ? files : others;
+export function listNames(jobs: readonly PlannedJob[]): ReadonlySet<string> {
+  return new Set(
+    jobs.flatMap(({ files, engine }) => files.map((file) => nameOf({ file, engine }))),
+  );
 }
 
-/** In the `ci` tier, a test that cannot run has failed. */
-function hasFailure(output: readonly string[], tier: Tier): boolean {
-  const parser = new TapLines(() => undefined);
-  for (const line of output) parser.push(line);
-  const { failures, skips } = parser.totals;
-  return failures.length > 0 || (tier === "ci" && !skips.every(isDeferred));
+export function hasFailed({ failures }: FileResult): boolean {
+  return failures.length > 0;
 }
+
+/** The last result of each file on each engine. */
+export function selectLatest(results: readonly RecordedResult[]): readonly RecordedResult[] {
+  return [...new Map(results.map((result) => [nameOf(result), result])).values()];
+}
+
+/** Reads a file with one result on each line. */
+export function readResults(path: string): readonly RecordedResult[] {
+  if (!existsSync(path)) return [];
+  return readFileSync(path, "utf8")
+    .split("\n")
+    .flatMap((line) => {
+      try {
+        return [JSON.parse(line)];
+      } catch {
+        return []; // A power loss has cut it off, so its file runs again.
+      }
+    });
+}
+
+function formatResults(results: readonly RecordedResult[]): string {
+  return results.map((result) => `${JSON.stringify(result)}\n`).join("");
+}
+
+function hashText(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 16);
+}
+
+function hashFile(file: string): string {
+  const path = resolve(root, file);
+  return existsSync(path) ? hashText(readFileSync(path, "utf8")) : "";
+}
+
+function keepFiles(jobs: readonly PlannedJob[], keeps: (key: Key) => boolean) {
+  return jobs
+    .map((job) => ({ ...job, files: job.files.filter((file) => keeps({ ...job, file })) }))
+    .filter(({ files }) => files.length > 0);
+}
+
+type RecordOptions = {
+  readonly directory: string;
+  readonly tier: Tier;
+  /** Everything that selects the run's tests. A run with the same text resumes this one. */
+  readonly command?: string | undefined;
+};
 
 /**
- * The failures of one tier. A file stays until it has passed, so a run of other files or an
- * interrupted run forgets none.
+ * `TIER.jsonl` has the last result of each file, whichever run it came from. A run that can be
+ * resumed also has a file of its own until it ends, because another command may run only some cases
+ * of a file. Only one run of a tier may use the directory at a time.
  */
-export class FailureRecord {
-  readonly #path: string;
-  #failures: readonly Failure[];
+export class TestRecord {
+  readonly #tierPath: string;
+  readonly #runPath: string | undefined;
+  readonly #latest: readonly RecordedResult[];
+  #run: RecordedResult[] = [];
 
-  constructor(path: string) {
-    this.#path = path;
-    this.#failures = existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : [];
+  constructor({ directory, tier, command }: RecordOptions) {
+    mkdirSync(directory, { recursive: true });
+    for (const path of globSync(join(directory, `${tier}-*.jsonl`))) {
+      const [first] = readResults(path);
+      if (first === undefined || Date.now() - first.recordedAt > maxRunAgeMs) rmSync(path);
+    }
+    this.#tierPath = join(directory, `${tier}.jsonl`);
+    this.#latest = selectLatest(readResults(this.#tierPath));
+    // Writing them again also removes a line that was cut off, which would spoil the next one.
+    writeFileAtomicSync(this.#tierPath, formatResults(this.#latest));
+    if (command === undefined) return;
+    this.#runPath = join(directory, `${tier}-${hashText(command)}.jsonl`);
+    this.#run = [...readResults(this.#runPath)];
+    writeFileAtomicSync(this.#runPath, formatResults(this.#run));
   }
 
-  /** Replaces what is recorded for the files of a job. */
-  update(job: PlannedJob, failedFiles: readonly string[]): void {
-    const { engine, seed } = job;
-    const others = this.#failures.filter(
-      (failure) => failure.engine !== engine || !job.files.includes(failure.file),
-    );
-    this.#failures = [...others, ...failedFiles.map((file) => ({ file, engine, seed }))];
-    writeFileSync(this.#path, JSON.stringify(this.#failures, undefined, 2));
+  /** The last result of each file before this process. */
+  get latest(): readonly RecordedResult[] {
+    return this.#latest;
+  }
+
+  /** The results of this run in their order, from before its interruptions too. */
+  get run(): readonly RecordedResult[] {
+    return this.#run;
+  }
+
+  add(result: Omit<RecordedResult, "hash" | "recordedAt">): void {
+    const recorded = { ...result, hash: hashFile(result.file), recordedAt: Date.now() };
+    this.#run.push(recorded);
+    appendFileSync(this.#tierPath, formatResults([recorded]));
+    if (this.#runPath !== undefined) appendFileSync(this.#runPath, formatResults([recorded]));
+  }
+
+  /** Forgets this run, so that the same command starts a new one. */
+  endRun(): void {
+    this.#run = [];
+    if (this.#runPath !== undefined) rmSync(this.#runPath, { force: true });
+  }
+
+  /**
+   * Reduces jobs to the files that this run has yet to pass. A pass no longer counts once the test
+   * file has changed, or has failed in another run.
+   */
+  selectUnfinished(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
+    const failed = new Set(this.#latest.filter(hasFailed).map(nameOf));
+    const passed = selectLatest(this.#run)
+      .filter((result) => !hasFailed(result) && !failed.has(nameOf(result)))
+      .filter(({ file, hash }) => hash === hashFile(file));
+    const finished = new Set(passed.map(nameOf));
+    return keepFiles(jobs, (key) => !finished.has(nameOf(key)));
   }
 
   /** Reduces jobs to their files that have failed, with the seed that they had then. */
   selectFailed(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
-    return jobs.flatMap((job) => {
-      const failures = this.#failures.filter(
-        ({ file, engine }) => engine === job.engine && job.files.includes(file),
-      );
-      const [first] = failures;
-      if (first === undefined) return [];
-      return [{ ...job, files: failures.map(({ file }) => file), seed: first.seed }];
+    const failed = new Map(this.#latest.filter(hasFailed).map((each) => [nameOf(each), each]));
+    return keepFiles(jobs, (key) => failed.has(nameOf(key))).map((job) => {
+      const [file = ""] = job.files;
+      return { ...job, seed: failed.get(nameOf({ ...job, file }))?.seed };
     });
   }
 }

@@ -1,6 +1,7 @@
 import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
+import { skippedStepsVariable } from "./test-steps.ts";
 
 /**
  * `test-together.ts FILE…`: runs independent test files sequentially in one process, because
@@ -39,14 +40,24 @@ process.on("beforeExit", () => {
   for (const stuck of [...t.activeSubtests]) if (stuck instanceof TestBase) stuck.endAll(true);
 });
 
+const skippedSteps = process.env[skippedStepsVariable];
+// The processes that tests start have no channel to the runner.
+delete process.env[skippedStepsVariable];
+const { StepReporter } = await import("./test-step-reporter.ts");
+const steps =
+  skippedSteps === undefined ? undefined : new StepReporter(t, JSON.parse(skippedSteps));
+steps?.watchExit(files.at(-1) ?? "");
+
 for (const file of files) {
   const from = performance.now();
+  steps?.startFile(file);
   await import(pathToFileURL(file).href).catch(reportStrayError);
   // Node would write the cache at exit, too late for child processes and parallel jobs.
   flushCompileCache();
   if (!t.idle) await new Promise<void>((done) => t.once("idle", done));
   // The root test has timed out, or the file has ended it. The runner starts the other files anew.
   if (t.ended) process.exit(1);
+  steps?.endFile(file);
   // A file may have enabled parallel execution for its own cases.
   t.jobs = 1;
   t.comment(`${file} took ${Math.round(performance.now() - from)} ms`);

@@ -1,121 +1,76 @@
 import { randomInt } from "node:crypto";
-import { createWriteStream, existsSync, globSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { appendFileSync, globSync, mkdirSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join, relative, resolve } from "node:path";
-import { parseArgs } from "node:util";
+import { join, relative } from "node:path";
 import { messageOf } from "../src/lib/index.ts";
 import { lazy } from "../src/lib/lazy.ts";
-import {
-  engineUnavailable,
-  parseEngine,
-  type SandboxEngine,
-  type TestEngine,
-} from "./engines/engines.ts";
+import type { SandboxEngine } from "./engines/engines.ts";
 import { ensureHostEngine, removeFromHostEngine, startSandbox } from "./engines/start.ts";
-import { acquireHostLock } from "./host-lock.mjs";
 import { prefixOf } from "./leftovers/owner.ts";
 import { removeAbandoned, removeLeftovers } from "./leftovers/remove.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
-import { FailureRecord, type FileTime, findFailedFiles, listFileTimes } from "./test-failures.ts";
-import { runJobs } from "./test-jobs.ts";
-import {
-  assignEngines,
-  chooseTier,
-  onEngine,
-  type Phase,
-  type PlannedJob,
-  planJobs,
-  runsIn,
-  selectShard,
-  tierEngines,
-  usesHostEngine,
-} from "./test-plan.ts";
-import { summarize } from "./test-summary.ts";
-import { type Tier, tiers } from "./test-tiers.ts";
+import { listEngines, readArguments, resultsDirectory, usage } from "./test-arguments.ts";
+import { type FileResult, runJob } from "./test-jobs.ts";
+import { TestLocks } from "./test-locks.ts";
+import { type Phase, type PlannedJob, usesHostEngine } from "./test-plan.ts";
+import { listNames, nameOf, selectLatest, TestRecord } from "./test-record.ts";
+import { describeRevision } from "./test-revision.ts";
+import { sortByDuration, sumDurations } from "./test-shards.ts";
+import { formatRevisions, judgeSkips, summarize } from "./test-summary.ts";
 
 /**
  * `npm test`, `npm run test:ci` and `npm run test:full`. Installs nothing. Every job gets a line
  * and every failure its diagnostics; the complete TAP output is in `.tap/runs/`.
  */
-const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--failed] [--engine NAME] [--shard I/N] [PATH…]`;
 
 const stateDirectory = join(root, ".tap");
-/** The reports of older runs are deleted. */
+/** The reports of a tier's older runs are deleted. */
 const keptReports = 10;
 
-/** A folder's files of this tier. A file that is named runs whatever its tier. */
-function findFiles(argument: string, tier: Tier): readonly string[] {
-  const path = resolve(root, argument);
-  if (!existsSync(path)) throw new Error(`${path} does not exist.`);
-  if (!statSync(path).isDirectory()) return [relative(root, path)];
-  const files = globSync("test/**/*.test.ts", { cwd: root }).filter(
-    (file) => join(root, file).startsWith(`${path}/`) && runsIn(file, tier),
-  );
-  if (files.length > 0) return files;
-  throw new Error(`${argument} has no tests in the ${tier} tier.`);
-}
-
-/** The tier's engines besides Docker. As with any missing tool, their tests can be skipped. */
-function findOtherEngines(tier: Tier): readonly TestEngine[] {
-  const others = tierEngines[tier].filter((engine) => engine !== "docker-new");
-  return others.filter((engine) => {
-    const problem = engineUnavailable(engine);
-    if (problem !== undefined) console.log(`skipping the tests on ${engine}: ${problem}`);
-    return problem === undefined;
-  });
-}
-
-function listEngines(jobs: readonly PlannedJob[]): readonly SandboxEngine[] {
-  return [...new Set(jobs.flatMap((job) => job.engine ?? []))];
-}
-
-function readArguments() {
+function readRequest() {
   try {
-    const { values, positionals } = parseArgs({
-      allowPositionals: true,
-      options: {
-        tier: { type: "string", default: "fast" },
-        long: { type: "boolean", default: false },
-        failed: { type: "boolean", default: false },
-        engine: { type: "string" },
-        shard: { type: "string", default: "1/1" },
-      },
-    });
-    const tier = chooseTier(values);
-    const paths = positionals.length === 0 ? ["test"] : positionals;
-    const files = paths.flatMap((path) => findFiles(path, tier));
-    const engine = parseEngine(values.engine);
-    const planned = planJobs(files, tier);
-    const all = engine
-      ? planned.map((job) => onEngine(job, engine))
-      : assignEngines(planned, tier, findOtherEngines(tier));
-    const jobs = selectShard(all, values.shard);
-    if (jobs === undefined) throw new Error(`Invalid shard "${values.shard}".`);
-    const problem = listEngines(jobs).map(engineUnavailable).find(Boolean);
-    if (problem !== undefined) throw new Error(`This run ${problem}`);
-    return { tier, requestedJobs: jobs, onlyFailed: values.failed };
+    return readArguments(process.argv.slice(2));
   } catch (error) {
     console.error(`${messageOf(error)}\n${usage}`);
     process.exit(2);
   }
 }
 
-const { tier, requestedJobs, onlyFailed } = readArguments();
+const request = readRequest();
+const { tier } = request;
 const stopping = new AbortController();
 const { signal } = stopping;
+const locks = new TestLocks({
+  tier,
+  description: `the ${tier} tier in ${root} (process ${process.pid})`,
+  print: console.log,
+});
 
-/** Only the long tier searches for new bugs with a random seed. */
-function withSeed(jobs: readonly PlannedJob[]): readonly PlannedJob[] {
+/** Only the long tier searches for new bugs with a random seed. A resumed run keeps its seed. */
+function withSeed(jobs: readonly PlannedJob[], record: TestRecord): readonly PlannedJob[] {
   const randomSeed = tier === "long" ? String(randomInt(1, 2 ** 31)) : undefined;
-  const seed = process.env["SIM_FROM"] ?? randomSeed;
+  const seed = process.env["SIM_FROM"] ?? record.run[0]?.seed ?? randomSeed;
   if (seed !== undefined) console.log(`seeds start at ${seed}: SIM_FROM=${seed} repeats them`);
   return jobs.map((job) => ({ ...job, seed }));
 }
 
+/** The jobs that this process has to run, in their order. */
+function selectJobs(record: TestRecord): readonly PlannedJob[] {
+  const jobs = request.onlyFailed
+    ? record.selectFailed(request.jobs)
+    : withSeed(record.selectUnfinished(request.jobs), record);
+  if (record.run.length > 0) {
+    const [left, all] = [listNames(jobs).size, listNames(request.jobs).size];
+    console.log(`resuming a run with ${left} of ${all} files left; --restart starts a new one`);
+    for (const line of formatRevisions(selectLatest(record.run))) console.log(line);
+  }
+  return sortByDuration(jobs, sumDurations(record.latest));
+}
+
 function createReportDirectory(): string {
-  const earlier = globSync(join(stateDirectory, "runs", "*")).sort();
+  const earlier = globSync(join(stateDirectory, "runs", `*-${tier}`)).sort();
   for (const old of earlier.slice(0, 1 - keptReports)) rmSync(old, { recursive: true });
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
   const directory = join(stateDirectory, "runs", `${time}-${tier}`);
@@ -141,13 +96,15 @@ async function startEngines(
   return wrappers;
 }
 
-async function runAll(jobs: readonly PlannedJob[], record: FailureRecord, reports: string) {
+async function runAll(
+  jobs: readonly PlannedJob[],
+  reports: string,
+  onResult: (job: PlannedJob, result: FileResult) => void,
+): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => removeLeftovers(prefixOf(process.pid)));
   const wrappers = await startEngines(jobs, reports, cleanup);
-  const lines = new TapLines((line) => console.log(line));
-  const times: FileTime[] = [];
-  const failedJobs: string[] = [];
+  const printer = new TapLines(console.log);
   const env: Record<string, string> = {
     ...compileCache,
     // Daemons that run directly on this host must not change its firewall and routes.
@@ -158,32 +115,29 @@ async function runAll(jobs: readonly PlannedJob[], record: FailureRecord, report
   };
 
   async function runPhase(phase: Phase, concurrency: number): Promise<void> {
-    const own = jobs
-      .filter((job) => job.phase === phase)
-      .map((job) => ({ ...job, wrapper: job.engine && wrappers.get(job.engine) }));
-    if (own.length === 0 || signal.aborted) return;
-    const report = createWriteStream(join(reports, `${phase}.tap`));
-    await runJobs(own, {
-      concurrency,
-      env: { ...env },
-      signal,
-      onLine: (line) => {
-        report.write(`${line}\n`);
-        lines.push(line);
-      },
-      onResult: (job, result) => {
-        if (result.problem !== undefined) failedJobs.push(job.name);
-        times.push(...listFileTimes(job, result));
-        record.update(job, findFailedFiles(job.files, result, tier));
-      },
-    });
-    await new Promise((done) => report.end(done));
+    const queue = jobs.filter((job) => job.phase === phase).values();
+    const onOutput = (lines: readonly string[]) => {
+      appendFileSync(join(reports, `${phase}.tap`), `${lines.join("\n")}\n`);
+      for (const line of lines) printer.push(line);
+    };
+    const options = { env: { ...env }, onOutput };
+    const work = async () => {
+      for (const job of queue) {
+        const wrapper = job.engine && wrappers.get(job.engine);
+        await locks.runJob(
+          job,
+          { signal, onResult: (result) => onResult(job, result) },
+          (part, attempt) => runJob({ ...part, wrapper }, { ...options, ...attempt }),
+        );
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
   }
 
   /** End-to-end tests run the bundle: users install it, and its daemon starts in half the time. */
   const provideBundle = lazy(async () => {
     if (signal.aborted || !jobs.some(({ phase }) => phase === "e2e" || phase === "alone")) return;
-    const directory = join(stateDirectory, "package");
+    const directory = join(stateDirectory, `package-${tier}`);
     rmSync(directory, { recursive: true, force: true });
     env["SKEIN_BUNDLED"] = await buildPackage(directory);
   });
@@ -198,29 +152,49 @@ async function runAll(jobs: readonly PlannedJob[], record: FailureRecord, report
   await runPhase("e2e", Math.min(3, availableParallelism()));
   await simulating;
   await runPhase("alone", 1);
-  return summarize({ ...lines.totals, times, failedJobs }, tier);
+}
+
+/** Returns a function that names the code under test, which may be edited during a long run. */
+function followRevision(): () => string {
+  const first = describeRevision();
+  // Asking git after each of its many files would take a large part of the run.
+  if (tier === "fast") return () => first;
+  return () => {
+    const current = describeRevision();
+    return current === first ? first : `${first}, edited meanwhile to ${current}`;
+  };
 }
 
 /** Returns the exit status. */
 async function main(): Promise<number> {
-  // Runs share the host's addresses, control groups and cores, and those of one checkout its bundle.
-  await acquireHostLock("tests", {
-    description: `the ${tier} tier in ${root} (process ${process.pid})`,
-    onWait: (holder) => console.log(`waiting for another run: ${holder} …`),
-    signal,
-  });
-  await removeAbandoned();
-  const record = new FailureRecord(join(stateDirectory, `failed-${tier}.json`));
-  const jobs = onlyFailed ? record.selectFailed(requestedJobs) : withSeed(requestedJobs);
-  if (onlyFailed && jobs.length === 0) {
+  await locks.acquireRun(signal);
+  await locks.whileCleaning(removeAbandoned, signal);
+  const record = new TestRecord({ directory: resultsDirectory, tier, command: request.command });
+  if (request.restarts) record.endRun();
+  const jobs = selectJobs(record);
+  if (request.onlyFailed && jobs.length === 0) {
     console.log(`No failure of these tests is recorded for the ${tier} tier.`);
     return 0;
   }
   const reports = createReportDirectory();
-  const summary = await runAll(jobs, record, reports);
+  const startedAt = performance.now() - (record.run.at(-1)?.runMs ?? 0);
+  const readRunMs = () => Math.round(performance.now() - startedAt);
+  const readRevision = followRevision();
+  await runAll(jobs, reports, ({ engine, seed }, result) => {
+    const context = { engine, seed, revision: readRevision(), runMs: readRunMs() };
+    record.add({ ...judgeSkips(result, tier), ...context });
+  });
+  if (signal.aborted && request.command !== undefined)
+    console.log("The same command resumes this run.");
   signal.throwIfAborted();
+
+  // A file may have been deleted while the run was interrupted.
+  const requested = listNames(request.jobs);
+  const results = record.run.filter((result) => requested.has(nameOf(result)));
+  const summary = summarize(results, { tier, tookMs: readRunMs() });
   console.log(`complete output: ${relative(root, reports)}`);
   console.log(summary.lines.join("\n"));
+  record.endRun();
   return summary.isOk ? 0 : 1;
 }
 

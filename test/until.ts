@@ -1,8 +1,10 @@
 // The one way for a test to poll for a condition that has no event to await.
 
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
+import { waitsChannel } from "../scripts/test-steps.ts";
 
 /** Returns text that helps to explain a timeout, such as a log or a screen. */
 type Describe = () => string | Promise<string>;
@@ -63,6 +65,7 @@ export async function until<T>(
 ): Promise<Truthy<T>> {
   const { timeoutMs = defaultTimeoutMs, pollMs = defaultPollMs, describe, signal } = options;
   const limit = new TimeLimit(timeoutMs);
+  using _announcement = announceWait(what, describe);
   for (;;) {
     const value = await callWithin(timeoutMs, probe, signal);
     if (value !== noAnswer && value) return value as Truthy<T>;
@@ -107,6 +110,16 @@ export function describeOnTimeout(describe: Describe): () => void {
 /** The end of a log under a heading, for a description. */
 export function formatLogTail(name: string, log: string): string {
   return `--- the end of the log of ${name} ---\n${log.slice(-logTailLength).trimEnd()}`;
+}
+
+/** Names the wait in the runner's report, if the case reaches its own time limit first. */
+function announceWait(what: string, describe: Describe | undefined): Disposable {
+  const addWait = (waits: unknown) => {
+    const details = collectDescriptions(describe).then((texts) => texts.join("\n"));
+    (waits as unknown[]).push(`waiting for: ${what}`, details);
+  };
+  subscribe(waitsChannel, addWait);
+  return { [Symbol.dispose]: () => void unsubscribe(waitsChannel, addWait) };
 }
 
 /** Not `performance.now` or `Date.now`, which tests replace to make time pass for the product. */

@@ -78,7 +78,7 @@ function usesDirectory(pid: number, prefix: string): boolean {
   return workingDirectory.includes(`/${prefix}`) || commandLine.includes(`/${prefix}`);
 }
 
-function readOrEmpty(read: () => string): string {
+export function readOrEmpty(read: () => string): string {
   try {
     return read();
   } catch {

@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { killGroup } from "../../src/lib/io/kill-group.ts";
+import { readCpuWaitMs } from "../test-clock.ts";
 
 export type Outcome = "passed" | "failed" | "hung";
 
@@ -39,15 +39,5 @@ export async function runUntilFailure(
     clearInterval(timer);
     process.off("exit", killTests);
     killTests();
-  }
-}
-
-/** How long a process has waited for a core. 0 if it has exited, or the kernel does not say. */
-function readCpuWaitMs(pid: number | undefined): number {
-  try {
-    const [_runningNs, waitingNs] = readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ");
-    return Number(waitingNs) / 1e6;
-  } catch {
-    return 0;
   }
 }

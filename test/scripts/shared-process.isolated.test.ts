@@ -1,42 +1,11 @@
 // Runs files that fail in different ways in one process with others, as the runner does.
 
-import { basename, join } from "node:path";
-import t, { type Test } from "tap";
+import t from "tap";
 import { prefixOf } from "../../scripts/leftovers/owner.ts";
 import { removeLeftovers } from "../../scripts/leftovers/remove.ts";
-import { findFailedFiles } from "../../scripts/test-failures.ts";
-import { runJobs } from "../../scripts/test-jobs.ts";
+import { runAmongOthers } from "./run-among-others.ts";
 
 t.teardown(() => removeLeftovers(prefixOf(process.pid)));
-
-const header = `import t from "${import.meta.resolve("tap")}";`;
-const passingCase = (name: string) => `
-  t.test("a case", async (t) => {
-    await new Promise((resolve) => setTimeout(resolve, 1));
-    t.pass("reached ${name}");
-  });`;
-
-/** Runs `source` as the second of four files. Returns the cases that passed, and the failed files. */
-async function runAmongOthers(t: Test, source: string) {
-  const sources = {
-    "a.mjs": header + passingCase("a"),
-    "faulty.mjs": header + source + passingCase("its next case"),
-    "b.mjs": header + passingCase("b"),
-    "c.mjs": header + passingCase("c"),
-  };
-  const directory = t.testdir(sources);
-  const files = Object.keys(sources).map((name) => join(directory, name));
-  const reached: string[] = [];
-  const failed: string[] = [];
-  await runJobs([{ name: "job", files, timeoutSeconds: 600 }], {
-    concurrency: 1,
-    env: {},
-    signal: new AbortController().signal,
-    onLine: (line) => reached.push(...(/^ +ok \d+ - reached (.*)/.exec(line)?.slice(1) ?? [])),
-    onResult: (job, result) => failed.push(...findFailedFiles(job.files, result, "fast")),
-  });
-  return { reached, failed: failed.map((file) => basename(file)) };
-}
 
 const recoverableFaults = {
   "an exception after its case has ended": `
@@ -100,3 +69,8 @@ for (const [fault, source] of Object.entries(fatalFaults)) {
     t.strictSame(failed, ["faulty.mjs"]);
   });
 }
+
+t.test("a process that fails after its last file fails them all", async (t) => {
+  const { failed } = await runAmongOthers(t, `process.on("exit", () => process.reallyExit(3));`);
+  t.strictSame(failed, ["a.mjs", "faulty.mjs", "b.mjs", "c.mjs"]);
+});

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { prefixOf } from "../../scripts/leftovers/owner.ts";
 import { removeLeftovers } from "../../scripts/leftovers/remove.ts";
-import { type JobResult, runJobs } from "../../scripts/test-jobs.ts";
+import { type FileResult, runJob } from "../../scripts/test-jobs.ts";
 
 t.teardown(() => removeLeftovers(prefixOf(process.pid)));
 
@@ -40,14 +40,16 @@ async function startJob(t: Test) {
   const { port } = server.address() as AddressInfo;
   const file = join(t.testdir({ "job.mjs": startsOrphans(port) }), "job.mjs");
   const interruption = new AbortController();
-  const results: JobResult[] = [];
-  const ended = runJobs([{ name: "job", files: [file], timeoutSeconds: 600 }], {
-    concurrency: 1,
-    env: {},
-    signal: interruption.signal,
-    onLine: () => undefined,
-    onResult: (_job, result) => results.push(result),
-  });
+  const results: FileResult[] = [];
+  const ended = runJob(
+    { name: "job", files: [file], timeoutSeconds: 600 },
+    {
+      env: {},
+      signal: interruption.signal,
+      onOutput: () => undefined,
+      onResult: (result) => results.push(result),
+    },
+  );
   const socket: Socket = (await once(server, "connection"))[0];
   const orphans: number[] = JSON.parse((await once(socket, "data"))[0]);
   t.strictSame(orphans.filter(isRunning), orphans, "the orphans run");
@@ -59,8 +61,8 @@ t.test("a job that crashes leaves no process", async (t) => {
   socket.write("crash");
   await ended;
   t.strictSame(
-    results.map(({ problem }) => problem),
-    ["exited: SIGKILL"],
+    results.map(({ failures }) => failures),
+    [["exited: SIGKILL"]],
   );
   t.strictSame(orphans.filter(isRunning), []);
 });

@@ -4,25 +4,22 @@ import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
-import {
-  assignEngines,
-  deferTo,
-  planJobs,
-  runsIn,
-  selectShard,
-  usesHostEngine,
-} from "../../scripts/test-plan.ts";
-import { summarize } from "../../scripts/test-summary.ts";
-import { tiers } from "../../scripts/test-tiers.ts";
+import { assignEngines, planJobs, runsIn, usesHostEngine } from "../../scripts/test-plan.ts";
+import { type Tier, tiers } from "../../scripts/test-tiers.ts";
 
 t.test("a file's tag chooses its tier, and without a tag its folder does", async (t) => {
   const cases = {
-    "test/raft/a.test.ts": "fast full long",
-    "test/raft/a.ci.test.ts": "ci full long",
-    "test/released/a.test.ts": "ci full long",
+    "test/raft/a.test.ts": "fast",
+    "test/raft/a.ci.test.ts": "ci",
+    "test/released/a.test.ts": "ci",
     "test/e2e/x/fast.test.ts": "full long",
-    "test/e2e/x/a.fast.alone.test.ts": "fast full long",
-    "test/released/a.long.test.ts": "full long",
+    "test/e2e/x/a.fast.alone.test.ts": "fast",
+    "test/released/a.long.test.ts": "long",
+    "test/agent/runtime/docker/has-more-engines.ci.test.ts": "ci full long",
+    // These import test/tier.ts, the last one only through a helper.
+    "test/fuzz/manifest.test.ts": "fast full long",
+    "test/sim/raft.ci.test.ts": "ci full long",
+    "test/scheduler/cordon.test.ts": "fast full long",
   };
   for (const [file, expected] of Object.entries(cases)) {
     t.equal(tiers.filter((tier) => runsIn(file, tier)).join(" "), expected, file);
@@ -36,11 +33,11 @@ t.test(
     const path = (name: string) => `test/${name}.test.ts`;
     const expected = [
       ["unit", "a/b/one", "a/one", "a/two"],
-      ["e2e", "e2e/x/one.shared", "e2e/y/two.shared"],
       ["unit", "a/four.full"],
       ["unit", "a/three.isolated"],
       ["unit", "b/one"],
       ["e2e", "e2e/x/four"],
+      ["e2e", "e2e/x/one.shared", "e2e/y/two.shared"],
       ["alone", "e2e/x/three.alone"],
       ["sim", "sim/one.ci"],
     ].map(([phase, ...names]) => ({ phase, files: names.map(path) }));
@@ -54,6 +51,15 @@ t.test(
     );
   },
 );
+
+t.test("only the fast files in npm test have a limit for each case", async (t) => {
+  const limits = (tier: Tier) =>
+    planJobs(["test/a/a.test.ts", "test/b.full.test.ts"], tier).map(
+      (job) => job.caseTimeoutSeconds,
+    );
+  t.strictSame(limits("fast"), [45, undefined]);
+  t.strictSame(limits("full"), [undefined, undefined]);
+});
 
 t.test("the newest Docker runs the tests, and other engines only their share", async (t) => {
   const cases = {
@@ -81,46 +87,6 @@ t.test("the host's own engine is started only for an online file that runs", asy
   t.equal(usesHostEngine(online, "long"), true);
   t.equal(usesHostEngine(online, "full"), false, "the full tier only lists its cases");
   t.equal(usesHostEngine(other, "long"), false);
-});
-
-t.test("shards divide the jobs without gap or overlap", async (t) => {
-  const jobs = [1, 2, 3, 4, 5];
-  t.strictSame(
-    ["1/3", "2/3", "3/3"].map((shard) => selectShard(jobs, shard)),
-    [[1, 4], [2, 5], [3]],
-  );
-  for (const shard of ["0/3", "4/3", "1/0", "2"])
-    t.equal(selectShard(jobs, shard), undefined, shard);
-});
-
-const clean = { passed: 3, failures: [], skips: [], times: [], failedJobs: [] };
-
-t.test("a missing tool fails the ci tier, and a case of a higher tier does not", async (t) => {
-  const results = { ...clean, skips: ["a: needs nft", `b: ${deferTo("long")}`] };
-  t.equal(summarize(results, "ci").lines.at(-1), "3 passed, 1 failed, 1 skipped");
-  t.strictSame(
-    tiers.filter((tier) => !summarize(results, tier).isOk),
-    ["ci"],
-  );
-});
-
-t.test("a job that crashes counts as one failure", async (t) => {
-  const results = { ...clean, failedJobs: ["a", "b"], failures: ["b > case"] };
-  t.equal(summarize(results, "fast").lines.at(-1), "3 passed, 2 failed, 0 skipped");
-});
-
-t.test("the fast tier reports files above ten seconds", async (t) => {
-  const { lines } = summarize(
-    {
-      ...clean,
-      times: [
-        ["a", 9_000],
-        ["b", 11_000],
-      ],
-    },
-    "fast",
-  );
-  t.strictSame(lines.slice(0, -1), ["files above 10 s:", "   11.0 s  b"]);
 });
 
 /** Runs the set-up with nothing on the PATH but a failing apt-get. */

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { ownerName, ownerVariable, prefixOf } from "../../../scripts/leftovers/owner.ts";
+import { ownerName, ownerVariable } from "../../../scripts/leftovers/owner.ts";
 import { removeLeftovers } from "../../../scripts/leftovers/remove.ts";
 import { until } from "../../until.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
@@ -115,7 +115,7 @@ t.test(
   async (t) => {
     const module = JSON.stringify(new URL("../test-hosts.ts", import.meta.url));
     const start = `const { TestHosts } = await import(${module}); await TestHosts.start(1); console.log("started"); setInterval(() => {}, 1000);`;
-    const prefix = `${prefixOf(process.pid)}killed`;
+    const prefix = `${ownerName}killed`;
     const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
       env: { ...process.env, [ownerVariable]: prefix },
       stdio: ["ignore", "pipe", 2],
