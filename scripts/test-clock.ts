@@ -6,6 +6,8 @@ import { readOrEmpty } from "./leftovers/processes.ts";
 const tickMs = 500;
 /** Even a process that always waits for a core must reach its limit. */
 const minCountedMs = tickMs / 20;
+/** A wait may be reported in a later tick than it began in, so the excess counts for the next. */
+const maxCarriedMs = 2 * tickMs;
 
 type Thread = { readonly pid: number; readonly directory: string };
 type ThreadTimes = { readonly runningMs: number; readonly waitingMs: number };
@@ -17,6 +19,7 @@ type ThreadTimes = { readonly runningMs: number; readonly waitingMs: number };
  */
 export function startProcessClock(pid: number, onTick: (ms: number) => void): Disposable {
   let earlier = new Map<string, ThreadTimes>();
+  let carriedMs = 0;
   return setInterval(() => {
     const times = new Map(
       listThreads(pid).map(({ directory }) => [directory, readTimes(directory)]),
@@ -28,7 +31,10 @@ export function startProcessClock(pid: number, onTick: (ms: number) => void): Di
       return now.waitingMs - before.waitingMs;
     });
     earlier = times;
-    onTick(Math.max(minCountedMs, tickMs - Math.max(0, ...waits)));
+    const waitedMs = carriedMs + Math.max(0, ...waits);
+    const countedMs = Math.max(minCountedMs, tickMs - waitedMs);
+    carriedMs = Math.min(maxCarriedMs, waitedMs - (tickMs - countedMs));
+    onTick(countedMs);
   }, tickMs);
 }
 

@@ -149,6 +149,6 @@ t.test("the time that a case or its child waits for a core does not count", asyn
       ${work}
     });
     t.test("has a child that starves", async () => execFileSync("${process.execPath}", ["-e", "${work}"]));`;
-  const { failures } = await runAmongOthers(t, source, { caseTimeoutSeconds, isAlone: true });
-  t.strictSame(failures, []);
+  const run = await runAmongOthers(t, source, { caseTimeoutSeconds, isAlone: true });
+  t.strictSame(run.failures, [], "no case times out", { printed: run.printed });
 });
