@@ -1,32 +1,26 @@
 // Computes the due times of a cron schedule in a time zone, including DST transitions.
 
 import type { Cron } from "./cron.ts";
+import { resolveTimeZone } from "./time-zone.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
 /** Search limit: the next 29 February can be eight years away. */
 const maxDays = 366 * 9;
-
-/** Whether this host knows the time zone. */
-export function isTimeZone(name: string): boolean {
-  try {
-    getFormatter(name);
-    return /^[A-Za-z][\w+/-]{0,63}$/.test(name);
-  } catch {
-    return false;
-  }
-}
+/** Temporal throws for a time beyond 8.64e15, which a very long deadline can reach. */
+const maxTimeMs = 8e15;
 
 /**
  * Returns the first due time after `afterMs` in Unix ms, or undefined if there is none in nine
  * years. A time that DST skips is shifted forward by the length of the gap. A time that DST repeats
  * is due only at its first occurrence, unless the schedule runs every hour.
  */
-export function nextDueMs(cron: Cron, timeZone: string, afterMs: number): number | undefined {
+export function nextDueMs(cron: Cron, zoneName: string, afterMs: number): number | undefined {
+  if (!(Math.abs(afterMs) < maxTimeMs)) return undefined;
+  const timeZone = resolveTimeZone(zoneName);
   const localMs = afterMs + offsetMs(timeZone, afterMs);
   const firstDay = Math.floor(localMs / dayMs) - 1;
-  for (let day = firstDay; day < firstDay + maxDays; day += 1) {
-    if (!isDueDay(cron, day)) continue;
+  for (const day of listDueDays(cron, firstDay)) {
     const due = findFirstDueOnDay(cron, timeZone, { day, afterMs });
     if (due !== undefined) return due;
   }
@@ -52,11 +46,22 @@ export function lastDueMs(
   return undefined;
 }
 
-function isDueDay(cron: Cron, day: number): boolean {
-  const { month, dayOfMonth } = civilFromDays(day);
-  if (!cron.months.has(month)) return false;
-  // The 1st of January 1970 was a Thursday.
-  const isWeekday = cron.daysOfWeek.has((((day + 4) % 7) + 7) % 7);
+/** Yields days since 1970. Temporal is asked once per month, since a date costs microseconds. */
+function* listDueDays(cron: Cron, firstDay: number): Generator<number> {
+  const epoch = new Temporal.PlainDate(1970, 1, 1);
+  for (let start = firstDay; start < firstDay + maxDays;) {
+    const { month, day, dayOfWeek, daysInMonth } = epoch.add({ days: start });
+    const daysLeft = daysInMonth - day + 1;
+    if (cron.months.has(month)) {
+      for (let i = 0; i < daysLeft; i += 1)
+        if (isDueDay(cron, day + i, (dayOfWeek + i) % 7)) yield start + i;
+    }
+    start += daysLeft;
+  }
+}
+
+function isDueDay(cron: Cron, dayOfMonth: number, dayOfWeek: number): boolean {
+  const isWeekday = cron.daysOfWeek.has(dayOfWeek);
   const isMonthday = cron.daysOfMonth.has(dayOfMonth);
   if (cron.isAnyDayOfMonth || cron.isAnyDayOfWeek) return isWeekday && isMonthday;
   return isWeekday || isMonthday;
@@ -99,63 +104,9 @@ function resolveWallTime(
   return [times[0] ?? wallMs - before];
 }
 
-const formatters = new Map<string, Intl.DateTimeFormat>();
-
-function getFormatter(timeZone: string): Intl.DateTimeFormat {
-  const cached = formatters.get(timeZone);
-  if (cached !== undefined) return cached;
-  const formatter = new Intl.DateTimeFormat("en-US", {
-    timeZone,
-    hourCycle: "h23",
-    year: "numeric",
-    month: "numeric",
-    day: "numeric",
-    hour: "numeric",
-    minute: "numeric",
-    second: "numeric",
-    era: "short",
-  });
-  formatters.set(timeZone, formatter);
-  return formatter;
-}
-
 /** The zone's UTC offset at the given time. */
 function offsetMs(timeZone: string, timeMs: number): number {
   if (timeZone === "UTC") return 0;
-  const numbers = new Map<string, number>();
-  for (const { type, value } of getFormatter(timeZone).formatToParts(timeMs)) {
-    numbers.set(type, Number(value));
-  }
-  const part = (type: string) => numbers.get(type) ?? 0;
-  const seconds = part("hour") * 3_600 + part("minute") * 60 + part("second");
-  const localMs = daysFromCivil(part("year"), part("month"), part("day")) * dayMs + seconds * 1_000;
-  return localMs - Math.floor(timeMs / 1_000) * 1_000;
-}
-
-/** Converts days since 1970 to a Gregorian date (Hinnant's `civil_from_days`). */
-function civilFromDays(days: number): { readonly month: number; readonly dayOfMonth: number } {
-  const shifted = days + 719_468;
-  const dayOfEra = shifted - Math.floor(shifted / 146_097) * 146_097;
-  const yearOfEra = Math.floor(
-    (dayOfEra -
-      Math.floor(dayOfEra / 1_460) +
-      Math.floor(dayOfEra / 36_524) -
-      Math.floor(dayOfEra / 146_096)) /
-      365,
-  );
-  const dayOfYear =
-    dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
-  const shiftedMonth = Math.floor((5 * dayOfYear + 2) / 153);
-  const dayOfMonth = dayOfYear - Math.floor((153 * shiftedMonth + 2) / 5) + 1;
-  return { month: shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9, dayOfMonth };
-}
-
-function daysFromCivil(year: number, month: number, dayOfMonth: number): number {
-  const shiftedYear = month <= 2 ? year - 1 : year;
-  const era = Math.floor(shiftedYear / 400);
-  const yearOfEra = shiftedYear - era * 400;
-  const dayOfYear = Math.floor((153 * (month + (month > 2 ? -3 : 9)) + 2) / 5) + dayOfMonth - 1;
-  const dayOfEra =
-    yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) + dayOfYear;
-  return era * 146_097 + dayOfEra - 719_468;
+  const instant = Temporal.Instant.fromEpochMilliseconds(Math.floor(timeMs));
+  return instant.toZonedDateTimeISO(timeZone).offsetNanoseconds / 1e6;
 }

@@ -1,6 +1,9 @@
 import t from "tap";
-import { parseCron } from "../../../src/model/spec/cron.ts";
-import { isTimeZone, lastDueMs, nextDueMs } from "../../../src/model/spec/cron-time.ts";
+import { assert, type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { type Cron, parseCron } from "../../../src/model/spec/cron.ts";
+import { lastDueMs, nextDueMs } from "../../../src/model/spec/cron-time.ts";
+import { isTimeZone } from "../../../src/model/spec/time-zone.ts";
+import { freshSeed, perTier } from "../../tier.ts";
 
 function mustParse(text: string) {
   const parsed = parseCron(text);
@@ -142,7 +145,87 @@ t.test("lastDueMs returns the latest due time and counts the missed ones", async
   t.match(lastDueMs(mustParse("0 0 1 1 *"), "UTC", years), { dueMs: at("2026-01-01T00:00:00Z") });
 });
 
+t.test("nothing is due after a time that no date can express", async (t) => {
+  for (const afterMs of [1e16, Infinity])
+    t.equal(nextDueMs(mustParse("@daily"), "Europe/Berlin", afterMs), undefined);
+});
+
 t.test("isTimeZone accepts only zones that the host knows", async (t) => {
   for (const zone of ["UTC", "Europe/Berlin", "America/New_York"]) t.ok(isTimeZone(zone), zone);
   for (const zone of ["Berlin", "", "Europe/Berlin; x", "+25:00"]) t.notOk(isTimeZone(zone), zone);
+});
+
+t.test("a zone that is accepted has due times, even if IANA does not list it", async (t) => {
+  for (const [zone, hour] of [
+    ["PST", "07"],
+    ["US/Pacific-New", "07"],
+    ["SystemV/EST5", "05"],
+    ["systemv/est5edt", "04"],
+    ["europe/london", "23"],
+  ] as const) {
+    t.ok(isTimeZone(zone), zone);
+    t.strictSame(nextDueTimes("@daily", "2026-07-01T00:00Z", zone), [`2026-07-01T${hour}:00Z`]);
+  }
+});
+
+/** Their clocks change by half an hour, two hours or a whole day, or at midnight. */
+const changingZones = [
+  "Europe/Berlin",
+  "Australia/Lord_Howe",
+  "Antarctica/Troll",
+  "Pacific/Apia",
+  "America/Santiago",
+  "America/Havana",
+  "America/Nuuk",
+];
+
+/** Applies the rules to each wall-clock time of the five days around `middle`. */
+function listDueTimes(cron: Cron, middle: Temporal.ZonedDateTime): readonly number[] {
+  const times = new Set<number>();
+  for (const days of [-2, -1, 0, 1, 2]) {
+    const date = middle.toPlainDate().add({ days });
+    if (!cron.daysOfWeek.has(date.dayOfWeek % 7)) continue;
+    for (const hour of cron.hours) {
+      for (const minute of cron.minutes) {
+        const wall = date.toPlainDateTime({ hour, minute });
+        const resolve = (disambiguation: "compatible" | "later") =>
+          wall.toZonedDateTime(middle.timeZoneId, { disambiguation });
+        const [first, second] = [resolve("compatible"), resolve("later")];
+        const isSkipped = !first.toPlainDateTime().equals(wall);
+        if (!cron.isEveryHour) times.add(first.epochMilliseconds);
+        else if (!isSkipped) times.add(first.epochMilliseconds).add(second.epochMilliseconds);
+      }
+    }
+  }
+  return [...times].sort((a, b) => a - b);
+}
+
+function pick<T>(random: Random, all: readonly T[]): T {
+  return all[randomBelow(random, all.length)] as T;
+}
+
+t.test("around a change of the clocks, exactly the times of the rules are due", async (t) => {
+  const [first, count] = [freshSeed(), perTier({ gate: 200, full: 2_000, long: 20_000 })];
+  const faults = [];
+  for (let seed = first; seed < first + count; seed += 1) {
+    const random = seededRandom(seed);
+    const zone = pick(random, changingZones);
+    const from = Temporal.PlainDate.from("2010-01-01").add({ months: randomBelow(random, 240) });
+    const change = from.toZonedDateTime(zone).getTimeZoneTransition("next");
+    if (change === null) continue;
+    const minutes = pick(random, ["0", "30", "10,40", "15,20,59"]);
+    const hours = pick(random, ["*", "*/2", "0", "2", "23", "0,23", "1-3"]);
+    const text = `${minutes} ${hours} * * ${pick(random, ["*", "*", "sat", "sun"])}`;
+    const cron = mustParse(text);
+    const expected = listDueTimes(cron, change);
+    for (const [i, dueMs] of expected.slice(1).entries()) {
+      const previousMs = expected[i];
+      assert(previousMs !== undefined, "each later time has a predecessor");
+      for (const afterMs of [previousMs, dueMs - 1]) {
+        const foundMs = nextDueMs(cron, zone, afterMs);
+        if (foundMs !== dueMs) faults.push({ seed, text, zone, afterMs, dueMs, foundMs });
+      }
+    }
+  }
+  t.strictSame(faults.slice(0, 3), []);
 });

@@ -1,9 +1,9 @@
 // Compiles the settings of jobs: schedule, completions, parallelism and retries.
 
 import { parseCron } from "../../../model/spec/cron.ts";
-import { isTimeZone } from "../../../model/spec/cron-time.ts";
 import type { JobMode } from "../../../model/spec/service-queries.ts";
 import type { ScheduleSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import { isTimeZone } from "../../../model/spec/time-zone.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { overlapPolicies } from "../../schema/deploy-keys.ts";

@@ -1,6 +1,6 @@
 import type { ICronJob } from "kubernetes-models/batch/v1/CronJob";
 import { parseCron } from "../../../model/spec/cron.ts";
-import { isTimeZone } from "../../../model/spec/cron-time.ts";
+import { isTimeZone } from "../../../model/spec/time-zone.ts";
 import type { Service } from "../../../model/state/index.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { nameOf, namespaceOf } from "../object.ts";

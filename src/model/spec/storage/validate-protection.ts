@@ -2,7 +2,7 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import { parseCron } from "../cron.ts";
-import { isTimeZone } from "../cron-time.ts";
+import { isTimeZone } from "../time-zone.ts";
 import { findRepositoryProblem, isDumpPath } from "./protection.ts";
 import {
   defaultBackup,
