@@ -26,9 +26,10 @@ export function withoutRevokedClients(
   const ingress = spec.ingress.map((submitted) => {
     let rule = submitted;
     for (const record of byRoute.get(hostRouteName(rule)) ?? []) {
-      const deployed = findDeployedRule(state, spec, rule);
+      const deployedRule = findDeployedRule(state, spec, rule);
+      const deployed = { exists: deployedRule !== undefined, options: deployedRule?.options };
       const entries = readClientList(rule.options, record.key) ?? [];
-      const kept = keepRevocation(record, entries, deployed && (deployed.options ?? {}));
+      const kept = keepRevocation(record, entries, deployed);
       if (kept === undefined) continue;
       rule = withClientList(rule, record.key, kept.entries);
       notify?.(`${kept.notice}.`);
@@ -38,17 +39,16 @@ export function withoutRevokedClients(
   return { ...spec, ingress };
 }
 
-/**
- * Returns the list to deploy instead, if the submitted one has a removed entry.
- * @param deployed undefined if the route does not exist
- */
+type DeployedRoute = { readonly exists: boolean; readonly options: ProxyOptions | undefined };
+
+/** Returns the list to deploy instead, if the submitted one has a removed entry. */
 export function keepRevocation(
   record: Revocation,
   entries: readonly string[],
-  deployed: ProxyOptions | undefined,
+  deployed: DeployedRoute,
 ): { readonly entries: readonly string[]; readonly notice: string } | undefined {
   const { key, last } = record;
-  const current = deployed ? readClientList(deployed, key) : last;
+  const current = deployed.exists ? readClientList(deployed.options, key) : last;
   const removed = new Set(record.removed);
   const revoked = entries
     .filter((entry) => removed.has(digestEntry(entry)))
@@ -77,12 +77,12 @@ function findDeployedRule(
 type Route = {
   readonly key: Revocation["key"];
   readonly current: readonly string[] | undefined;
-  readonly deployed: ProxyOptions | undefined;
+  readonly deployed: DeployedRoute;
 };
 
 /** Whether the route serves that client anyway, as after its list was widened. */
 function isAdmitted(entry: string, { key, current, deployed }: Route): boolean {
-  if (current === undefined) return deployed !== undefined && !turnsClientsAway(deployed);
+  if (current === undefined) return deployed.exists && !turnsClientsAway(deployed.options);
   return key === "allow" ? coversRange(current, entry) : current.includes(entry);
 }
 

@@ -12,7 +12,7 @@ export function withRestartRules(
   const spec = withoutRestartRules(compiled);
   const { mode, template, ingress, autoscale } = spec;
   if (isJobMode(mode)) return spec;
-  const limit = template.restart.maxAttempts !== undefined && ({ givesUp: true } as const);
+  const givesUp = template.restart.maxAttempts !== undefined;
   const longRunning = containersOf(template).filter(({ role }) => role !== "init");
   const oneShot = longRunning.filter((each) => {
     const section = sectionOf(each.name);
@@ -25,5 +25,5 @@ export function withRestartRules(
   const mayComplete = oneShot
     .filter(({ role }) => mayEnd || role !== "main")
     .map(({ name }) => name);
-  return { ...spec, ...limit, ...(mayComplete.length > 0 && { mayComplete }) };
+  return { ...spec, ...(givesUp && { givesUp }), ...(mayComplete.length > 0 && { mayComplete }) };
 }

@@ -23,9 +23,8 @@ export async function keepRevokedRanges(
   const record = findRevocations(view.state.revocations, lists);
   const annotations = ingress.metadata?.annotations;
   if (record === undefined || annotations === undefined) return;
-  const deployed = hasRecord(stored, "route")
-    ? (readIngressOptions(stored.record) ?? {})
-    : undefined;
+  const exists = hasRecord(stored, "route");
+  const deployed = { exists, options: exists ? readIngressOptions(stored.record) : undefined };
   for (const key of allowListAnnotations) {
     const ranges = annotations[key]?.split(",").map((range) => range.trim()) ?? [];
     const kept = keepRevocation(record, ranges, deployed);

@@ -29,10 +29,13 @@ export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
     );
     const known = (before.services.get(key) ?? service).formerRoutes ?? [];
     const findLostRoute = (port: PortSpec) => {
-      const [limit, holder] = [limits.get(port), earlier.get(identify(port))];
-      if (limit === undefined) return holder?.key === key ? undefined : holder?.route;
+      const limit = limits.get(port);
+      const holder = earlier.get(identify(port));
+      const hasMovedHere = holder !== undefined && holder.key !== key;
+      if (limit === undefined) return hasMovedHere ? holder.route : undefined;
       if (limit.kind !== "route" || !limit.isFormer) return undefined;
-      return known.some(({ name }) => name === limit.route) ? undefined : limit.route;
+      const wasRemovedEarlier = known.some(({ name }) => name === limit.route);
+      return wasRemovedEarlier ? undefined : limit.route;
     };
     const { spec } = service;
     return listOwnPorts(spec).flatMap((port): Finding | [] => {

@@ -114,7 +114,8 @@ export function markOutgoingRevision(state: ClusterState, service: Service): Ser
   if (clusterVersionOf(state) < neverRanMinVersion || last === undefined) return service;
   // As in Kubernetes, a workload can return to any revision of its history.
   if (spec.update.pods !== undefined) return service;
-  // It stands for the revision that it restored.
+  // A rollback restored this job without running it, so the revision must remain a rollback
+  // target.
   if (last.skipsRun) return service;
   const neverRan = { ...service, revisions: revisions.with(-1, { ...last, hasNotRun: true }) };
   if (isJobMode(spec.mode)) {
