@@ -7,6 +7,7 @@ import { execProgram } from "../features/upgrade/io/select-version.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
 import { exposeChildrenToOomKiller, shieldFromOomKiller } from "../lib/io/oom-score.ts";
+import { logLeakedFiles } from "../lib/io/open-file.ts";
 import { keepToolShells } from "../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";
 import { releaseStartupMemory } from "../lib/io/startup-memory.ts";
@@ -40,6 +41,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     node: settings.name,
     isTerminal: process.stderr.isTTY === true,
   });
+  logLeakedFiles(logger);
   const stopping = new AbortController();
   let signalled: NodeJS.Signals | undefined;
   let isHostShuttingDown = () => false;

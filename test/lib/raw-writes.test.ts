@@ -17,7 +17,6 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/cli/install/sudo-path.ts": [1, "followed by syncDirectory"],
   "src/cli/session/contexts/context-file.ts": [1, "an empty lock file"],
   "src/cli/session/login/saved-login.ts": [1, "an empty lock file"],
-  "src/node/disks/probe.ts": [1, "a scratch file that tests the disk"],
   "src/node/identity/rejoin.ts": [3, "each followed by syncDirectory"],
   "src/node/serve-api.ts": [1, "a directory for sockets"],
   "src/automation/gitops/render/io/checkout.ts": [1, "a temporary checkout"],
@@ -91,6 +90,7 @@ const writer =
 const writeFlags = String.raw`[^;]*?(?:"(?:[wa][xs]?\+?|rs?\+)"|O_WRONLY|O_RDWR)`;
 const fsBindings =
   /\{([^{}]*)\}\s*(?:from |=\s*(?:await import|process\.getBuiltinModule)\()"node:fs(?:\/promises)?"/g;
+const openedForWriting = new RegExp(String.raw`(?<![\w.#])openFile\(${writeFlags}`, "g");
 /** A volatile write, or an import of the whole module, whose calls cannot be counted. */
 const alwaysCounted = /isVolatile: true|\w from "node:fs/g;
 
@@ -102,7 +102,9 @@ function countRawWrites(source: string): number {
     if (writer.test(name)) return new RegExp(call, "g");
     return /^open(Sync)?$/.test(name) ? new RegExp(call + writeFlags, "g") : [];
   });
-  return [...patterns, alwaysCounted].flatMap((pattern) => source.match(pattern) ?? []).length;
+  return [...patterns, openedForWriting, alwaysCounted].flatMap(
+    (pattern) => source.match(pattern) ?? [],
+  ).length;
 }
 
 t.test("a file write uses atomic-file.ts, or is listed with the reason why not", async (t) => {
@@ -117,5 +119,6 @@ t.test("the search for raw writes sees aliases and open flags, and ignores reads
   const imports = 'import { open, writeFile as save } from "node:fs/promises";';
   t.equal(countRawWrites(`${imports} save(path, ""); open(path, "wx");`), 2);
   t.equal(countRawWrites(`${imports} open(path, "r"); store.save("a");`), 0);
+  t.equal(countRawWrites('openFile(path, "a"); openFile(path);'), 1);
   t.equal(countRawWrites('import fs from "node:fs";'), 1);
 });

@@ -1,8 +1,8 @@
 // Parses the kernel's socket tables in /proc/PID/net.
 
 import { closeSync, openSync, readSync } from "node:fs";
-import { open } from "node:fs/promises";
 import { endianness } from "node:os";
+import { openFile } from "../../lib/io/open-file.ts";
 import type { ListeningSocket } from "../index.ts";
 
 /** A row of a TCP or UDP socket table. IPv6-only addresses are undefined. */
@@ -96,7 +96,7 @@ function listNonEmptyTables(
 }
 
 async function* readRows(path: string): AsyncGenerator<Row> {
-  await using file = await open(path);
+  await using file = await openFile(path);
   const page = Buffer.allocUnsafe(pageBytes);
   let rest = "";
   for (;;) {

@@ -17,10 +17,11 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { lstat, open, readdir, rename, rm } from "node:fs/promises";
+import { lstat, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Abortable } from "../async.ts";
 import { codeOf } from "../errors.ts";
+import { openFile } from "./open-file.ts";
 
 type Content = string | Uint8Array;
 
@@ -71,7 +72,7 @@ export function writeFileAtomic(
 ): Promise<void> {
   const { mode = 0o600, isVolatile = false } = options;
   const fill = async (temporary: string) => {
-    await using file = await open(temporary, "wx", mode);
+    await using file = await openFile(temporary, "wx", mode);
     await file.writeFile(content);
     if (((await file.stat()).mode & mode) !== mode) await file.chmod(mode);
     if (!isVolatile) await file.sync();
@@ -184,7 +185,7 @@ function syncDirectorySync(path: string): void {
 
 async function syncPath(path: string, flags: number): Promise<void> {
   try {
-    await using entry = await open(path, flags);
+    await using entry = await openFile(path, flags);
     await entry.sync();
   } catch (error) {
     if (!isUnsyncable(error)) throw error;

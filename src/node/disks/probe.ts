@@ -1,8 +1,9 @@
 // Measures a file system, and tries a small write. Both calls hang for as long as its disk does.
 
-import { constants, open, rm, statfs } from "node:fs/promises";
+import { constants, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { codeOf } from "../../lib/index.ts";
+import { openFile } from "../../lib/io/open-file.ts";
 import { computeDiskSpace } from "../report/host-usage.ts";
 import type { FileSystem, FileSystemStatus, WriteFault } from "./file-system.ts";
 
@@ -54,7 +55,7 @@ async function tryWrite({ directory, contents }: FileSystem): Promise<void> {
 }
 
 async function writeBlock(path: string, flags: string | number): Promise<void> {
-  await using file = await open(path, flags, 0o600);
+  await using file = await openFile(path, flags, 0o600);
   await file.write(probeBytes);
   await file.datasync();
 }

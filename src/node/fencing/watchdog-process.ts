@@ -6,6 +6,7 @@ import { dockerKillSwitch, processKillSwitch } from "../../agent/runtime/io/kill
 import { Cell, messageOf } from "../../lib/index.ts";
 import { http } from "../../lib/io/http.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
+import { logLeakedFiles } from "../../lib/io/open-file.ts";
 import { listenPrivately } from "../../lib/io/private-socket.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
@@ -18,6 +19,7 @@ export async function runWatchdogProcess(argument: string): Promise<void> {
   const { socketPath, runtimeKind, runtimeDirectory, nodeId } = settings;
   const logger = pino({ name: "fence-watchdog" }, logDestination(1));
   ignoreReloadSignals(logger);
+  logLeakedFiles(logger);
   const deadlines = new Cell(decodeDeadlines(settings.deadlines, clock));
   const listRunning =
     runtimeKind === "docker" ? dockerKillSwitch(nodeId) : processKillSwitch(runtimeDirectory);

@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { open, readFile, rm, statfs } from "node:fs/promises";
+import { readFile, rm, statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { codeOf, messageOf, type NodeId, onAbort, taskId } from "../../lib/index.ts";
+import { openFile } from "../../lib/io/open-file.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import {
   openTunnel,
@@ -75,16 +76,12 @@ export async function measureSync(directory: string): Promise<number | undefined
   const path = join(directory, `doctor-${randomUUID()}`);
   const times: number[] = [];
   try {
-    const file = await open(path, "wx", 0o600);
-    try {
-      for (let round = 0; round < syncRounds; round += 1) {
-        const from = performance.now();
-        await file.write(Buffer.alloc(syncBytes, round), 0, syncBytes, round * syncBytes);
-        await file.datasync();
-        times.push(performance.now() - from);
-      }
-    } finally {
-      await file.close();
+    await using file = await openFile(path, "wx", 0o600);
+    for (let round = 0; round < syncRounds; round += 1) {
+      const from = performance.now();
+      await file.write(Buffer.alloc(syncBytes, round), 0, syncBytes, round * syncBytes);
+      await file.datasync();
+      times.push(performance.now() - from);
     }
   } catch {
     return undefined;

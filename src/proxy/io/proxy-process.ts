@@ -5,6 +5,7 @@ import { type Logger, messageOf } from "../../lib/index.ts";
 import { logDestination } from "../../lib/io/log-destination.ts";
 import { LogLevelSwitch } from "../../lib/io/log-level.ts";
 import { shieldFromOomKiller } from "../../lib/io/oom-score.ts";
+import { logLeakedFiles } from "../../lib/io/open-file.ts";
 import { keepToolShells } from "../../lib/io/run-tool.ts";
 import { ignoreReloadSignals } from "../../lib/io/signals.ts";
 import { releaseStartupMemory } from "../../lib/io/startup-memory.ts";
@@ -42,6 +43,7 @@ export async function runProxyProcess({ socketPath, logger }: ProxyProcessOption
   const levels = new LogLevelSwitch("info");
   const log = levels.wrap(logger ?? pino({ name: "proxy", level: "debug" }, logDestination(1)));
   ignoreReloadSignals(log);
+  logLeakedFiles(log);
   // After a hot restart it has the score of its predecessor, which may have had no shield.
   shieldFromOomKiller();
   using _shells = keepToolShells();

@@ -1,7 +1,9 @@
 import {
   appendFileSync,
+  existsSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
   truncateSync,
   writeFileSync,
@@ -70,6 +72,21 @@ async function all(journal: EventJournal, sinceMs = 0): Promise<ClusterEvent[]> 
 }
 
 const filesOf = (directory: string) => readdirSync(directory).sort();
+
+t.test("an event that arrives during shutdown is stored, and leaves no file open", async (t) => {
+  const directory = t.testdir();
+  const journal = await open(directory);
+  await journal[Symbol.asyncDispose]();
+  journal.record([committed(1)]);
+  t.equal((await all(journal)).length, 1);
+  const openPaths = readdirSync("/proc/self/fd")
+    .map((descriptor) => `/proc/self/fd/${descriptor}`)
+    .flatMap((link) => (existsSync(link) ? readlinkSync(link) : []));
+  t.strictSame(
+    openPaths.filter((path) => path.startsWith(directory)),
+    [],
+  );
+});
 
 t.test("events survive a restart, and sequence numbers continue", async (t) => {
   const directory = t.testdir();

@@ -1,8 +1,9 @@
 // The append-only, rotating journal in which a node stores events and audit records.
 
-import { type FileHandle, open, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { Cell, codeOf, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import { syncDirectory } from "../../../lib/io/atomic-file.ts";
+import { type OpenFile, openFile } from "../../../lib/io/open-file.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "../event.ts";
 import {
   defaultJournalLimits,
@@ -36,7 +37,7 @@ export class EventJournal implements AsyncDisposable {
   readonly #head = new Cell(0);
   readonly #position = new Cell(0);
   #files: JournalFile[] = [];
-  #handle: FileHandle | undefined;
+  #handle: OpenFile | undefined;
   #recent: ClusterEvent[] = [];
   #gaps: JournalGap[] = [];
   #lastIndex = 0;
@@ -45,6 +46,7 @@ export class EventJournal implements AsyncDisposable {
   #queuedBytes = 0;
   #lost = 0;
   #writing: Promise<void> | undefined;
+  #isDisposed = false;
 
   constructor(options: EventJournalOptions) {
     this.#options = options;
@@ -178,9 +180,15 @@ export class EventJournal implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
     await this.flushed();
-    await this.#handle?.close();
+    await this.#closeFile();
+  }
+
+  async #closeFile(): Promise<void> {
+    const handle = this.#handle;
     this.#handle = undefined;
+    await handle?.close();
   }
 
   #add(event: ClusterEvent): void {
@@ -213,14 +221,15 @@ export class EventJournal implements AsyncDisposable {
       this.#queuedBytes = 0;
       try {
         await this.#append(batch);
+        // An event may still arrive during shutdown, and nothing else would close its file.
+        if (this.#isDisposed) await this.#closeFile();
       } catch (error) {
         this.#lost += batch.length;
         this.#options.logger.warn(
           { error: messageOf(error) },
           "cannot write events; check the disk of the data directory",
         );
-        await this.#handle?.close().catch(() => undefined);
-        this.#handle = undefined;
+        await this.#closeFile().catch(() => undefined);
         return;
       }
       // Reported only when the queue is empty, so that the report is not dropped too.
@@ -232,7 +241,7 @@ export class EventJournal implements AsyncDisposable {
     const file = this.#current();
     const { isDurable, directory } = this.#options;
     if (this.#handle === undefined) {
-      this.#handle = await open(this.#pathOf(file.number), "a", 0o600);
+      this.#handle = await openFile(this.#pathOf(file.number), "a", 0o600);
       if (isDurable) await syncDirectory(directory);
     }
     const text = batch.map(({ line }) => line).join("");
@@ -260,8 +269,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   async #rotate(number: number): Promise<void> {
-    await this.#handle?.close();
-    this.#handle = undefined;
+    await this.#closeFile();
     this.#files.push({ number, bytes: 0, events: 0, newestMs: 0 });
     await this.#dropOld();
     const files = this.#files.slice(0, -1);

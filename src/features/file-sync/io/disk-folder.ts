@@ -1,20 +1,12 @@
 import { type Stats, watch } from "node:fs";
-import {
-  access,
-  constants,
-  type FileHandle,
-  lstat,
-  open,
-  readdir,
-  readlink,
-  stat,
-} from "node:fs/promises";
+import { access, constants, lstat, readdir, readlink, stat } from "node:fs/promises";
 import {
   type FileOwner,
   toContainerOwner,
   toHostOwner,
 } from "../../../agent/runtime/user-remap.ts";
 import { codeOf } from "../../../lib/index.ts";
+import { openFile, readChunks } from "../../../lib/io/open-file.ts";
 import { maxSyncBytes } from "../listing.ts";
 import type { FoundEntry } from "../merge.ts";
 import { parentOf } from "../paths.ts";
@@ -89,7 +81,7 @@ async function inspectPath(
   const version = versionOf(stats);
   if (version !== undefined && version === earlier?.version)
     return { ...found, kind: "file", content: earlier.content, version };
-  await using handle = await open(name, noFollowFlags);
+  await using handle = await openFile(name, noFollowFlags);
   if (stats.isDirectory()) {
     return {
       ...found,
@@ -98,7 +90,7 @@ async function inspectPath(
     };
   }
   // A file above the size limit cannot match a synced one, so the rest need not be hashed.
-  const chunks = readChunks(handle, Math.min(stats.size, maxSyncBytes) + 1, buffer);
+  const chunks = readChunks(handle, buffer, Math.min(stats.size, maxSyncBytes) + 1);
   return { ...found, kind: "file", content: await digestStream(chunks), version };
 }
 
@@ -112,22 +104,12 @@ function versionOf(stats: Stats): string | undefined {
   return [stats.ino, stats.size, stats.ctimeMs].join();
 }
 
-/** Each chunk overwrites the one before it. */
-async function* readChunks(handle: FileHandle, maxBytes: number, buffer: Buffer) {
-  for (let left = maxBytes; left > 0;) {
-    const { bytesRead } = await handle.read(buffer, 0, Math.min(left, buffer.length));
-    if (bytesRead === 0) return;
-    yield buffer.subarray(0, bytesRead);
-    left -= bytesRead;
-  }
-}
-
 async function watchAll(root: string, paths: readonly string[], listener: () => void) {
   await using resolver = new SafePathResolver(root);
   using watchers = new DisposableStack();
   try {
     for (const path of paths) {
-      await using handle = await open(await resolver.resolve(path), noFollowFlags);
+      await using handle = await openFile(await resolver.resolve(path), noFollowFlags);
       const watcher = watch(descriptorPath(handle), { persistent: false }, listener).on(
         "error",
         listener,

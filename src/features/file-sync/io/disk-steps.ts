@@ -2,12 +2,10 @@
 
 import {
   constants,
-  type FileHandle,
   lchown,
   link,
   lstat,
   mkdir,
-  open,
   readdir,
   rename,
   rmdir,
@@ -22,6 +20,7 @@ import {
   syncEntries,
   syncFileSystem,
 } from "../../../lib/io/atomic-file.ts";
+import { type OpenFile, openFile, readChunks } from "../../../lib/io/open-file.ts";
 import type { FileEntry } from "../listing.ts";
 import type { SyncStep } from "../merge.ts";
 import type { ApplyStepsOptions, EarlierCopy } from "../volume-folder.ts";
@@ -122,7 +121,7 @@ async function put(
       await (entry.kind === "link" ? symlink(entry.content, tempPath) : mkdir(tempPath, 0o700));
       return await adjust(tempPath, entry);
     }
-    await using file = await open(tempPath, "wx", 0o600);
+    await using file = await openFile(tempPath, "wx", 0o600);
     await file.writeFile(await readBytes(entry));
     await setAttributes(file, entry);
   };
@@ -154,8 +153,8 @@ async function restoreReplacedInode(name: string, entry: FileEntry): Promise<boo
     const path = join(volume, each);
     if (each.startsWith(replacedPrefix)) kept.push({ path, atMs: (await lstat(path)).ctimeMs });
   }
-  await using current = await open(name, noFollowFlags);
-  const backup = backupPath(await digestStream(current.createReadStream()));
+  await using current = await openFile(name, noFollowFlags);
+  const backup = backupPath(await digestStream(readChunks(current, Buffer.allocUnsafe(65_536))));
   const earlier = kept.find(({ path }) => path === backupPath(entry.content));
   const others = kept.filter((each) => each !== earlier).sort((a, b) => b.atMs - a.atMs);
   for (const { path } of [...others.slice(maxReplaced - 1), { path: backup }])
@@ -170,11 +169,11 @@ async function restoreReplacedInode(name: string, entry: FileEntry): Promise<boo
 async function adjust(name: string, entry: FileEntry): Promise<void> {
   if (entry.kind === "link")
     return await lchown(name, entry.uid, entry.gid).catch(ignoreUnprivileged);
-  await using handle = await open(name, noFollowFlags);
+  await using handle = await openFile(name, noFollowFlags);
   await setAttributes(handle, entry);
 }
 
-async function setAttributes(handle: FileHandle, { uid, gid, mode }: FileEntry): Promise<void> {
+async function setAttributes(handle: OpenFile, { uid, gid, mode }: FileEntry): Promise<void> {
   await handle.chown(uid, gid).catch(ignoreUnprivileged);
   await handle.chmod(mode);
 }
@@ -192,7 +191,7 @@ async function removeAll(name: string | Buffer): Promise<void> {
     if (codeOf(error) === "ENOENT") return;
     if (codeOf(error) !== "EISDIR") throw error;
   }
-  await using directory = await open(name, noFollowFlags | constants.O_DIRECTORY);
+  await using directory = await openFile(name, noFollowFlags | constants.O_DIRECTORY);
   for (const each of await readdir(descriptorPath(directory), { encoding: "buffer" })) {
     await removeAll(Buffer.concat([Buffer.from(`${descriptorPath(directory)}/`), each]));
   }

@@ -1,6 +1,7 @@
 // Resolves paths in a container-writable directory without following symlinks.
 
-import { constants, type FileHandle, open } from "node:fs/promises";
+import { constants } from "node:fs/promises";
+import { type OpenFile, openFile } from "../../../lib/io/open-file.ts";
 
 /** `O_NONBLOCK` avoids hanging if the path has been replaced by a FIFO. */
 export const noFollowFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
@@ -13,7 +14,7 @@ export const noFollowFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constan
 export class SafePathResolver implements AsyncDisposable {
   readonly #root: string;
   /** The open directories of the last resolved path. */
-  readonly #open: { readonly name: string; readonly handle: FileHandle }[] = [];
+  readonly #open: { readonly name: string; readonly handle: OpenFile }[] = [];
 
   constructor(root: string) {
     this.#root = root;
@@ -30,7 +31,10 @@ export class SafePathResolver implements AsyncDisposable {
     const differing = this.#open.findIndex(({ name }, depth) => name !== names[depth]);
     if (differing >= 0) await this.#closeFrom(differing);
     for (const name of names.slice(this.#open.length)) {
-      const handle = await open(`${this.#current}/${name}`, noFollowFlags | constants.O_DIRECTORY);
+      const handle = await openFile(
+        `${this.#current}/${name}`,
+        noFollowFlags | constants.O_DIRECTORY,
+      );
       this.#open.push({ name, handle });
     }
     return `${this.#current}/${last}`;
@@ -50,6 +54,6 @@ export class SafePathResolver implements AsyncDisposable {
   }
 }
 
-export function descriptorPath({ fd }: FileHandle): string {
+export function descriptorPath({ fd }: OpenFile): string {
   return `/proc/self/fd/${fd}`;
 }

@@ -12,11 +12,11 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Container, containerLabels } from "../../../agent/runtime/index.ts";
 import { codeOf, type Logger, messageOf, type TaskId, taskId } from "../../../lib/index.ts";
 import { writeFileAtomic } from "../../../lib/io/atomic-file.ts";
+import { openFile } from "../../../lib/io/open-file.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { maxTerminationMessageBytes } from "../../../model/state/termination-messages.ts";
 import type { TaskMemory } from "../../secrets/io/task-memory.ts";
@@ -147,7 +147,7 @@ function removeOtherRuns(directory: string, next: string): void {
 
 async function readTail(path: string): Promise<Buffer | undefined> {
   try {
-    await using file = await open(path);
+    await using file = await openFile(path);
     const position = Math.max(0, (await file.stat()).size - maxTerminationMessageBytes);
     const { buffer, bytesRead } = await file.read(Buffer.alloc(maxTerminationMessageBytes), {
       position,

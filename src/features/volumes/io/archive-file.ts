@@ -1,12 +1,13 @@
 // Writes and inspects the gzip archives of scheduled volume exports.
 
 import { createWriteStream } from "node:fs";
-import { open, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { batchChunks } from "../../../lib/chunks.ts";
 import type { Abortable } from "../../../lib/index.ts";
+import { openFile } from "../../../lib/io/open-file.ts";
 import { freeSpaceCheckBytes, requireFreeSpace } from "../../../transport/blobs/io/free-space.ts";
 import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./archive-inventory.ts";
@@ -26,7 +27,7 @@ const commentPattern = /^skein\.lineage=(\S+)( empty)?(?: sequence=(\d{1,15}))?$
 
 /** Reads the lineage, number and size of an archive, for rotation. */
 export async function inspectArchiveFile(path: string): Promise<ExportArchive> {
-  await using file = await open(path);
+  await using file = await openFile(path);
   const { buffer } = await file.read(Buffer.alloc(gzipHeader.bytes + maxCommentBytes));
   const [comment = ""] = buffer.toString("latin1", gzipHeader.bytes).split("\0", 1);
   const [, lineage, empty, sequence] = commentPattern.exec(comment) ?? [];

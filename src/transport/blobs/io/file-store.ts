@@ -1,11 +1,12 @@
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
-import { open, readdir, rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type BlobRef, type Bytes, digestSchema } from "../../../lib/blob-ref.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { commitAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { recordBulkTransfer } from "../../../lib/io/heap-growth.ts";
+import { openFile } from "../../../lib/io/open-file.ts";
 import type { BlobStore } from "../blob-store.ts";
 import { ContentError } from "../errors.ts";
 import { freeSpaceCheckBytes, requireFreeSpace } from "./free-space.ts";
@@ -121,7 +122,7 @@ class FileBlobStore implements BlobStore {
     { expected, signal }: WriteOptions,
   ): Promise<BlobRef> {
     if (!existsSync(this.#directory)) createDirectorySync(this.#directory);
-    await using file = await open(path, "a", 0o600);
+    await using file = await openFile(path, "a", 0o600);
     let { size } = await file.stat();
     const hash = createHash("sha256");
     const existing = size > 0 ? createReadStream(path, { highWaterMark: chunkBytes, signal }) : [];

@@ -1,17 +1,14 @@
-import { type FileHandle, open } from "node:fs/promises";
 import { codeOf } from "../../../../lib/index.ts";
+import { type OpenFile, openFile } from "../../../../lib/io/open-file.ts";
 import type { ContainerLogLine } from "../../container-runtime.ts";
 
 const chunkBytes = 64 * 1024;
 const linePattern = /^(\d+) ([oe]) (.*)$/s;
 
-/**
- * Reads a process's log file line by line, even while it grows or after it is renamed. It must be
- * closed on every path, because Node ends the process when it collects an open `FileHandle`.
- */
+/** Reads a process's log file line by line, even while it grows or after it is renamed. */
 export class LineReader implements AsyncDisposable {
   readonly #path: string;
-  #file: FileHandle | undefined;
+  #file: OpenFile | undefined;
   #inode: number | undefined;
   #offset = 0;
   #rest: Buffer = Buffer.alloc(0);
@@ -72,8 +69,11 @@ export class LineReader implements AsyncDisposable {
 
   async #openFile(): Promise<void> {
     try {
-      this.#file = await open(this.#path, "r");
-      this.#inode = (await this.#file.stat()).ino;
+      await using cleanup = new AsyncDisposableStack();
+      const file = cleanup.use(await openFile(this.#path));
+      this.#inode = (await file.stat()).ino;
+      this.#file = file;
+      cleanup.move();
     } catch (error) {
       if (codeOf(error) !== "ENOENT") throw error;
     }

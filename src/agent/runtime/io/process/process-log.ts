@@ -1,11 +1,12 @@
 // Collects a process's stdout and stderr into a timestamped, rotated log.
 
 import { fstatSync, ftruncateSync } from "node:fs";
-import { type FileHandle, open, rename, stat, writeFile } from "node:fs/promises";
+import { rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { type Clock, codeOf, elapsedMs, type Wakeup } from "../../../../lib/index.ts";
 import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
+import { type OpenFile, openFile } from "../../../../lib/io/open-file.ts";
 import type { ContainerLogLine, ContainerLogOptions } from "../../container-runtime.ts";
 import { LineReader } from "./process-log-reader.ts";
 import { readIfPresent } from "./process-supervisor.ts";
@@ -194,7 +195,7 @@ export class ProcessLog {
 
   async #collectStream(
     stream: ContainerLogLine["stream"],
-    file: FileHandle,
+    file: OpenFile,
     { isLast }: { readonly isLast: boolean },
   ): Promise<void> {
     const { size } = await file.stat();
@@ -221,7 +222,7 @@ export class ProcessLog {
     await this.#truncateIfRead(stream, file);
   }
 
-  async #truncateIfRead(stream: ContainerLogLine["stream"], file: FileHandle): Promise<void> {
+  async #truncateIfRead(stream: ContainerLogLine["stream"], file: OpenFile): Promise<void> {
     const offset = this.#offsets[stream];
     if (offset < truncateBytes) return;
     // Synchronous, to minimize the window between the check and the truncation.
@@ -255,9 +256,9 @@ export class ProcessLog {
   }
 }
 
-async function openIfPresent(path: string): Promise<FileHandle | undefined> {
+async function openIfPresent(path: string): Promise<OpenFile | undefined> {
   try {
-    return await open(path, "r+");
+    return await openFile(path, "r+");
   } catch (error) {
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;

@@ -1,6 +1,5 @@
 // Both ends of the debug protocol: the log levels, settings and recent logs of a node.
 
-import { open } from "node:fs/promises";
 import { loadavg, release } from "node:os";
 import { z } from "zod";
 import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
@@ -10,6 +9,7 @@ import type { Abortable } from "../../../../lib/async.ts";
 import { formatIsoTime } from "../../../../lib/format-time.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
+import { openFile } from "../../../../lib/io/open-file.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { describeRpcFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
@@ -138,7 +138,7 @@ function toLevelView({
 /** Returns the last complete lines of a file. */
 async function readLastLines(path: string): Promise<string[]> {
   try {
-    await using file = await open(path);
+    await using file = await openFile(path);
     const position = Math.max(0, (await file.stat()).size - proxyLogBytes);
     const { buffer, bytesRead } = await file.read(Buffer.alloc(proxyLogBytes), { position });
     return buffer

@@ -1,13 +1,14 @@
 // Recognizes the files of a database, which a backup cannot read safely while they change.
 
 import { constants, type Dirent } from "node:fs";
-import { open, opendir } from "node:fs/promises";
+import { opendir } from "node:fs/promises";
 import { basename, join, relative } from "node:path";
 import {
   normalizeTarPath,
   verifyTarComplete,
 } from "../../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import type { Abortable } from "../../../../lib/index.ts";
+import { openFile } from "../../../../lib/io/open-file.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
 
 const typesByFileName: ReadonlyMap<string, Database["type"]> = new Map([
@@ -98,7 +99,7 @@ async function listEntries(directory: string): Promise<readonly Dirent[] | undef
 export async function hasSqliteHeader(path: string | Buffer): Promise<boolean> {
   try {
     // A task could have replaced the file with a link or a pipe.
-    await using file = await open(
+    await using file = await openFile(
       path,
       constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
     );

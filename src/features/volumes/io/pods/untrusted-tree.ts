@@ -2,19 +2,11 @@
 // descriptor and follows no symlink, so swapping one in cannot redirect it.
 
 import { constants, type Stats } from "node:fs";
-import {
-  chmod,
-  chown,
-  type FileHandle,
-  lstat,
-  mkdir,
-  open,
-  readdir,
-  realpath,
-} from "node:fs/promises";
+import { chmod, chown, lstat, mkdir, readdir, realpath } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { type Abortable, codeOf } from "../../../../lib/index.ts";
 import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
+import { type OpenFile, openFile } from "../../../../lib/io/open-file.ts";
 
 /** O_PATH: pins a file without opening it, which could block on a pipe or affect a device. */
 export const pinFlags = 0o10000000 | constants.O_NOFOLLOW;
@@ -22,7 +14,7 @@ export const pinFlags = 0o10000000 | constants.O_NOFOLLOW;
 export const maxDepth = 512;
 
 /** A path to exactly the pinned file, also for a child process. */
-export function pathOfHandle({ fd }: FileHandle): string {
+export function pathOfHandle({ fd }: OpenFile): string {
   return `/proc/${process.pid}/fd/${fd}`;
 }
 
@@ -30,13 +22,13 @@ export function pathOfHandle({ fd }: FileHandle): string {
  * Pins a file or directory inside `root`. Missing directories are created with the root's mode.
  * @throws if the path leads outside `root`.
  */
-export async function openSubpath(root: string, subpath: string): Promise<FileHandle> {
+export async function openSubpath(root: string, subpath: string): Promise<OpenFile> {
   const base = await realpath(root);
   const names = relative(base, await resolveExisting(join(base, subpath))).split("/");
   if (subpath.startsWith("/") || [...names, ...subpath.split("/")].includes(".."))
     throw new Error(`the subPath ${subpath} leads outside the volume`);
-  let current = await open(base, pinFlags);
-  const { mode } = await current.stat();
+  const { mode } = await lstat(base);
+  let current = await openFile(base, pinFlags);
   for (const name of names.filter(Boolean)) {
     await using parent = current;
     current = await openChild(`${pathOfHandle(parent)}/${name}`, mode);
@@ -44,9 +36,9 @@ export async function openSubpath(root: string, subpath: string): Promise<FileHa
   return current;
 }
 
-async function openChild(path: string, mode: number): Promise<FileHandle> {
+async function openChild(path: string, mode: number): Promise<OpenFile> {
   const isNew = await mkdir(path).then(() => true, ignoring("EEXIST"));
-  const child = await open(path, isNew ? pinFlags | constants.O_DIRECTORY : pinFlags);
+  const child = await openFile(path, isNew ? pinFlags | constants.O_DIRECTORY : pinFlags);
   try {
     if ((await child.stat()).isSymbolicLink())
       throw new Error(`the symlink ${basename(path)} leads outside the volume, or nowhere`);
@@ -83,7 +75,7 @@ async function grantEntry(path: Buffer, depth: number, options: GroupOptions): P
   if (depth > maxDepth) throw new Error(`its directories are nested deeper than ${maxDepth}`);
   const seen = await lstat(path);
   if (!seen.isDirectory() && isGranted(seen, gid)) return;
-  await using handle = await open(path, pinFlags);
+  await using handle = await openFile(path, pinFlags);
   const [pinned, stats] = [pathOfHandle(handle), await handle.stat()];
   // A directory comes after its contents, so a granted root means that the walk was completed.
   for (const name of stats.isDirectory() ? await readdir(pinned, "buffer") : [])

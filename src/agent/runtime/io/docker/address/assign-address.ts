@@ -1,10 +1,11 @@
 // Puts a task's address on the interface of a container's network namespace.
 
-import { open, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { BlockList } from "node:net";
 import { embeddedDnsAddress, hasEmbeddedDns } from "../../../../../lib/embedded-dns.ts";
 import { CodedError, shellQuote } from "../../../../../lib/index.ts";
 import { findProgram } from "../../../../../lib/io/find-program.ts";
+import { openFile } from "../../../../../lib/io/open-file.ts";
 import { runTool } from "../../../../../lib/io/run-tool.ts";
 import { trackedSeconds } from "../../../../../model/spec/network/connection-tracking.ts";
 import { hairpinSourceAddress } from "../../../../../model/spec/network/hairpin-address.ts";
@@ -49,7 +50,7 @@ export async function assignAddress(pid: number, assignment: AddressAssignment):
   const missing = findMissingTool();
   if (missing !== undefined) throw new CodedError("not_installed", missing);
   // Held open, so that a reused pid cannot lead the commands to another namespace.
-  await using namespace = await open(`/proc/${pid}/ns/net`);
+  await using namespace = await openFile(`/proc/${pid}/ns/net`);
   const { device, routes, hasEngineResolver } = await inspectNamespace(pid, assignment.bridge);
   const { task, bridge, resolver } = assignment;
   const rules = listAddressRules(assignment);

@@ -1,8 +1,8 @@
 // Sets up the network namespace and the hosts file of a running sandbox.
 
 import { constants } from "node:fs";
-import { open } from "node:fs/promises";
 import { CodedError } from "../../../../../lib/index.ts";
+import { openFile } from "../../../../../lib/io/open-file.ts";
 import type { Container, SandboxOptions } from "../../../container-runtime.ts";
 import { assignAddress } from "../address/assign-address.ts";
 import type { DockerEngine } from "../docker-engine.ts";
@@ -23,7 +23,7 @@ export async function configureSandbox(
     (abortSignal) => engine.docker.getContainer(id).inspect({ abortSignal }),
     { signal },
   );
-  await using file = await open(HostsPath, constants.O_RDWR | constants.O_NOFOLLOW);
+  await using file = await openFile(HostsPath, constants.O_RDWR | constants.O_NOFOLLOW);
   const { buffer } = await file.read(Buffer.alloc(header.length), { position: 0 });
   if (buffer.includes(marker)) return;
   if (network?.address !== undefined && network.address !== address) {
