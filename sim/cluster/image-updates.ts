@@ -15,7 +15,7 @@ type Deps = Pick<
   "state" | "observations" | "isLeader" | "submit" | "clock" | "logger"
 >;
 
-/** Its own, because an update waits for the other releases of its project. */
+/** A separate namespace, because an update waits for the other releases of its project. */
 const namespace = "follows";
 const key = serviceKey(namespace, "web");
 const [firstDigest, fixedDigest] = ["1", "2"].map((digit) => `sha256:${digit.repeat(64)}`);

@@ -23,7 +23,7 @@ export type Run = {
   readonly startedAtMs: number;
   readonly readyAtMs: number;
   isStopping?: true;
-  /** It ran until it was done, or until it failed by itself. */
+  /** Set if the program ran until it was done, or until it failed by itself. */
   exitCode?: number;
   endedAtMs?: number;
 };

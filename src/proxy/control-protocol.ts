@@ -218,7 +218,7 @@ const openConnectionsSchema = z.object({
 
 export type OpenConnections = z.infer<typeof openConnectionsSchema>;
 
-/** Its connections are absent until it has first responded. */
+/** An old proxy's connections are absent until it has first responded. */
 const oldProxySchema = openConnectionsSchema.partial().extend({
   pid: z.int(),
   replacedAtMs: z.number(),

@@ -96,9 +96,11 @@ export type ServicePlan = {
 type Candidate = {
   readonly endpoint: Endpoint;
   readonly reachability: NodeAvailability;
-  /** It gets traffic only if no other does, as when its revision currently receives none. */
+  /**
+   * The replica gets traffic only if no other does, as when its revision currently receives none.
+   */
   readonly isStandby: boolean;
-  /** Its container runs, but is starting or unhealthy. */
+  /** The replica's container runs, but is starting or unhealthy. */
   readonly isUnready?: boolean;
 };
 

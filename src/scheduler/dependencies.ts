@@ -192,7 +192,7 @@ function checkDependency(
     return dependency.isRequired ? unmet(", but that service does not exist") : undefined;
   }
   if (isSwitchedOff(other.spec)) return undefined;
-  // It is healthy before its dump is loaded.
+  // A database is healthy before its dump is loaded.
   const isLoading = findRestoreOfService(draft.view.stateFor(key), key)?.phase === "starting";
   if (isLoading && isJobMode(service.spec.mode)) return unmet(": it is being restored");
   const { release, member } = draft.view.membership(key) ?? {};
@@ -231,7 +231,8 @@ function checkDependency(
     );
   }
   if (run?.state === "succeeded" || isWithheld(other)) return undefined;
-  // It stays on a version that has failed, so waiting for it would keep this service from going back.
+  // The dependency stays on a version that has failed, so waiting for it would keep this service
+  // from going back.
   const staysFailed = member?.exception !== undefined && release?.failedService === name;
   if (isGoingBack(service) && (staysFailed || other.pauseCause === "failed")) return undefined;
   // It has served before, and the first connection wakes it.

@@ -143,7 +143,7 @@ t.test(
     alerts.run(60_000);
     const remedy = new RegExp(`skein node rm --force ${writer.nodeId}.*fence: false`);
     t.match(alerts.texts().join(), remedy);
-    // Its node does not learn that it now needs a lease.
+    // The writer's node does not learn that it now needs a lease.
     web.cluster.submit({ kind: "set_max_voters", maxVoters: 3 });
     await web.deploy({ image: "web:2" });
     t.equal(countOthers(web, writer), 0, "an update");

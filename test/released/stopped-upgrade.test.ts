@@ -118,7 +118,7 @@ await t.test(
 
     await follower.stop("SIGTERM");
     await started;
-    // It may answer before the entry reaches it.
+    // The follower may answer before the entry reaches it.
     await Promise.allSettled([follower.start(undefined)]);
     await follower.ended();
     t.match(readFileSync(`${follower.dataDirectory}.log`, "utf8"), /cluster version 9.*Upgrade it/);

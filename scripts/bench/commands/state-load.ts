@@ -57,7 +57,7 @@ async function timeState(workspace: Workspace, count: number): Promise<void> {
     `test $(skein certificate ls | grep -c valid) -ge ${numbers.length}`,
   );
   for (const words of commands) await workspace.time(words, `skein ${words}`);
-  // Its status says what it has found.
+  // The exit status of `doctor` says what it has found.
   await workspace.time("doctor", "skein doctor | grep . || true");
   await workspace.time("completion", "skein __complete -- logs ''");
   for (const path of apiPaths) await workspace.time(`API: ${path}`, `api ${path}`);

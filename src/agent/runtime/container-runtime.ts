@@ -99,7 +99,10 @@ export type Container = {
     readonly message: string;
     readonly details?: FailureDetails;
     readonly output?: string;
-    /** It is `unhealthy` after a check during a pause. See {@link ContainerPauses.overlaps}. */
+    /**
+     * The container is `unhealthy` after a check during a pause. See {@link
+     * ContainerPauses.overlaps}.
+     */
     readonly isInconclusive?: true;
   };
   /** The addresses at which the host reaches its exposed ports. Empty unless it is running. */

@@ -145,7 +145,7 @@ export function serviceView(
     updatedAt: formatIsoTime(service.updatedAtMs),
     job: jobView(facts.state, service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
-    // They are derived from the rest of the view.
+    // The conditions are derived from the rest of the view.
     conditions: [],
   };
   const { nowMs = 0 } = facts;

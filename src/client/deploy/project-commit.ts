@@ -24,7 +24,8 @@ export class CommitLookup implements Disposable {
     this.#isDirty = this.#id.then(
       (id) => id !== undefined && hasUncommittedChanges(git, directory),
     );
-    // They reject only when aborted, which `read` reports if the result is still needed.
+    // The Git commands reject only when aborted, which `read` reports if the result is still
+    // needed.
     this.#isDirty.catch(() => undefined);
   }
 

@@ -47,7 +47,10 @@ export class ReleaseWatch {
   #services: readonly ServiceView[] | undefined;
   #records: readonly ReleaseView[] | undefined;
 
-  /** It adds the other members of a release to `names`, and removes those that a later one took. */
+  /**
+   * The watch adds the other members of a release to `names`, and removes those that a later one
+   * took.
+   */
   constructor(context: RolloutContext, names: Set<string>, options: ReleaseOptions) {
     this.#context = context;
     this.#names = names;

@@ -44,7 +44,7 @@ type Entrance = {
   readonly manifest?: ObjectName;
   readonly status: BackendStatus;
   readonly rule?: HostRule;
-  /** It still serves, or nothing shows that it has clients. */
+  /** The backend still serves, or nothing shows that it has clients. */
   readonly isWarning?: boolean;
 };
 

@@ -17,7 +17,7 @@ export function toSeenTag(earlier: readonly RepositorySnapshot[]): string {
 
 /** Sorts by these fields, in this order. */
 type Rank = {
-  /** Its own number or, if it has none, that of the last backup before it. */
+  /** The backup's own number or, if it has none, that of the last backup before it. */
   readonly sequence: number;
   /** The latest date among an unnumbered backup and its ancestors. A numbered one comes first. */
   readonly notBeforeMs: number;

@@ -18,7 +18,7 @@ import { writeStatus } from "./write-status.ts";
 
 /** The least time between two attempts. */
 const minIntervalMs = 5_000;
-/** It takes 120 requests a minute, and the end of an alert needs two. */
+/** PagerDuty takes 120 requests a minute, and the end of an alert needs two. */
 const pagerDutyIntervalMs = 1_500;
 
 export function startDeliveryLoop(

@@ -131,7 +131,7 @@ function checkReceiver(
 }
 
 function checkPagerDuty({ pathname }: URL, routingKey = ""): void {
-  // Its other endpoints also respond with 202, but open no incident from these events.
+  // PagerDuty's other endpoints also respond with 202, but open no incident from these events.
   if (!pathname.endsWith("/v2/enqueue"))
     refuse("The URL is not that of PagerDuty's Events API v2, which ends with /v2/enqueue");
   if (routingKey.length !== routingKeyLength)

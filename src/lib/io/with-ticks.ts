@@ -22,7 +22,7 @@ export async function* withTicks<T>(
         return;
       } else {
         next = iterator.next();
-        // It may reject while the caller handles this value. The next race then throws that.
+        // `next` may reject while the caller handles this value. The next race then throws that.
         next.catch(() => undefined);
         yield result.value;
       }

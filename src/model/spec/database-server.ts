@@ -27,7 +27,7 @@ const productNames: readonly (readonly [string, RegExp])[] = [
   ["MariaDB", /^mariadb(?:-galera)?$/],
   ["MongoDB", /^mongo(?:db)?(?:-community-server|-enterprise-server)?$/],
 ];
-/** Their files record the full version, and an older patch release refuses them. */
+/** Products whose files record the full version, so that an older patch release refuses them. */
 const strictProducts = /^(?:elasticsearch|opensearch|neo4j)$/;
 /** Other products whose tags are their versions. A user's own image has tags of its own. */
 const otherProducts =

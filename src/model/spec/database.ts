@@ -65,7 +65,10 @@ export function keepsDatabase(container: Container): boolean {
   return written.length > 0 && (startsServer || hasPort);
 }
 
-/** Its data directory is in memory, or it is a Redis that writes neither snapshots nor a log. */
+/**
+ * Whether the data directory is in memory, or the container is a Redis that writes neither
+ * snapshots nor a log.
+ */
 function hasDisabledPersistence({ mounts, command = [] }: Container): boolean {
   const isInMemory = mounts.some(({ kind, target }) => kind === "tmpfs" && isDataDirectory(target));
   if (isInMemory) return !mounts.some(mayHoldData);

@@ -91,13 +91,15 @@ export const discoveryServiceSchema = z.object({
   address,
   /** Its networks by cluster-wide name, with its lower-case aliases on each. */
   networks: z.array(z.object({ name: text, aliases: texts })).readonly(),
-  /** It is a frontend. Its tasks belong to other services, and list the frontend's ports. */
+  /**
+   * The service is a frontend. Its tasks belong to other services, and list the frontend's ports.
+   */
   frontend: frontendSchema.optional(),
-  /** Its tasks are pods, which have DNS names only through frontends. */
+  /** The service's tasks are pods, which have DNS names only through frontends. */
   isSandboxed: optionalTrue,
-  /** Its names resolve to the address of its only slot: see `peer-references.ts`. */
+  /** The service's names resolve to the address of its only slot: see `peer-references.ts`. */
   resolvesToSlot: optionalTrue,
-  /** Its names resolve to the addresses of its serving tasks. */
+  /** The service's names resolve to the addresses of its serving tasks. */
   resolvesToTasks: optionalTrue,
   /** All of its networks are internal, so it has no egress. */
   isInternal: optionalTrue,

@@ -65,7 +65,7 @@ export type ClosedPort = { readonly address?: string; readonly port: number };
 /** The host's end of a container's veth pair, and the addresses that the container may send from. */
 export type BridgePort = {
   readonly index: number;
-  /** Its name. Only iptables needs it. */
+  /** The interface's name, which only iptables needs. */
   readonly device?: string | undefined;
   readonly mac: string;
   readonly address: string;

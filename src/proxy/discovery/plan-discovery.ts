@@ -208,7 +208,8 @@ function computeRank(
   const hasSandbox = isPod(state, task);
   if (service === undefined || task.desired !== "running") {
     if (hasSandbox) return ranks.stopping;
-    // Its node keeps it running for the dependents that are stopping, which may still connect.
+    // The node keeps the task running for the dependents that are stopping, which may still
+    // connect.
     return listLeavingDependents(state, task).length > 0 ? ranks.lastResort : undefined;
   }
   // A pod's main container already runs while the task is starting.

@@ -53,7 +53,7 @@ function describeActiveBackup({
 
 const clusterBackupReasons = ["cluster_backup_failed", "cluster_backup_off", "backups_paused"];
 
-/** They name the leader or the cluster, so no volume leads to them. */
+/** These alerts name the leader or the cluster, so no volume leads to them. */
 export function findClusterBackupAlerts({ alerts }: Mirror): readonly AlertView[] {
   return alerts.all.filter(({ reason }) => clusterBackupReasons.includes(reason));
 }

@@ -9,7 +9,9 @@ export function describeAbandonment(revision: RevisionView): string | undefined 
   return revision.wasRolledBack ? "rolled back" : undefined;
 }
 
-/** It failed itself, and did not only go back with another service of its release. */
+/**
+ * Whether the revision failed itself, and did not only go back with another service of its release.
+ */
 function hasOwnFailure({ hasFailed, failedService }: RevisionView): boolean {
   return hasFailed && failedService === undefined;
 }

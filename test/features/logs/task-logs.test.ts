@@ -250,7 +250,7 @@ t.test("a followed filter gets the earlier matches of a node that returns", asyn
   const options = { follow: true, filter: "error", tail: 5, signal: ending.signal };
   const lines = local.logs.read(() => true, options)[Symbol.asyncIterator]();
   t.match(await lines.next(), { value: { stream: "missing" } });
-  // Its clock is at the start, so that its line is older than the request.
+  // The other node's clock is at the start, so that its line is older than the request.
   const other = startNode({ hub, self: remoteTask.nodeId, clock: new VirtualClock() });
   await other.run(remoteTask.id, 0, "an earlier error");
   const texts = readTexts(lines, 1);

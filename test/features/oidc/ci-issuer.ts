@@ -67,7 +67,7 @@ type Key = Awaited<ReturnType<typeof createKey>>;
 
 export class CiIssuer {
   url = "";
-  /** It publishes all of them, and signs with the first. */
+  /** The issuer publishes all keys, and signs with the first. */
   keys: readonly [Key, ...Key[]];
   /** Overrides fields of its discovery document. */
   metadata: Claims = {};

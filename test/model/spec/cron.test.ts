@@ -168,7 +168,7 @@ t.test("a zone that is accepted has due times, even if IANA does not list it", a
   }
 });
 
-/** Their clocks change by half an hour, two hours or a whole day, or at midnight. */
+/** Zones whose clocks change by half an hour, two hours or a whole day, or at midnight. */
 const changingZones = [
   "Europe/Berlin",
   "Australia/Lord_Howe",

@@ -82,7 +82,7 @@ const planSchema = z.object({
   ),
   /** The services that come from Compose. */
   takenOver: z.array(name),
-  /** Their behavior, unless the files select one. */
+  /** The behavior of each such service, unless the files select one. */
   behaviors: z.record(name, z.enum(["skein", "compose", "on-failure"])),
   warnings: z.array(z.string()),
 });

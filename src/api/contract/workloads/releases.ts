@@ -47,9 +47,9 @@ export const releaseViewSchema = z.object({
   /** `failed`: nothing could go back, and it still succeeds if the failed service recovers. */
   outcome: z.enum(releaseOutcomes),
   failedService: z.string().optional(),
-  /** It succeeded, and the templates that a rollback to it needs are retained. */
+  /** The release succeeded, and the templates that a rollback to it needs are retained. */
   isRestorable: z.boolean(),
-  /** It is restorable, and a rollback to it would change nothing. */
+  /** The release is restorable, and a rollback to it would change nothing. */
   isCurrent: z.literal(true).optional(),
   /** The services that it changed. */
   services: z.array(memberViewSchema),

@@ -45,7 +45,7 @@ export const jobViewSchema = z.object({
     })
     .nullable(),
   nextDueAt: time.nullable(),
-  /** Its project went back to this revision, for which it does not run. */
+  /** The project went back to this revision, for which the job does not run. */
   skipsRun: z.literal(true).optional(),
   /** Ordered by number, newest last. */
   runs: z.array(runViewSchema),
@@ -91,7 +91,7 @@ export const serviceViewSchema = z.object({
       /** Whether this service has completed its part. */
       isDone: z.boolean(),
       failedService: z.string().optional(),
-      /** It is stopped because the project went back to a release without it. */
+      /** The service is stopped because the project went back to a release without it. */
       isLeftOut: z.literal(true).optional(),
     })
     .optional(),
@@ -108,11 +108,11 @@ export const serviceViewSchema = z.object({
     .optional(),
   /** Its service address. Absent until all nodes are upgraded. */
   address: z.string().optional(),
-  /** Its published ports, such as `:8080`, and ingress hosts. */
+  /** The published ports, such as `:8080`, and ingress hosts. */
   endpoints: z.array(z.string()),
   /** For a Kubernetes workload, the ports that its Services publish. */
   servicePorts: serviceSpecSchema.shape.ports.optional(),
-  /** Its published ports that answer only this cluster and private networks, or nobody. */
+  /** The published ports that answer only this cluster and private networks, or nobody. */
   privatePorts: z
     .array(
       z.object({ protocol: z.enum(["tcp", "udp"]), published: z.int(), isClosed: z.boolean() }),

@@ -76,7 +76,7 @@ function resolveTarget(
     );
   }
   validateContextName(name);
-  // Its token may be the only copy.
+  // The saved context may hold the only copy of its token.
   if (saved !== undefined && saved.login === undefined)
     throw new CliError("conflict", `Context "${name}" has another kind of access. Use a new name.`);
   for (const host of hosts) {

@@ -25,7 +25,7 @@ export type Cluster = { readonly dial: Dial; readonly fingerprint: string };
 /** @throws CliError `usage` */
 export function parseFingerprint(text: string, source: string): string {
   if (/^[0-9a-f]{64}$/.test(text.trim())) return text.trim();
-  // It is not quoted, because it may be a token.
+  // The value is not quoted, because it may be a token.
   throw new CliError(
     "usage",
     `${source} must be the 64 hexadecimal digits that an admin gets from: skein token trust ls`,

@@ -6,7 +6,7 @@ import { CliError } from "../cli-error.ts";
 import { type Dial, exchangeIdToken, parseFingerprint } from "./credential.ts";
 import type { CredentialSource } from "./renewing-transport.ts";
 
-/** It includes the waits of a job that is rate-limited. */
+/** The timeout includes the waits of a job that is rate-limited. */
 const timeoutMs = 60_000;
 
 export function createJobLogin(environment: NodeJS.ProcessEnv, dial: Dial): CredentialSource {

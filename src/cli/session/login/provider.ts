@@ -36,7 +36,10 @@ export async function signInWithDevice(
   });
 }
 
-/** It cannot be cancelled: the provider may replace the refresh token, which would then be lost. */
+/**
+ * A refresh cannot be cancelled: the provider may replace the refresh token, which would then be
+ * lost.
+ */
 export async function refreshTokens(
   provider: Provider,
   refreshToken: string,

@@ -83,7 +83,7 @@ function hasDump({ backup, within }: PlannedData): boolean {
 
 type Dump = {
   readonly data: PlannedData;
-  /** Its files are not restored yet. */
+  /** The dump's files are not restored yet. */
   readonly isAwaited: boolean;
   readonly restoreDatabase: RestoreDatabase;
 };
@@ -164,7 +164,7 @@ async function locate(context: Context, plan: Plan, data: PlannedData): Promise<
   }
   const node = await findNodeOf(context, [outer]);
   if (node === undefined) throw new Error(`It is inside ${outer.name}, which is not restored.`);
-  // It replaces only files that this run has put there.
+  // The request replaces only files that this run has put there.
   const replace = outer.target === "vacant" || outer.target === "missing";
   return { params, body: { ...body, node, replace } };
 }

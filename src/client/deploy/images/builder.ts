@@ -168,7 +168,7 @@ export class ImageBuilder {
     const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
     if (source?.kind === "file") {
       if (!source.read) return { path: this.#resolvePath(source.path) };
-      // It reaches the build in a variable, which cannot hold arbitrary bytes.
+      // The secret reaches the build in a variable, which cannot hold arbitrary bytes.
       const name = `The build secret ${source.path}`;
       const toError = (message: string) => new DeployError("usage", message);
       return { value: decodeText(source.read(), name, { isVerbatim: true, toError }) };

@@ -24,7 +24,7 @@ export function listUsers(state: ClusterState, store: Store): readonly Service[]
   const needed = listDependencies(state, services);
   return [...state.services.values()].filter((other) => {
     if (services.includes(other) || isSwitchedOff(other.spec)) return false;
-    // It would run again if it were stopped and started.
+    // A completed service would run again if it were stopped and started.
     if (isServiceComplete(state, other)) return false;
     if (mounting.some(({ service }) => service === serviceKeyOf(other.spec))) return true;
     if (!isServer || needed.includes(other)) return false;

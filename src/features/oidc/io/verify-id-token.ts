@@ -12,7 +12,7 @@ const algorithms = [
 ];
 const clockToleranceSeconds = 60;
 
-/** Its message completes "The ID token was refused: ". */
+/** An error whose message completes "The ID token was refused: ". */
 export class IdTokenError extends Error {}
 
 type VerifyOptions = Abortable & {

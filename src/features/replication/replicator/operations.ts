@@ -150,7 +150,7 @@ async function awaitStop(copy: LocalCopy, volumes: readonly string[], { signal }
   const stopTimesMs = tasks
     .flatMap((task) => templateOf(state.get(), task) ?? [])
     .map((template) => stopTimeMs(template));
-  // They still serve while their dependents stop.
+  // The tasks still serve while their dependents stop.
   const dependents = tasks.flatMap((task) =>
     listLeavingDependents(state.get(), { ...task, desired: "stopped" }),
   );

@@ -20,7 +20,7 @@ type Wording = {
   readonly listCaveat?: string;
 };
 
-/** It applies without a deploy, at the latest when all nodes are upgraded. */
+/** A change that applies without a deploy, at the latest when all nodes are upgraded. */
 type ChangeAtUpgrade = {
   readonly when: "upgrade";
   /** Names the services, objects or nodes that it applies to. */
@@ -29,7 +29,7 @@ type ChangeAtUpgrade = {
   ) => readonly string[] | Promise<readonly string[]>;
 };
 
-/** It applies to a service from its next deploy on. */
+/** A change that applies to a service from its next deploy on. */
 type ChangeAtDeploy = {
   readonly when: "deploy";
   /** Names whom it will apply to, if their specs alone do not show that. */

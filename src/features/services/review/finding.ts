@@ -14,7 +14,7 @@ export type Finding = {
   | {
       readonly kind: "error";
       readonly code: RejectionCode;
-      /** It endangers data, so even a rollback or a Kubernetes object is refused. */
+      /** The change endangers data, so even a rollback or a Kubernetes object is refused. */
       readonly isFinal?: true;
     }
 );

@@ -89,7 +89,7 @@ type Owner = {
   readonly name: string;
   readonly before: readonly LimitedPort[];
   readonly after: readonly LimitedPort[];
-  /** Its ports that do not say who their clients are. */
+  /** The ports that do not say who their clients are. */
   readonly unmarked: readonly PortSpec[];
   readonly isRewritten: boolean;
   describeRemedy(limited: LimitedPort): string;

@@ -40,7 +40,10 @@ export const networkSpec = z.strictObject({
   allow: texts.optional(),
   /** DNS names in its namespace for external targets, each an IPv4 address or a host name. */
   externals: stringMap.optional(),
-  /** Its names resolve to the addresses of its serving tasks, as with `endpoint_mode: dnsrr`. */
+  /**
+   * The service's names resolve to the addresses of its serving tasks, as with `endpoint_mode:
+   * dnsrr`.
+   */
   resolvesToTasks: optionalTrue,
 });
 

@@ -72,7 +72,8 @@ async function trySources() {
     otherAddress: await connects(container, { address: neighbour.address }),
     otherMac: await connects(container, { mac }),
   });
-  // Its own replies to ARP would race with those of the container that takes its address.
+  // The neighbour's own replies to ARP would race with those of the container that takes its
+  // address.
   run("ip link set eth0 arp off", neighbour);
   const withoutRules = await tryAll("02:00:00:00:00:01");
   const bridgePorts = await new BridgePortFinder().find(

@@ -86,7 +86,7 @@ export async function* runRestoreStep(
   const { volume } = data;
   const node = findNodeOf(context.state.get(), data);
   if (node === undefined) {
-    // Its files have gone with it.
+    // The node was removed, and the files have gone with it.
     if (step === "revert" || step === "discard")
       return yield { step: "done", volume, node: data.node };
     throw new ApiError("conflict", `${data.node} was removed during the restore of ${volume}.`);

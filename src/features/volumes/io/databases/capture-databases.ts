@@ -26,7 +26,7 @@ export type Capture = {
   readonly database?: Database["type"] | undefined;
   /** `base` has the data's parts under their absolute paths, for as long as `signal` allows. */
   readonly copy?: Abortable & { readonly base: string };
-  /** It has no copy, but it or another volume of its database has a dump. */
+  /** The volume has no copy, but it or another volume of its database has a dump. */
   readonly hasDump?: boolean | undefined;
   /** Set if the database's own tool has written that dump into it. */
   readonly command?: NonNullable<BackupView["command"]>;
@@ -34,7 +34,7 @@ export type Capture = {
   readonly error?: InconsistentDataError;
 };
 
-/** Its message has the cause. The remedy depends on what reads the data. */
+/** An error whose message has only the cause. The remedy depends on what reads the data. */
 export class InconsistentDataError extends Error {}
 
 type Options = Abortable & {

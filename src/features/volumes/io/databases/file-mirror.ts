@@ -42,7 +42,7 @@ const maxUnsyncedBytes = 16 * 2 ** 20;
 /** ext4, XFS and btrfs. Others, such as tmpfs and ZFS, date a write through a mapping late or never. */
 const typesWithTimelyStamps = new Set([0xef53, 0x58465342, 0x9123683e]);
 
-/** Its calls block, so it belongs in a thread of its own. */
+/** The mirror's calls block, so it belongs in a thread of its own. */
 export class FileMirror {
   readonly #directory: string;
   readonly #trees: readonly Tree[];

@@ -20,7 +20,7 @@ import { hasTaskEnded, nodesSharing } from "../volume-locks.ts";
 export type DataName = {
   /** The name of its storage record. */
   readonly name: string;
-  /** It differs from `name` if that is a template. */
+  /** The volume's name, which differs from `name` if that is a template. */
   readonly volume: string;
   readonly kind: StorageKind;
 };

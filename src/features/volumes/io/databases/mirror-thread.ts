@@ -77,7 +77,7 @@ function raisePriority(): Disposable | undefined {
   try {
     setPriority(constants.priority.PRIORITY_HIGHEST);
   } catch (error) {
-    // It takes a capability that the daemon may lack.
+    // Raising the priority takes a capability that the daemon may lack.
     if (codeOf((error as { info?: unknown }).info) === "EACCES") return undefined;
     throw error;
   }

@@ -248,7 +248,7 @@ function takesTaskAddress({ template, networkOf, pod }: ContainerRequest): boole
   // A pod's sandbox is configured before its containers start.
   if (pod !== undefined || networkOf !== undefined || template.networkMode !== undefined)
     return false;
-  // Their own NAT rules and routes would override ours.
+  // A container's own NAT rules and routes would override ours.
   return ![template, ...(template.pod?.others ?? [])].some(mayManageNetwork);
 }
 

@@ -29,7 +29,7 @@ export async function* verifyTarComplete(
   visit: EntryVisitor = () => undefined,
 ): AsyncGenerator<Uint8Array> {
   const parser = new TarParser(visit);
-  // It reads past the last entry, where a source such as gzip reports checksum errors.
+  // The loop reads past the last entry, where a source such as gzip reports checksum errors.
   for await (const chunk of archive) {
     for (let at = 0; at < chunk.length; at += maxStepBytes) {
       const part = chunk.subarray(at, at + maxStepBytes);

@@ -30,7 +30,9 @@ export type BodyReader = { readonly write: (chunk: Uint8Array) => void; readonly
 /** Called for each entry. It may throw to refuse the archive. */
 export type EntryVisitor = (entry: TarEntry) => BodyReader | undefined;
 
-/** It is synchronous, because awaiting each header and body would cost more than parsing them. */
+/**
+ * A synchronous parser, because awaiting each header and body would cost more than parsing them.
+ */
 export class TarParser {
   readonly #visit: EntryVisitor;
   #offset = 0;
