@@ -1,4 +1,4 @@
-// Upgrades a cluster of 0.5 under traffic, with a service for each default that has changed.
+// A stopped upgrade of a cluster of 0.5, with a service for each default that 0.6 has changed.
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,31 +7,15 @@ import t, { type Test } from "tap";
 import { startGitServer } from "../automation/gitops/git-server.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { outputOf } from "../e2e/kubernetes/cluster.ts";
-import { password, registry, startRegistry } from "../e2e/registry/private-registry.ts";
 import { relayFromNeighbour } from "../e2e/relay.ts";
 import { neighbour, testHostsUnavailable } from "../e2e/test-hosts.ts";
-import {
-  build,
-  buildOlder,
-  install,
-  ownVersion,
-  pack,
-  withNodeOf,
-} from "../e2e/upgrade/packages.ts";
-import {
-  affectedByDefault,
-  databaseImage,
-  files,
-  privateImage,
-  sourceFile,
-} from "./changed-defaults-05.ts";
+import { databaseImage, files, sourceFile } from "./changed-defaults-05.ts";
 import { DockerCluster } from "./docker-cluster.ts";
-import { releases } from "./release.ts";
+import { releases, requireRelease } from "./release.ts";
 
 const skip = testHostsUnavailable() ?? false;
 const timeout = 900_000;
 const publicAddress = "203.0.113.9";
-const ports = [8080, 5432, 5433, 6379, 8081, 8082];
 const fromPrivate = `--interface ${neighbour.address}`;
 
 /** The port and the flags for curl. The client has a public address by default. */
@@ -102,36 +86,22 @@ async function prepare(cluster: DockerCluster): Promise<void> {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const addresses = `ip address add ${publicAddress} dev lan; ip route replace 10.98.0.0/24 dev lan src ${publicAddress}`;
   outputOf([addresses], await hosts.execAsync(neighbour.number, ["sh", "-ec", addresses]));
-  startRegistry(hosts, numbers, (name) => join(directory, name));
   for (const number of numbers)
     await cluster.sh(
       number,
       `docker tag skein-test/web:1 ${databaseImage}; docker volume create cache`,
     );
   await cluster.form();
-  await cluster.sh(
-    1,
-    `export HOME=/run/shared; echo ${password} | docker login -u ann --password-stdin ${registry}
-    docker tag skein-test/web:2 ${privateImage}; docker push ${privateImage}; docker rmi ${privateImage}`,
-  );
 }
 
 t.test(
-  "an upgrade from 0.5 changes only the defaults that it names",
+  "services of 0.5 get the changed defaults at their next deploy",
   { skip, timeout },
   async (t) => {
-    const directory = shortDirectory(t);
-    const older = await buildOlder(join(directory, "older"), releases["0.5"].commit);
-    if (older === undefined) throw new Error("Git has no release 0.5. Run: git fetch --unshallow");
-    const built = await build(join(directory, "built"));
-    const tarball = pack(built, ownVersion, withNodeOf(older));
-    install(older, join(directory, "old"));
-    install(built, join(directory, "new"));
-    const oldProgram = join(directory, "old/bin/skein");
-    const cluster = await DockerCluster.boot(t, [oldProgram, oldProgram]);
-    const { hosts, numbers } = cluster;
-    let program = oldProgram;
-    const run = (words: string) => cluster.sh(1, `HOME=/run/shared ${program} ${words} 2>&1`);
+    const released = requireRelease(shortDirectory(t), releases["0.5"]);
+    const cluster = await DockerCluster.boot(t, [released, released]);
+    const { numbers } = cluster;
+    const run = (words: string) => cluster.sh(1, `skein ${words} 2>&1`);
     const deployAll = () => Promise.all(Object.keys(files).map((file) => run(`up -f ${file}`)));
     const inspect =
       "docker inspect -f '{{.Name}} {{.Id}} {{.State.StartedAt}}' $(docker ps -qf label=skein.task) | sort";
@@ -154,37 +124,12 @@ t.test(
     await expectStatuses(t, cluster, before);
     const containers = await listContainers();
     await run("backup before.json --passphrase-file users");
-    program = join(directory, "new/bin/skein");
 
-    await t.test("the dry run lists whom each default affects", async (t) => {
-      const { changedDefaults } = JSON.parse(
-        await cluster.sh(1, `${program} upgrade ${tarball} --dry-run --json`),
-      ) as { changedDefaults: readonly { message: string; affected: readonly string[] }[] };
-      const keyOf = (message: string) =>
-        Object.keys(affectedByDefault).find((words) => message.includes(words)) ?? message;
-      const found = changedDefaults.map(({ message, affected }) => [keyOf(message), affected]);
-      t.strictSame(Object.fromEntries(found), affectedByDefault);
-    });
-
-    await t.test("the upgrade fails no request and replaces no container", async (t) => {
-      const targets = numbers.flatMap((number) => {
-        const host = hosts.address(number);
-        const routes = ["class.test", "gateway.test"].map((hostHeader) => ({
-          port: 80,
-          hostHeader,
-        }));
-        return [...ports.map((port) => ({ port })), ...routes].map((each) => ({ host, ...each }));
-      });
-      const load = hosts.startLoad({ targets, intervalMs: 40, timeoutMs: 15_000 });
-      t.teardown(async () => void (await load.stop()));
-      await load.started;
-      await run(`upgrade ${tarball} --yes --watch=4s`);
+    await t.test("the upgrade closes no port and replaces no container", async (t) => {
+      await cluster.upgrade(...numbers);
       await cluster.untilVersionRaised();
       await run("source sync wiki");
       await expectStatuses(t, cluster, upgraded);
-      const samples = await load.stop();
-      t.ok(samples.length > targets.length, `${samples.length} requests`);
-      t.strictSame(samples.filter(({ status }) => status !== 200).slice(0, 10), []);
       t.strictSame(await listContainers(), containers);
     });
 
@@ -207,7 +152,7 @@ t.test(
         run("scale shop/admin=2").then(() => run("scale shop/admin=1")),
       ]);
       await expectStatuses(t, cluster, upgraded);
-      t.equal(countRuns("load"), 1, "as the dry run has said, a secret starts no finished job");
+      t.equal(countRuns("load"), 1, "a secret starts no finished job");
     });
 
     await t.test("the next deploy names each new default and its remedy", async (t) => {

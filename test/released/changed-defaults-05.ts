@@ -1,11 +1,8 @@
-// Files that meet each default that has changed since 0.5, and what an upgrade must list for them.
-
-import { registry } from "../e2e/registry/private-registry.ts";
+// Files that meet each default that 0.6 has changed.
 
 const image = "skein-test/web:1";
 /** Only its name shows a database. */
 export const databaseImage = "skein-test/postgres:17";
-export const privateImage = `${registry}/app:1`;
 /** The same directory on all hosts. */
 const runs = { type: "bind", source: "/run/shared/runs", target: "/runs" };
 
@@ -55,7 +52,6 @@ const store = {
     agent: { ...always, volumes: ["cache:/cache"], deploy: { mode: "global" } },
     reader: { ...always, volumes: ["pages:/pages:ro"] },
     writer: { ...always, volumes: ["share:/share"] },
-    app: { ...always, image: privateImage },
   },
   volumes: { files: {}, pages: {}, share: { "x-shared": true }, cache: { external: true } },
 };
@@ -128,35 +124,3 @@ export const sourceFile: string = JSON.stringify({
   name: "wiki",
   services: { db: { ...database, ports: ["5433:5432"] } },
 });
-
-/** Words of each default's message, and whom it affects. */
-export const affectedByDefault: Readonly<Record<string, readonly string[]>> = {
-  "private networks": ["Service kube/cache", "shop/admin", "shop/db", "wiki/db"],
-  "publishes no port": ["shop/hidden"],
-  "must masquerade": ["store/vpn"],
-  "cluster key": ["m2"],
-  "is fenced": ["store/writer"],
-  "named volume": ["store/uploads"],
-  "`private` admits": ["office.test/"],
-  "serves no plain HTTP": ["shop/strict"],
-  "A class that": ["class blue"],
-  "its Gateway exists": ["HTTPRoute kube/site"],
-  "only over HTTPS": ["shop/login"],
-  "external volume": ["store/agent"],
-  // A stored spec does not show whether its file has `restart: always` or `deploy`.
-  "exits with 0": [
-    ...Object.keys(store.services)
-      .map((name) => `store/${name}`)
-      .sort(),
-    "work/seed",
-  ],
-  "last attempt": ["work/limited"],
-  "finished job": ["work/load"],
-  "Docker login": [`store@${registry}`],
-  "whole project": ["shop", "store", "work"],
-  "stays on it": ["shop/db", "wiki/db"],
-  "pauses the database": ["shop/db", "wiki/db"],
-  "disruption budget": ["PodDisruptionBudget kube/site"],
-  "client's address": ["shop/admin", "shop/db", "shop/hidden", "shop/web", "wiki/db"],
-  "start-first": ["store/reader"],
-};

@@ -1,4 +1,4 @@
-// Updates every kind of workload while a cluster is upgraded from the previous release. Of two nodes
+// Updates every kind of workload while a cluster is upgraded from 0.6. Of two nodes
 // only the first votes, so the order of the upgrade decides which version leads.
 
 import t, { type Test } from "tap";

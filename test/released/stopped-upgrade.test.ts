@@ -1,4 +1,4 @@
-// A cluster from before the previous release stops all its daemons, and starts this checkout's.
+// A cluster of 0.5 stops all its daemons, and starts this checkout's.
 
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -31,8 +31,8 @@ const project = {
 
 const onDocker = { skip: testHostsUnavailable() ?? false, timeout };
 
-await t.test("a cluster of 0.4 with a dead node keeps its containers", onDocker, async (t) => {
-  const released = requireRelease(shortDirectory(t), releases["0.4"]);
+await t.test("a cluster of 0.5 with a dead node keeps its containers", onDocker, async (t) => {
+  const released = requireRelease(shortDirectory(t), releases["0.5"]);
   const cluster = await DockerCluster.boot(t, [released, released, released]);
   const { hosts, watch } = cluster;
   await cluster.form();
@@ -48,7 +48,7 @@ await t.test("a cluster of 0.4 with a dead node keeps its containers", onDocker,
   await hosts.kill(3);
   t.match(await hosts.execAsync(1, [skein, "upgrade", "./skein.tgz", "--yes"]), {
     status: 7,
-    stderr: /Cannot upgrade m.*Nothing was changed\.\nEither .* 0\.5 first.* Or stop the daemon/,
+    stderr: /Cannot upgrade m.*Nothing was changed\.\nEither .* 0\.6 first.* Or stop the daemon/,
   });
   t.notOk(existsSync(join(hosts.dataPath(1), "versions")), "the rolling upgrade has not begun");
 
@@ -81,7 +81,7 @@ await t.test(
   { timeout },
   async (t) => {
     const directory = clusterDirectory(t);
-    const released = requireRelease(directory, releases["0.4"]);
+    const released = requireRelease(directory, releases["0.5"]);
     const programOf = (name: string) => join(directory, `skein-${name}`);
     const create = (number: number) => {
       const [name, address] = [`n${number}`, `127.0.158.${number}`];
@@ -121,7 +121,10 @@ await t.test(
     // The follower may answer before the entry reaches it.
     await Promise.allSettled([follower.start(undefined)]);
     await follower.ended();
-    t.match(readFileSync(`${follower.dataDirectory}.log`, "utf8"), /cluster version 9.*Upgrade it/);
+    t.match(
+      readFileSync(`${follower.dataDirectory}.log`, "utf8"),
+      /cluster version 10.*Upgrade it/,
+    );
 
     await replace(follower);
     await follower.start(undefined);

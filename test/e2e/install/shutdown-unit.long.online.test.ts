@@ -2,7 +2,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { debianHostPackagesMissing } from "../../../scripts/test-tools.ts";
-import { releases } from "../../released/release.ts";
+import { previousRelease } from "../../released/release.ts";
 import { notLong } from "../../tier.ts";
 import { DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
@@ -29,7 +29,7 @@ const project = JSON.stringify({
 
 t.test("after an upgrade, the shutdown unit acts only at a shutdown", options, async (t) => {
   const directory = shortDirectory(t);
-  const older = await buildOlder(join(directory, "older"), releases["0.5"].commit);
+  const older = await buildOlder(join(directory, "older"), previousRelease.commit);
   if (older === undefined) throw new Error("This test needs the git history.");
   cpSync(process.execPath, join(older, `node_modules/node-linux-${process.arch}/bin/node`));
   await using hosts = new DebianHosts("server");

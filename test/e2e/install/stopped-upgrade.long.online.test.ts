@@ -13,9 +13,9 @@ import { build, buildOlder } from "../upgrade/packages.ts";
 const options = { skip: notLong ?? debianHostPackagesMissing() ?? false, timeout: 900_000 };
 t.setTimeout(options.timeout);
 
-t.test("install refuses to replace a running 0.4, and takes a stopped one", options, async (t) => {
+t.test("install refuses to replace a running 0.5, and takes a stopped one", options, async (t) => {
   const directory = shortDirectory(t);
-  const older = await buildOlder(join(directory, "older"), releases["0.4"].commit);
+  const older = await buildOlder(join(directory, "older"), releases["0.5"].commit);
   if (older === undefined) throw new Error("This test needs the git history.");
   const newer = await build(join(directory, "newer"));
   for (const root of [older, newer])
@@ -37,7 +37,7 @@ t.test("install refuses to replace a running 0.4, and takes a stopped one", opti
     status: 7,
     stderr: /Nothing was changed\.\nEither .* Or stop the daemon/,
   });
-  t.equal(await a.must("skein --version"), releases["0.4"].version);
+  t.equal(await a.must("skein --version"), releases["0.5"].version);
 
   await c.cutPower();
   for (const host of [a, b]) await host.must("systemctl stop skein");

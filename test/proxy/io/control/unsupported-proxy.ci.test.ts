@@ -25,7 +25,7 @@ const proxyMain = join(import.meta.dirname, "../../fixtures/proxy-main.ts");
 
 t.setTimeout(300_000);
 
-for (const name of ["0.1", "0.2", "0.3", "0.4"] as const) {
+for (const name of ["0.1", "0.2", "0.3", "0.4", "0.5"] as const) {
   const { commit } = releases[name];
   const program = checkOutRelease(shortDirectory(t), commit);
   const skip = program === undefined && `this checkout does not have commit ${commit}`;
