@@ -144,12 +144,18 @@ async function runAll(
 
   // Simulations use virtual time, so they can run whenever other tests are idle.
   const simulating = runPhase("sim", 1);
-  // The tests of the bundle would build their own.
-  if (tier === "fast") await provideBundle();
-  await runPhase("unit", Math.max(2, Math.floor(availableParallelism() / 2)));
-  await provideBundle();
-  // Each job runs up to five nodes. With less than one core per job, daemons miss heartbeats.
-  await runPhase("e2e", Math.min(3, availableParallelism()));
+  const unitJobs = Math.max(2, Math.floor(availableParallelism() / 2));
+  if (tier === "fast") {
+    // The tests of the bundle would build their own.
+    await provideBundle();
+    // Its few end-to-end files mostly wait, and so do many others: one more job fills the gaps.
+    await Promise.all([runPhase("unit", unitJobs + 1), runPhase("e2e", 1)]);
+  } else {
+    await runPhase("unit", unitJobs);
+    await provideBundle();
+    // Each job runs up to five nodes. With less than one core per job, daemons miss heartbeats.
+    await runPhase("e2e", Math.min(3, availableParallelism()));
+  }
   await simulating;
   await runPhase("alone", 1);
 }

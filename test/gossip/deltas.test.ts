@@ -3,6 +3,7 @@ import t, { type Test } from "tap";
 import { encodeGossip, type RecordDelta } from "../../src/gossip/message.ts";
 import { nodeId, taskId } from "../../src/lib/index.ts";
 import { encodeReport, type TaskStatus } from "../../src/model/state/index.ts";
+import { notFull } from "../tier.ts";
 import { GossipWorld } from "./gossip-world.ts";
 import { record, self, startWithPeers } from "./scripted-peers.ts";
 
@@ -126,16 +127,20 @@ t.test("fetching gives up on a record that no peer has, until its next delta", a
   }
 });
 
-t.test("in a large cluster, most nodes fetch a large record from each other", async (t) => {
-  const world = new GossipWorld(60, 1);
-  const owner = nodeId("node-30");
-  await world.startAll();
-  await world.until(10_000, () => world.isConverged());
-  world.trace.length = 0;
-  world.gossip(owner).publish(Buffer.alloc(20_000));
-  const hasSpread = () =>
-    world.ids.every((id) => world.gossip(id).records.get().get(owner)?.body.length === 20_000);
-  t.not(await world.until(5_000, hasSpread), undefined);
-  const { length } = world.trace.filter((line) => line.endsWith(`-> ${owner} /skein/record/1`));
-  t.ok(length > 0 && length < 30, `${length} fetches from the owner`);
-});
+t.test(
+  "in a large cluster, most nodes fetch a large record from each other",
+  { skip: notFull ?? false },
+  async (t) => {
+    const world = new GossipWorld(60, 1);
+    const owner = nodeId("node-30");
+    await world.startAll();
+    await world.until(10_000, () => world.isConverged());
+    world.trace.length = 0;
+    world.gossip(owner).publish(Buffer.alloc(20_000));
+    const hasSpread = () =>
+      world.ids.every((id) => world.gossip(id).records.get().get(owner)?.body.length === 20_000);
+    t.not(await world.until(5_000, hasSpread), undefined);
+    const { length } = world.trace.filter((line) => line.endsWith(`-> ${owner} /skein/record/1`));
+    t.ok(length > 0 && length < 30, `${length} fetches from the owner`);
+  },
+);

@@ -37,11 +37,7 @@ t.test("the longest job starts first, and an unknown one is judged by its tier",
 });
 
 t.test("shards take their durations only from a copy of the record", async (t) => {
-  const files = [
-    "test/fuzz/manifest.test.ts",
-    "test/sim/planted.test.ts",
-    "test/cli/start.test.ts",
-  ];
+  const files = ["test/fuzz/manifest.test.ts", "test/sim/planted.test.ts", "test/until.test.ts"];
   const lines = files.map((file, index) => JSON.stringify({ file, tookMs: index === 1 ? 900 : 1 }));
   const directory = t.testdir({ copy: lines.join("\n") });
   const firstShard = (durations: string) =>

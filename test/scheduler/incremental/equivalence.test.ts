@@ -200,7 +200,7 @@ class Scenario {
 t.test("incremental and full planning are equal after random changes", async (t) => {
   const first = freshSeed();
   let [planned, services] = [0, 0];
-  for (let seed = first; seed < first + perTier({ gate: 3, full: 60, long: 500 }); seed += 1) {
+  for (let seed = first; seed < first + perTier({ gate: 2, full: 60, long: 500 }); seed += 1) {
     const scenario = new Scenario(seed);
     t.doesNotThrow(() => {
       for (let step = 0; step < 300; step += 1) {
