@@ -125,9 +125,9 @@ t.test("a file is given up after three stuck cases", async (t) => {
   t.strictSame(reached, ["a", "b", "c"]);
 });
 
-t.test("the time of its subtests does not count for a case", async (t) => {
+t.test("a case's declared timeout and the time of its subtests do not count", async (t) => {
   const source = `
-    t.test("outer", async (t) => {
+    t.test("outer", { timeout: 100 }, async (t) => {
       for (const name of "12345678") await t.test(name, () => new Promise((end) => setTimeout(end, 500)));
     });`;
   t.strictSame((await runAmongOthers(t, source, { caseTimeoutSeconds })).failures, []);

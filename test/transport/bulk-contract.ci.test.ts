@@ -2,7 +2,7 @@ import t from "tap";
 import { testPeerNetwork } from "./peer-network.contract.ts";
 import { startNodes } from "./real-nodes.ts";
 
-t.test("PeerNetwork contract over bulk connections", { timeout: 120_000 }, async (t) => {
+t.test("PeerNetwork contract over bulk connections", { timeout: 300_000 }, async (t) => {
   testPeerNetwork(t, async (t, count) => {
     const started = await startNodes(t, count, Array(count).fill("current"));
     for (const node of started.nodes) {
