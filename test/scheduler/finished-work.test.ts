@@ -7,7 +7,7 @@ import { listFinishedServices } from "../../src/model/state/backups/finished-ser
 import { decodeState, encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { FakeCluster } from "./fake-cluster.ts";
-import { awaits, compileProject } from "./fake-project.ts";
+import { awaits, compileProject, FakeProject } from "./fake-project.ts";
 
 const seed = serviceKey("shop", "seed");
 const job = "deploy: {mode: replicated-job}";
@@ -166,6 +166,33 @@ for (const [name, services] of Object.entries(projects)) {
 
 t.test("a restore starts a job that had not finished", async (t) => {
   t.equal(new Cluster().deploy({ seed: `slow ${job}` }).restoreElsewhere().starts, 1);
+});
+
+t.test("a job that a rollback did not run counts as finished, also without its runs", async (t) => {
+  const project = new FakeProject();
+  for (const tag of [1, 2])
+    project.deploy({ seed: `seed:${tag} ${job}`, web: `web:${tag} ${awaits("seed")}` }, 30_000);
+  project.rollBack();
+  const service = project.state.services.get(seed);
+  assert(service, "seed is deployed");
+  const services = new Map(project.state.services).set(seed, { ...service, runs: [] });
+  t.strictSame(
+    listFinishedServices({ ...project.state, services }, [service.spec]).map(({ name }) => name),
+    ["seed"],
+  );
+});
+
+t.test("a job that had failed does not count as a success after a restore", async (t) => {
+  const cluster = new Cluster().deploy({ seed: `bad restart: "no", ${job}` }).restoreElsewhere();
+  t.equal(cluster.state.services.get(seed)?.runs?.at(-1)?.state, "skipped");
+});
+
+t.test("a restore does not mark a job as finished that the cluster already has", async (t) => {
+  const cluster = new Cluster().deploy({ seed: `slow ${job}` });
+  const specs = [...cluster.state.services.values()].map(({ spec }) => spec);
+  const finished = [{ namespace: "shop", name: "seed", atMs: 0 }];
+  cluster.submit({ kind: "put_services", specs, finished, nowMs: cluster.now });
+  t.equal(cluster.state.services.get(seed)?.runs?.at(-1)?.state, "active");
 });
 
 t.test("a restore starts no finished global job", async (t) => {

@@ -2,9 +2,11 @@
 
 import t, { type Test } from "tap";
 import type { RouteInput } from "../../../src/api/contract/routes.ts";
+import { restoreDatabase } from "../../../src/cli/commands/storage/restore/restore-database.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { RestorePhase } from "../../../src/model/state/backups/restore-record.ts";
 import { options } from "../../features/backups/backed-up-node.ts";
+import { restoreOf } from "../../model/state/restore-records.ts";
 import { startRestoredCluster } from "./restored-cluster.ts";
 
 const manifest = `name: shop
@@ -38,6 +40,13 @@ t.test("the API begins no restore over present data without consent", async (t) 
   t.equal(world.state.restores, undefined);
 });
 
+t.test("no restore begins while another stops one of its clients", async (t) => {
+  const { begin, context } = await arrange(t);
+  const restore = { ...restoreOf("blog"), clients: restoreOf("shop").clients };
+  await context.submit({ kind: "record_restore", restore, nowMs: 0 }, options);
+  await t.rejects(begin({ replace: true }), /restore of blog_data has not finished/);
+});
+
 t.test("no restore begins on a volume that is locked", async (t) => {
   const { begin, context } = await arrange(t);
   const lock = { volumes: ["shop_data"], nodes: [context.self], purpose: "copied" };
@@ -46,7 +55,7 @@ t.test("no restore begins on a volume that is locked", async (t) => {
 });
 
 t.test("plain files, archives and copies for another node stop no database", async (t) => {
-  const { begin, addBackup } = await arrange(t);
+  const { begin, addBackup, session } = await arrange(t);
   const plan = async (body: object, volume?: string) =>
     (await begin({ ...body, dryRun: true }, volume)).restore;
   t.strictSame((await plan({}))?.databases, [{ key: "shop/db" }]);
@@ -55,8 +64,16 @@ t.test("plain files, archives and copies for another node stop no database", asy
   addBackup("shop_uploads", saved, { database: undefined });
   t.equal(await plan({}, "shop_uploads"), null, "plain files");
   t.equal(await plan({ snapshots: [] }, "shop_uploads"), null, "a snapshot of plain files");
+  const request = { volume: "shop_uploads", source: {}, body: {} };
+  t.notOk(await restoreDatabase(session(), request, { yes: true }), "the command leaves them");
   addBackup("shop_data", saved, { isArchive: true });
   t.equal(await plan({}), null, "an archive");
+});
+
+t.test("the volume of a removed database is restored as plain files", async (t) => {
+  const { begin, context } = await arrange(t);
+  await context.submit({ kind: "remove_namespace", namespace: "shop" }, options);
+  t.equal((await begin({ replace: true })).restore, null);
 });
 
 t.test("a store does not return to snapshots unless each member has one", async (t) => {
@@ -73,6 +90,26 @@ t.test("a step reads only the backup that was confirmed", async (t) => {
   restic.setSnapshots([]);
   await t.rejects(runStep({}), /no longer has backup 00000001/);
   t.strictSame(restic.callsOf("restore"), []);
+});
+
+t.test("no file is replaced while an operation on its pool may still run", async (t) => {
+  const { client, session, rowsOf } = await arrange(t);
+  const listings = [
+    [
+      { name: "shop_uploads", operation: { id: 1, kind: "move" } },
+      { name: "shop_data", operation: { id: 2, kind: "failover" } },
+    ],
+  ];
+  const call = async (route: never, input: never) => {
+    if (route !== "listProtectedVolumes") return await client.call(route, input);
+    return listings.pop() ?? Promise.reject(new Error("The connection was reset."));
+  };
+  const request = { volume: "shop_data", source: {}, body: {} };
+  await t.rejects(
+    restoreDatabase(session({ client: { ...client, call } as never }), request, { yes: true }),
+    { code: "unreachable", message: /The failover of shop_data continues/ },
+  );
+  t.equal(rowsOf("shop_data"), "present");
 });
 
 t.test("a restore whose node was removed fails, and can still be undone", async (t) => {

@@ -1,16 +1,27 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { type MemoryCommand, MemorySession } from "../../../src/agent/runtime/memory-session.ts";
 import { openExport } from "../../../src/features/volumes/io/databases/open-export.ts";
+import { maxWholeBytes } from "../../../src/features/volumes/io/databases/sqlite-overlay.ts";
 import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { assert, nodeId } from "../../../src/lib/index.ts";
 import type { CoverageSpec } from "../../../src/model/spec/storage/protection-spec.ts";
 import { reportCoverage } from "../../../src/model/state/backups/coverage-report.ts";
 import { stagedCopiesPath } from "../../../src/node/paths.ts";
+import { volume } from "../../api/server/admission/fixture.ts";
 import { update } from "../../automation/cluster-backup/fixtures.ts";
+import { template } from "../../builders.ts";
 import { until } from "../../until.ts";
 import { FakePauses } from "../volumes/fake-pauses.ts";
 import { archiveOf } from "../volumes/volume-fixture.ts";
@@ -31,10 +42,9 @@ async function arrange(t: Test) {
     const [service] = world.state.services.values();
     assert(service, "the service is deployed");
     const { coverage, image = service.spec.template.image, isStopped } = changes;
-    const template = { ...service.spec.template, image };
     world.put({
       ...service.spec,
-      template,
+      template: { ...service.spec.template, image },
       isStopped,
       ...(coverage && { volumes: { data: { coverage } } }),
     });
@@ -88,6 +98,22 @@ t.test("all volumes of a database are copied in one pause, and uploaded after it
   t.strictSame([pauses.count, pauses.pausedIds.length, engine.commands], [1, 1, []]);
   t.has(row(), { state: "backed_up", method: "paused", note: undefined, remedy: undefined });
   t.strictSame(readdirSync(stagedCopiesPath(deps.dataDirectory)), []);
+});
+
+t.test("all files of a server are copied in the pause, however large they are", async (t) => {
+  const { backUp, mountpoint, listRead } = await arrange(t);
+  // Each link counts toward the size, and needs no copy of its own.
+  writeFileSync(`${mountpoint}/table`, Buffer.alloc(maxWholeBytes / 64));
+  for (let link = 0; link < 64; link += 1) linkSync(`${mountpoint}/table`, `${mountpoint}/${link}`);
+  await backUp();
+  t.strictSame(listRead(), ["in the pause", "in the pause"]);
+});
+
+t.test("the backup of a stopped database does not count as read while in use", async (t) => {
+  const { backUp, deploy, listMethods } = await arrange(t);
+  deploy({ isStopped: true });
+  await backUp();
+  t.strictSame(new Set(listMethods()), new Set(["stopped"]));
 });
 
 t.test("a database is also recognized by its image, and other data is not paused", async (t) => {
@@ -149,6 +175,17 @@ t.test(
     t.strictSame(restic.callsOf("backup"), []);
   },
 );
+
+t.test("a dump is written by the database, not by a service that only reads it", async (t) => {
+  const { backUp, pauses, world, settle, restic } = await arrange(t);
+  pauses.isPossible = false;
+  const mounts = [{ ...volume("data"), readOnly: true }];
+  const mode = { kind: "replicated", replicas: 1 } as const;
+  world.put({ name: "exporter", mode, template: template({ image: "postgres:17", mounts }) });
+  settle();
+  await backUp();
+  t.match(restic.callsOf("backup").join(), /=shop%2Fweb/);
+});
 
 t.test("one dump does not stand for several databases, or for an unknown one", async (t) => {
   const { backUp, deploy, pauses, mountpoint, hostPath, restic, engine } = await arrange(t);

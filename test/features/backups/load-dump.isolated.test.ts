@@ -71,11 +71,44 @@ t.test("a dump is planned only if it is in the volume, and can replace the files
   t.equal(plan("sqlite", "/data/dump.sql"), undefined, "SQL cannot replace a SQLite file");
 });
 
+t.test("a dump in an anonymous volume is found by where that is mounted", async (t) => {
+  const { world, backup } = await arrange(t);
+  const [task] = world.running();
+  const mount = allStorageMounts(world.state).find(({ kind }) => kind === "image");
+  assert(task && mount, "the service runs");
+  const imageVolumes = [{ name: "f00d", container: "", target: "/var/lib/db" }];
+  const claims = [{ name: mount.name, hasData: true, imageVolumes }];
+  world.submit({ kind: "claim_storage", taskId: task.id, claims });
+  const own = {
+    ...backup,
+    database: "postgres",
+    command: { task: web, dump: "/var/lib/db/dump.sql" },
+  };
+  t.strictSame(planDump(world.state, mount, own, [own]), {
+    ...postgresDump,
+    target: "/var/lib/db",
+  });
+});
+
+t.test("consistent files are neither deleted nor loaded over", async (t) => {
+  const { run, write, read, engine } = await arrange(t);
+  write("PG_VERSION", "17");
+  for (const step of [prepareDump, loadDump]) await run(step);
+  t.strictSame([read("rows"), engine.commands], ["present", 0]);
+});
+
 t.test("the restored files stay if their dump is missing", async (t) => {
   const { run, write, read } = await arrange(t);
   write("PG_VERSION", "17");
   await t.rejects(run(prepareDump, postgresDump), /lacks its dump dump.sql/);
   t.equal(read("rows"), "present");
+});
+
+t.test("the copy of a SQLite file replaces it, and needs no server", async (t) => {
+  const { run, write, read, engine } = await arrange(t);
+  for (const name of ["app.db", "copy"]) write(name, sqliteHeader + name);
+  for (const step of [prepareDump, awaitConnections, loadDump]) await run(step, sqliteCopy);
+  t.strictSame([read("app.db"), engine.commands], [`${sqliteHeader}copy`, 0]);
 });
 
 t.test("a SQLite file is not replaced by a dump that is no database", async (t) => {

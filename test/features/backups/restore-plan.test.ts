@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { listUsers, planMigrations } from "../../../src/features/backups/restore-plan/clients.ts";
-import { findStore } from "../../../src/features/backups/restore-plan/members.ts";
+import { findSourceVolume, findStore } from "../../../src/features/backups/restore-plan/members.ts";
 import { assert, serviceKey } from "../../../src/lib/index.ts";
 import { locationsOfData } from "../../../src/model/state/backups/data-locations.ts";
 import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
@@ -18,7 +18,8 @@ const db = 'db: {image: postgres, volumes: ["data:/var/lib/postgresql/data"]';
 
 function deploy(...manifests: readonly string[]) {
   const world = new FakeCluster(["n1"], {
-    behaviourOf: (_image, task) => (task.run === undefined ? "serves" : "completes"),
+    behaviourOf: (image, task) =>
+      task.run === undefined && image !== "seed" ? "serves" : "completes",
   });
   for (const manifest of manifests)
     world.submit({ kind: "put_services", specs: parseValid(manifest).services, nowMs: world.now });
@@ -56,6 +57,25 @@ networks: {shared: {external: true}}`;
     "shop/reader",
     "shop/web",
   ]);
+});
+
+t.test("a service that has completed is not stopped, since a start would repeat it", async (t) => {
+  const { users } = deploy(`name: shop
+services:
+  ${db}}
+  web: {image: web}
+  seed: {image: seed}
+volumes: {data: {}}`);
+  t.strictSame(keysOf(users), ["shop/web"]);
+});
+
+t.test("a copy reads the volume that the source mounts in the same place", async (t) => {
+  const project = (name: string, volume: string) =>
+    `name: ${name}\nservices: {${db}}}\nvolumes: {data: {name: ${volume}}}`;
+  const { world, store } = deploy(project("shop", "shop_data"), project("live", "orders"));
+  const [{ main }] = store.members;
+  t.equal(findSourceVolume(world.state, main, "live"), "orders");
+  t.equal(findSourceVolume(world.state, main, "removed"), "removed_data");
 });
 
 t.test("only the migrations that ran after the backup are repeated, in order", async (t) => {

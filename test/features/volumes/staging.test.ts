@@ -172,6 +172,12 @@ t.test("a walk stays in its tree if a directory is swapped for a link", async (t
   t.strictSame(contents, ["own"]);
 });
 
+t.test("a single mounted file is copied whole, whatever its size", async (t) => {
+  const { data } = arrange(t);
+  sh("truncate -s 300M app.db", data);
+  t.equal(await selectSqliteFiles(`${data}/app.db`, ["app.db"], options), undefined);
+});
+
 t.test("of large data, only the SQLite files are copied", { skip: lacksTools }, async (t) => {
   const { data, parent, pauses, stage } = arrange(t);
   sh(createFiles, data);

@@ -76,7 +76,8 @@ t.test("at most 100 restores are unfinished, and those can still end", async (t)
 t.test("a restore ends the active run of a scheduled client, and keeps its history", async (t) => {
   const { world, record } = arrange();
   const trigger = () => world.submit({ kind: "trigger_job", service: report, nowMs: world.now });
-  const listRuns = () => world.state.services.get(report)?.runs?.map(({ state }) => state);
+  const listRuns = () =>
+    world.state.services.get(report)?.runs?.map((run) => (run.isDeleted ? "deleted" : run.state));
   trigger();
   world.run(10_000, undefined, 1_000);
   trigger();
@@ -84,5 +85,6 @@ t.test("a restore ends the active run of a scheduled client, and keeps its histo
   record(restore);
   t.strictSame(listRuns(), ["succeeded", "active"], "a download stops nothing");
   record({ ...restore, phase: "replacing" });
-  t.strictSame(listRuns(), ["succeeded", "replaced"]);
+  t.strictSame(listRuns(), ["succeeded", "deleted"]);
+  t.ok(world.state.services.get(report)?.spec.schedule?.isSuspended, "no other run begins");
 });
