@@ -1,7 +1,7 @@
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { type NodeId, nodeId, taskId } from "../../src/lib/index.ts";
+import { apply } from "../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterNode,
   type ClusterState,
   type Command,

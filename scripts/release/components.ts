@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import schemaTable from "../../src/features/kubernetes/schema/table.json" with { type: "json" };
+import { listFrozenFiles, readOrigin } from "../freeze/frozen-files.ts";
 import { root } from "../run.ts";
 
 export type Component = {
@@ -29,6 +30,8 @@ export function findComponents(modules: readonly string[]): readonly Component[]
 function findOrigins(module: string): readonly Component[] {
   if (module === join(root, "src/features/kubernetes/schema/table.json"))
     return listSchemaOrigins();
+  if (module.endsWith(".cjs") && listFrozenFiles().includes(module))
+    return listFrozenLibraries(module);
   if (module.startsWith(join(root, "src/"))) return [];
   if (module.startsWith("\0rolldown/") || module.startsWith("\0@oxc-project")) {
     const description = "Only the runtime helpers that the bundler adds to its output.";
@@ -40,6 +43,14 @@ function findOrigins(module: string): readonly Component[] {
   throw new Error(
     `The origin of the bundled module ${JSON.stringify(module)} is unknown. Add it to scripts/release/components.ts.`,
   );
+}
+
+/** A frozen state machine keeps the versions of its release. Their licences are the installed ones'. */
+function listFrozenLibraries(file: string): readonly Component[] {
+  return Object.entries(readOrigin(file).libraries).map(([name, version]) => ({
+    ...readPackage(join(root, "node_modules", name)),
+    version,
+  }));
 }
 
 function listSchemaOrigins(): readonly Component[] {

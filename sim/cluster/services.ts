@@ -43,8 +43,7 @@ type Features = {
   readonly hasJobs: boolean;
   readonly hasFences: boolean;
   readonly hasPriorities: boolean;
-  /** Whether the cluster can store a service that completes. */
-  readonly allowsOneShots?: () => boolean;
+  readonly allowsOneShots?: boolean;
 };
 
 /** Draws random specs and updates to them. */
@@ -149,7 +148,7 @@ export class SpecGenerator {
     const retries = this.#pick([0, 2, 4]);
     const overlap = this.#pick(["forbid", "allow", "replace"] as const);
     const isGlobal = this.#random.next() < 0.2;
-    if (cron === undefined && !isGlobal && overlap === "allow" && this.#kinds.allowsOneShots?.())
+    if (cron === undefined && !isGlobal && overlap === "allow" && this.#kinds.allowsOneShots)
       return this.#oneShot(name, template, completions);
     return {
       ...this.#base(name),

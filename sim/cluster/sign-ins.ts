@@ -1,6 +1,5 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { findAutomation } from "../../src/model/state/automation/records.ts";
-import { clusterVersionOf, maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { ClusterState, Command } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import { revocableToken } from "./revoked-client.ts";
@@ -19,7 +18,7 @@ export function signInWithin(cluster: SimCluster, seed: number, ms: number): voi
   const submit = (draw: (state: ClusterState) => Command | undefined) => {
     const host = cluster.awake[randomBelow(random, cluster.awake.length)];
     const state = host?.daemon?.store.state.get();
-    if (!host || !state || clusterVersionOf(state) < maxClusterVersion) return;
+    if (!host || !state) return;
     const command = draw(state);
     if (command !== undefined) cluster.submit(host, command);
   };

@@ -1,10 +1,6 @@
 import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
-import {
-  clusterVersionOf,
-  finishedWorkMinVersion,
-} from "../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
@@ -36,9 +32,7 @@ export class Users {
     this.#swarm = options.swarm;
     this.#revokedClient = options.revokedClient;
     this.#random = options.random;
-    const allowsOneShots = () =>
-      clusterVersionOf(options.cluster.committed) >= finishedWorkMinVersion;
-    this.#specs = new SpecGenerator(options.random, { ...options.swarm, allowsOneShots });
+    this.#specs = new SpecGenerator(options.random, { ...options.swarm, allowsOneShots: true });
   }
 
   /** Draws the initial services. */

@@ -7,10 +7,6 @@ import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { claimsOfTask } from "../../src/model/state/claims/claim-mounts.ts";
 import { volumesWithSource } from "../../src/model/state/claims/claims.ts";
 import {
-  clusterVersionOf,
-  writerLeaseMinVersion,
-} from "../../src/model/state/fsm/cluster-version.ts";
-import {
   type ClusterState,
   type Command,
   noObservations,
@@ -63,8 +59,6 @@ export class Oracle implements ClusterObserver {
   /** By task and mount: the uid of the claim that the task was created for. */
   readonly #claimUids = new Map<string, string>();
   readonly #watchdogs = new Map<StorageHost, WatchdogClient>();
-  /** Tasks that were placed under an older cluster version, which waits for no lost writer. */
-  readonly #placedBeforeUpgrade = new Set<string>();
   #movedAtMs = 0;
   #deployedAtMs = 0;
   /** Host paths whose sharers are on different nodes, with a warning. */
@@ -101,8 +95,6 @@ export class Oracle implements ClusterObserver {
   ): void {
     if (command.kind === "update_tasks") this.#checkFirstPlacement(before, command.create);
     if (moves.includes(command.kind)) this.#movedAtMs = this.#context.now;
-    if (command.kind === "raise_rules")
-      for (const id of this.#cluster().tasks.keys()) this.#placedBeforeUpgrade.add(id);
     if (!isFromOperator) return;
     const diskOf = (id: NodeId | undefined) =>
       this.#cluster().hosts.find(({ name }) => id?.startsWith(name))?.engine.disk;
@@ -360,11 +352,7 @@ export class Oracle implements ClusterObserver {
         this.#keyOf(each) === this.#keyOf(attachment),
     );
     if (previous === undefined) return;
-    const { state } = this.#cluster();
-    const isFenced =
-      formOf(mount) === "shared" &&
-      clusterVersionOf(state) >= writerLeaseMinVersion &&
-      !this.#placedBeforeUpgrade.has(request.taskId);
+    const isFenced = formOf(mount) === "shared";
     // Without a fence, a writer on an unreachable node is not waited for.
     const isUnstable = (each: StorageHost) =>
       !isReachable(each) || this.#context.now - each.changedAtMs < claimWithinMs;

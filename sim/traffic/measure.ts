@@ -3,8 +3,9 @@
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
 import { assert, seededRandom, serviceKey } from "../../src/lib/index.ts";
+import { apply } from "../../src/model/state/fsm/apply.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
-import { apply, emptyClusterState, maxClusterVersion } from "../../src/model/state/index.ts";
+import { emptyClusterState, maxClusterVersion } from "../../src/model/state/index.ts";
 import type { FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import { raftTimings } from "../../src/raft/index.ts";
 import { SimCluster } from "../cluster/cluster.ts";

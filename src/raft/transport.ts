@@ -27,6 +27,8 @@ export interface RaftTransport {
 export interface RaftStateMachine {
   /** Called in order and at most once per index. Must not throw for bad input. */
   apply(entry: { readonly index: number; readonly term?: number; readonly data: Uint8Array }): void;
+  /** While true, a snapshot is due whatever the policy says. Taking one must reset it. */
+  readonly wantsSnapshot?: boolean;
   snapshot(): Uint8Array;
   /** Used instead of `snapshot`, one step per turn. Returns the first step's state, in parts. */
   snapshotInSteps?(): Steps<readonly Uint8Array[]>;

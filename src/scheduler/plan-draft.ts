@@ -231,7 +231,7 @@ export class PlanDraft {
   stop(task: Task, cause: StopCause, failure?: TaskFailure): void {
     // A job's anonymous volumes are removed with its task.
     const leavesVolumes = task.run === undefined && this.view.status(task)?.holdsVolumes === true;
-    const stop = recordStop(this.view.stateFor(task.service), cause, { failure, leavesVolumes });
+    const stop = recordStop(cause, { failure, leavesVolumes });
     const { reason, record } = stop;
     this.#stop.push({ id: task.id, ...stop });
     this.#put({

@@ -7,7 +7,6 @@ import {
 } from "../../src/agent/runtime/index.ts";
 import { nodeId, type TaskId, taskId } from "../../src/lib/index.ts";
 import type { HealthCheckSpec } from "../../src/model/spec/index.ts";
-import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { Task } from "../../src/model/state/index.ts";
 import { recordStop } from "../../src/model/state/stored-reasons.ts";
 import { task, template } from "../builders.ts";
@@ -265,7 +264,7 @@ t.test("container and engine failures", async (t) => {
   t.test("a replacement continues the backoff of its slot", async (t) => {
     const failure = { reason: "exited", message: "It exited.", details: {} } as const;
     const crashed = (id: string, slot = 1) => {
-      const stop = recordStop({ rules: maxClusterVersion }, { code: "failed" }, { failure });
+      const stop = recordStop({ code: "failed" }, { failure });
       const stopped = { desired: "stopped", stopReason: stop.reason } as const;
       const record = stop.record && { stopRecord: stop.record };
       return task({ id: taskId(id), slot, nodeId: nodeId("n2"), ...stopped, ...record });

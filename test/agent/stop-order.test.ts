@@ -215,9 +215,3 @@ t.test("a replica whose service stays available waits for no dependent", async (
   project.apply(updateTasks({ create: [other] }), stop("api", "db"));
   t.strictSame(await project.signalsAfter(60_000), { api: 0, db: 0 });
 });
-
-t.test("below cluster version 10, a removal records no order", async (t) => {
-  await using project = await startProject(chain);
-  const state = applyAll([remove("web")], { ...project.node.state.get(), rules: 9 });
-  t.notOk(state.tasks.get(taskId("web"))?.stopsBefore);
-});

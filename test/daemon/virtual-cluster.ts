@@ -2,11 +2,10 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { MemoryHost, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { Cell, silentLogger as logger, nodeId, seededRandom } from "../../src/lib/index.ts";
+import { apply } from "../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
-  maxClusterVersion,
   noObservations,
   type Observations,
 } from "../../src/model/state/index.ts";
@@ -17,7 +16,7 @@ import { startBlobs } from "../../src/node/start-blobs.ts";
 import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { listHeldKeys } from "../../src/transport/io/pki/cluster-key.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
-import { applyAll, clusterOf } from "../builders.ts";
+import { clusterOf } from "../builders.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { reportEntry } from "../model/state/reports.ts";
 import { freePort } from "../proxy/fixtures/harness.ts";
@@ -33,9 +32,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
   const signal: AbortSignal = new AbortController().signal;
   const clock = new VirtualClock();
   const hub = createMemoryNetwork();
-  const state = new Cell<ClusterState>(
-    applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(...names)),
-  );
+  const state = new Cell<ClusterState>(clusterOf(...names));
   const reports = new Map(names.map((name) => reportEntry(name, { runtime: "docker" })));
   const observations = new Cell<Observations>({ ...noObservations, reports });
   const status = new Cell({ voters: names.map(nodeId), hasQuorum: true });

@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
-import { maxClusterVersion } from "../../src/model/state/index.ts";
 import { describeServices, findPolicyDenial } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { parseValid } from "../compose/parse.ts";
@@ -22,13 +21,7 @@ for (const name of readdirSync(new URL("examples", root)).filter((each) =>
 
 t.test("the network policy example allows the connections that its guide lists", async (t) => {
   const { services: specs } = parseValid(read("examples/network-policy.yaml"));
-  const state = applyAll(
-    [
-      { kind: "raise_rules", rules: maxClusterVersion },
-      { kind: "put_services", specs, nowMs: 0 },
-    ],
-    clusterOf("n1"),
-  );
+  const state = applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf("n1"));
   const page = read("docs/how-to/connect-services.md");
   const rows = [...page.matchAll(/^\| `(\w+)` \| `(\w+)` \| (yes|no) /gm)];
   t.equal(rows.length, 5);

@@ -1,6 +1,6 @@
 import t from "tap";
 import { z } from "zod";
-import { ShapeTable } from "../../scripts/outlines/shape-table.ts";
+import { ShapeTable } from "../../scripts/freeze/shape-table.ts";
 import { formatPart, Outline } from "../../src/lib/outline.ts";
 
 const schema = z.object({

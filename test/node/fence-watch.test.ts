@@ -2,8 +2,9 @@ import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs, type ServiceSpec } from "../../src/model/spec/index.ts";
 import { defaultReplication } from "../../src/model/spec/storage/protection-spec.ts";
+import { apply } from "../../src/model/state/fsm/apply.ts";
 import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
-import { apply, type ClusterState } from "../../src/model/state/index.ts";
+import type { ClusterState } from "../../src/model/state/index.ts";
 import { noObservations } from "../../src/model/state/observations.ts";
 import { plannedStopMs } from "../../src/model/state/replication/failover-rules.ts";
 import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
@@ -474,14 +475,6 @@ t.test("The only writer of shared storage", async (t) => {
     t.equal(recordedLease(harness), 25_000);
     harness.hasQuorum = false;
     t.ok((await harness.untilFencedOff(60_000)) <= 25_000 - graceMs - fenceMarginMs);
-  });
-
-  t.test("gains none before all nodes are upgraded", async (t) => {
-    await using harness = new FenceHarness({ spec });
-    harness.state.set({ ...harness.state.get(), rules: 9 });
-    growCluster(harness);
-    harness.hasQuorum = false;
-    t.equal(await harness.untilFencedOff(60_000), Number.POSITIVE_INFINITY);
   });
 
   t.test("loses its lease to a deploy that declines it", async (t) => {

@@ -1,7 +1,6 @@
 // A database's port answers only private clients, until the manifest says that it is public.
 
 import { AllowList } from "../../src/model/spec/network/allow-list.ts";
-import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { service } from "../features/alerts/routes.ts";
 import { testParity } from "./table.ts";
@@ -56,10 +55,10 @@ for (const mode of ["ingress", "host"] as const) {
       situation: `an upgrade leaves a port in mode ${mode} open until the next deploy`,
       run: async (web) => {
         const { cluster } = web;
-        cluster.state = { ...cluster.state, rules: maxClusterVersion - 1 };
+        cluster.state = { ...cluster.state, rules: 9 };
         await publish(web, mode);
         const [before] = web.serving();
-        cluster.submit({ kind: "raise_rules", rules: maxClusterVersion });
+        cluster.upgrade();
         web.run();
         const afterUpgrade = listAdmitted(web, mode);
         const keepsTask = web.serving()[0]?.id === before?.id;

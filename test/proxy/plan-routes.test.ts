@@ -475,7 +475,11 @@ t.test("planRoutes gives a doubly claimed port or path to the first service by k
     ),
   );
   const backend = { service: "shop/api", endpoints: [] };
-  t.strictSame(planRoutes({ ...given, state: { ...given.state, services } }), {
+  const { names: _discovery, ...table } = planRoutes({
+    ...given,
+    state: { ...given.state, services },
+  });
+  t.strictSame(table, {
     stateIndex: 7,
     readinessPeers: ["n2", "n3"].map((host) => ({ host, port: 7946 })),
     publishedPorts: [{ port: 8080, appProtocol: "auto", backend }],

@@ -1,15 +1,14 @@
-// Features know no release before the previous one. Only `apply`, which replays old logs, and the
-// readers of stored data do.
+// The source knows no release before the previous one. Only the frozen rules, which replay old logs,
+// and the readers of stored data do.
 
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
 import { currentRelease, previousRelease } from "../../src/lib/releases.ts";
-import * as versions from "../../src/model/state/fsm/cluster-version.ts";
 import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
 
-const readsStoredData = /^src\/model\/state\/|\/legacy[/-]/;
+const readsStoredData = /\/legacy[/-]/;
 
 /** The files that keep older releases away from all the others. */
 const gatekeepers = [
@@ -19,6 +18,9 @@ const gatekeepers = [
   "src/daemon/await-operable-state.ts",
   "src/features/upgrade/check-upgrade-path.ts",
   "src/features/upgrade/io/launch-daemon.ts",
+  "src/model/state/fsm/apply-nodes.ts",
+  "src/model/state/fsm/choose-rules.ts",
+  "src/model/state/fsm/upgrade-path.ts",
   "src/node/consensus/start-barrier.ts",
   "src/proxy/io/control/unsupported-proxy.ts",
 ];
@@ -28,12 +30,13 @@ const readsClusterVersion = [
   "src/automation/gitops/controller/source-reconciler.ts",
   "src/features/upgrade/io/self-check.ts",
   "src/features/upgrade/io/start-upgrades.ts",
+  "src/model/state/fsm/cluster-store.ts",
+  "src/model/state/fsm/cluster-version.ts",
+  "src/model/state/fsm/member-versions.ts",
+  "src/model/state/fsm/snapshot.ts",
   "src/node/pki/admit.ts",
 ];
 
-const oldGates = Object.entries(versions)
-  .filter(([, value]) => typeof value === "number" && value <= minClusterVersion)
-  .map(([name]) => name);
 const oldMinor = `[0-${Number(previousRelease.split(".")[1]) - 1}]`;
 const oldVersion = `(?:${Array.from({ length: minClusterVersion + 1 }, (_, i) => i).join("|")})`;
 const comparison = "(?:[<>]=?|[!=]==)";
@@ -41,7 +44,6 @@ const version = String.raw`\b(?:rules|rulesInForce|clusterVersion|clusterVersion
 
 /** What a test for an old release looks like, each with an example that shows that it is found. */
 const patterns = Object.entries({
-  "v >= storageMinVersion": String.raw`\b(?:${oldGates.join("|")})\b`,
   "const readinessMinVersion = 8;": String.raw`\w+MinVersion = ${oldVersion}\b`,
   "(report.rules ?? 1) < 8": String.raw`${version}(?:[^.&|]*\))? ${comparison} ${oldVersion}\b`,
   "membersBelowVersion(8, facts)": String.raw`membersBelowVersion\(${oldVersion}\b`,
@@ -80,7 +82,7 @@ t.test("each way to test for an old release is found", async (t) => {
   t.strictSame(findTests(`compareWithRelease(version, "${currentRelease}") < 0`), []);
 });
 
-t.test("only the state machine and the readers of stored data know old releases", async (t) => {
+t.test("only the gatekeepers and the readers of stored data know old releases", async (t) => {
   const found = globSync("src/**/*.{ts,tsx,mjs}", { cwd: root })
     .filter((file) => !readsStoredData.test(file))
     .map((file) => ({ file, lines: findTests(readFileSync(join(root, file), "utf8"), file) }))

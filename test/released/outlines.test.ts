@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
-import { generateOutline, outlinePath } from "../../scripts/outlines/generate.ts";
+import { generateOutline, outlinePath } from "../../scripts/freeze/outline.ts";
 import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
 import { compareWithClusterVersion } from "../../src/model/state/fsm/version-gate.ts";
 import { decodeCommand, emptyClusterState } from "../../src/model/state/index.ts";
@@ -26,8 +26,9 @@ function readRecordedEntries(): Buffer[] {
 }
 
 t.test("the committed outline is that of the previous release", async (t) => {
-  const isCurrent = readFileSync(outlinePath, "utf8") === (await generateOutline());
-  t.ok(isCurrent, "run `node scripts/outlines/generate.ts`");
+  const isCurrent =
+    readFileSync(outlinePath, "utf8") === (await generateOutline(previousRelease.commit));
+  t.ok(isCurrent, `run: node scripts/freeze.ts ${previousRelease.commit}`);
 });
 
 t.test("the outline allows just the commands that its release reads", async (t) => {

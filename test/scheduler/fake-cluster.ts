@@ -15,9 +15,9 @@ import {
 } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
+  clusterVersionOf,
   type ImagePrefetch,
   imagesToPrefetchOnNode,
   isServing,
@@ -26,6 +26,7 @@ import {
   maxClusterVersion,
   type NodeReport,
   type Observations,
+  preview,
   type StorageProbe,
   sameValue,
   storageOfTask,
@@ -39,7 +40,7 @@ import {
   defaultSchedulerSettings,
   type SchedulerViewInput,
 } from "../../src/scheduler/scheduler-view.ts";
-import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
+import { clusterNode, clusterOf, serviceSpec, upgrade } from "../builders.ts";
 import { withFailureCode } from "../model/reasons/coded-status.ts";
 import { perTier } from "../tier.ts";
 import { runSteps } from "./steps.ts";
@@ -124,7 +125,7 @@ export class FakeCluster {
   #ids = 0;
 
   constructor(nodes: readonly string[], options: FakeClusterOptions = {}) {
-    this.state = { ...clusterOf(...nodes), rules: maxClusterVersion };
+    this.state = clusterOf(...nodes);
     this.#options = options;
     this.#random = seededRandom(options.seed ?? 1);
     for (const name of nodes) this.#members.set(nodeId(name), { status: "alive", sinceMs: 0 });
@@ -140,8 +141,13 @@ export class FakeCluster {
     return { members: new Map(this.#members), reports: new Map(this.#reports) };
   }
 
+  /** Ends the earlier cluster version that a test has given the state. */
+  upgrade(): void {
+    for (const raise of upgrade) if (raise.rules > clusterVersionOf(this.state)) this.submit(raise);
+  }
+
   submit(command: Command): void {
-    const { state, outcome } = apply(this.state, this.state.index + 1, command);
+    const { state, outcome } = preview(this.state, command);
     if (outcome.kind === "rejected") throw new Error(`${command.kind}: ${outcome.message}`);
     this.state = state;
   }
@@ -371,7 +377,7 @@ export class FakeCluster {
       });
     if (claims.length === 0 || this.state.storage === undefined) return true;
     const command = { kind: "claim_storage", taskId: task.id, claims } as const;
-    const { outcome } = apply(this.state, this.state.index + 1, command);
+    const { outcome } = preview(this.state, command);
     if (outcome.kind === "accepted") this.submit(command);
     return outcome.kind === "accepted";
   }

@@ -78,7 +78,7 @@ export const emptied = stoppedFor({ code: "stopped_for_update", revision: 2 });
 
 /** A task that was stopped for this cause, and is gone from its node. */
 export function stoppedFor(cause: StopCause, options?: StopOptions) {
-  const { reason, record } = recordStop({ rules: maxClusterVersion }, cause, options);
+  const { reason, record } = recordStop(cause, options);
   return { ...gone, stopReason: reason, ...(record && { stopRecord: record }) };
 }
 

@@ -1,12 +1,12 @@
 import t from "tap";
 import { Cell, type NodeId, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
-import {
-  apply,
-  type ClusterState,
-  type Command,
-  type NodeReport,
-  type Observations,
-  type Outcome,
+import { apply } from "../../src/model/state/fsm/apply.ts";
+import type {
+  ClusterState,
+  Command,
+  NodeReport,
+  Observations,
+  Outcome,
 } from "../../src/model/state/index.ts";
 import { startSchedulerLoop } from "../../src/scheduler/scheduler-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";

@@ -17,27 +17,20 @@ t.test("the scheduler imports no parser of sentences", async (t) => {
   t.strictSame(paths.filter(importsLegacy), []);
 });
 
-t.test("stops get codes once the cluster version is 9, and older ones stay", async (t) => {
+t.test("stops that have only a sentence count like those with codes", async (t) => {
   const cluster = new FakeCluster(["n1"]);
   cluster.state = { ...cluster.state, rules: 8 };
   cluster.put({ mode: { kind: "replicated", replicas: 1 } });
   const failTask = () => {
     cluster.run(5_000);
-    for (const { id } of cluster.running()) cluster.fail(id, "boom");
+    const ids = cluster.running().map(({ id }) => id);
+    for (const id of ids) cluster.fail(id, "boom");
     cluster.plan();
-    return cluster.commands.at(-1)?.stop[0];
+    return ids.map((id) => cluster.state.tasks.get(id)?.stopRecord?.cause.code);
   };
-  const before = failTask();
-  t.strictSame(before, { id: "t0001", reason: "Failed: boom" });
-  cluster.submit({ kind: "raise_rules", rules: 9 });
-  t.strictSame(failTask(), {
-    id: "t0002",
-    reason: "Failed: boom",
-    record: {
-      cause: { code: "failed" },
-      failure: { reason: "unknown", message: "boom", details: {} },
-    },
-  });
+  t.strictSame(failTask(), [undefined]);
+  cluster.upgrade();
+  t.strictSame(failTask(), ["failed"]);
   const [pending] = cluster.lastPlan.explanations.get(web) ?? [];
   t.equal(pending?.retryAtMs, cluster.now + 2_000, "both failures count for the backoff");
 });

@@ -1,24 +1,13 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
-import {
-  type ClusterState,
-  countResults,
-  type JobRun,
-  type Service,
-  type Task,
-} from "../../model/state/index.ts";
+import { countResults, type JobRun, type Service, type Task } from "../../model/state/index.ts";
 import { isWithheld } from "../../model/state/migrations.ts";
 import { runFailureOf } from "../../model/state/stored-reasons.ts";
 import type { JobView, RunView } from "../contract/workloads/services.ts";
 
 /** Builds the view of a job's schedule and runs. Null for a long-running service. */
-export function jobView(
-  state: ClusterState,
-  service: Service,
-  tasks: readonly Task[],
-  nowMs: number,
-): JobView | null {
+export function jobView(service: Service, tasks: readonly Task[], nowMs: number): JobView | null {
   const { mode, schedule } = service.spec;
   if (!isJobMode(mode)) return null;
   const runs = (service.runs ?? []).map((run) => runView(run, tasks));
@@ -27,18 +16,18 @@ export function jobView(
     completions,
     retries: mode.retries,
     schedule: schedule === undefined ? null : { ...schedule },
-    nextDueAt: nextDue(state, service, nowMs),
+    nextDueAt: nextDue(service, nowMs),
     ...(isWithheld(service) && { skipsRun: true }),
     runs,
   };
 }
 
-function nextDue(state: ClusterState, service: Service, nowMs: number): string | null {
+function nextDue(service: Service, nowMs: number): string | null {
   const { schedule } = service.spec;
   if (schedule === undefined || schedule.isSuspended) return null;
   const parsed = parseCron(schedule.cron);
   if (parsed.kind === "invalid") return null;
-  const afterMs = Math.max(nowMs, handledUntilMs(state, service, nowMs));
+  const afterMs = Math.max(nowMs, handledUntilMs(service, nowMs));
   const dueMs = nextDueMs(parsed.cron, schedule.timezone, afterMs);
   return dueMs === undefined ? null : formatIsoTime(dueMs);
 }

@@ -143,7 +143,7 @@ export function serviceView(
     ...pendingFields(facts.pending.get(key) ?? []),
     createdAt: formatIsoTime(service.createdAtMs),
     updatedAt: formatIsoTime(service.updatedAtMs),
-    job: jobView(facts.state, service, tasks, facts.nowMs ?? 0),
+    job: jobView(service, tasks, facts.nowMs ?? 0),
     spec: withSecretsHidden(spec),
     // The conditions are derived from the rest of the view.
     conditions: [],

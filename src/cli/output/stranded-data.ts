@@ -2,20 +2,12 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
-type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage" | "copies">;
+type Removal = Pick<RouteResponse<"removeNode">, "storage" | "copies">;
 
 /** Describes the data on nodes that leave the cluster, and the effect on its services. */
 export function describeStrandedData({
-  volumes,
   storage,
 }: Removal): readonly { readonly which: string; readonly effect: string }[] {
-  // Without storage records nothing makes a service wait.
-  if (storage === undefined) {
-    return volumes.map(({ volume, services }) => ({
-      which: `of volume ${volume}`,
-      effect: `${services.join(", ")} will start without it: empty, on an older copy, or on another replica's`,
-    }));
-  }
   return storage.map(({ name, kind, services, replacement, standbys, backupAtMs }) => {
     const prefix =
       kind === "path" ? "in" : kind === "image" ? "in the anonymous volumes of" : "of volume";

@@ -126,10 +126,10 @@ function findHungRun({ nowMs }: AlertContext, { key, service }: EvaluatedService
   };
 }
 
-function findMissedRun({ state, nowMs }: AlertContext, { key, service }: EvaluatedService) {
+function findMissedRun({ nowMs }: AlertContext, { key, service }: EvaluatedService) {
   // A run that ended after a due time, such as a manual one, has made up for it.
   const lastEndMs = service.runs?.at(-1)?.endedAtMs ?? 0;
-  const dueMs = findNextDue(service, Math.max(handledUntilMs(state, service, nowMs), lastEndMs));
+  const dueMs = findNextDue(service, Math.max(handledUntilMs(service, nowMs), lastEndMs));
   if (nowMs < dueMs + missedAfterMs) return undefined;
   return {
     sinceMs: dueMs,

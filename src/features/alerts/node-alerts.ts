@@ -13,7 +13,6 @@ import {
   maxReasonLength,
   memberStatus,
   type NodeReport,
-  neededVolumesOn,
   onsetKeys,
   type PortProblem,
   storageLeftOn,
@@ -106,7 +105,7 @@ function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number
   const recovery = hasExited
     ? `Start the daemon on ${name}, or boot the host if it is off`
     : `Check that ${name} is up, its daemon is running and ${node.address} is reachable`;
-  const data = storageLeftOn(state, [id], observations) ?? neededVolumesOn(state, [id]);
+  const data = storageLeftOn(state, [id], observations);
   const hasData = data.length > 0;
   const removalAdvice = hasData
     ? `it holds the ${data.every((each) => "standbys" in each) ? "primary" : "only"} copy of some volumes`

@@ -6,9 +6,9 @@ import { describeUndo } from "../../model/state/databases/format-restore.ts";
 import { isRolledOut } from "../../model/state/databases/restore-points.ts";
 import { templatesBefore } from "../../model/state/fsm/apply-rollback.ts";
 import {
-  apply,
   areRevisionsEquivalent,
   type ClusterState,
+  preview,
   type Service,
 } from "../../model/state/index.ts";
 import {
@@ -43,7 +43,7 @@ export class RollbackChecker {
   ): number | undefined {
     const { key, service, taskObservations } = subject;
     const command = { kind: "roll_back_service", service: key, nowMs } as const;
-    const after = apply(state, state.index + 1, command);
+    const after = preview(state, command);
     const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
     if (wasRolledBack(service, revision)) return undefined;
@@ -82,10 +82,9 @@ export function suggestRestore(
   { state, nowMs }: Pick<AlertContext, "state" | "nowMs">,
   { service, taskObservations }: EvaluatedService,
 ): string | undefined {
-  const image = findServer(state, service.spec)?.image;
+  const image = findServer(service.spec)?.image;
   const previous = templatesBefore(service)[0]?.[1];
-  if (!image || !previous || findServer(state, service.spec, previous)?.image === image)
-    return undefined;
+  if (!image || !previous || findServer(service.spec, previous)?.image === image) return undefined;
   const { revision, revisions, completedRevision = revision } = service;
   const first = Math.min(completedRevision + 1, revision);
   const hasRun = taskObservations.some(

@@ -11,13 +11,13 @@ import { type NodeId, type ServiceKey, splitServiceKey, taskId } from "../../lib
 import { mapInSteps, type Steps } from "../../lib/steps.ts";
 import { formatDuration } from "../../lib/units.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   compareText,
   memberStatus,
   nodeName,
   type Observations,
+  preview,
   tasksOnNode,
 } from "../../model/state/index.ts";
 import { isDownStatus, isQuorumLost, unreachableVoters } from "../../model/state/observations.ts";
@@ -118,7 +118,7 @@ export function* whatIfView(
 }
 
 function applyOrThrow(before: ClusterState, command: Command): ClusterState {
-  const { state, outcome } = apply(before, before.index + 1, command);
+  const { state, outcome } = preview(before, command);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
   return state;
 }

@@ -1,7 +1,7 @@
 // The durable, ordered queue of changes that wait for a quorum on this node.
 
 import { Cell, CodedError, type ReadableCell } from "../../lib/index.ts";
-import { apply, type ClusterState } from "../../model/state/index.ts";
+import { type ClusterState, preview } from "../../model/state/index.ts";
 import {
   affectedNamespaces,
   encodeQueue,
@@ -141,7 +141,7 @@ export class ChangeQueue {
     return this.#changes
       .get()
       .filter(({ refusal }) => refusal === undefined)
-      .reduce((now, { command }) => apply(now, now.index + 1, command).state, state);
+      .reduce((now, { command }) => preview(now, command).state, state);
   }
 
   #find(number: number): QueuedChange {

@@ -13,7 +13,7 @@ import {
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { splitSentences } from "../../model/reasons/sentences.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import { type ActorOrigin, apply, type Command, type Outcome } from "../../model/state/index.ts";
+import { type ActorOrigin, type Command, type Outcome, preview } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { type ChangeQueue, ChangeQueueError } from "./change-queue.ts";
 import {
@@ -131,10 +131,10 @@ export class ChangeSubmitter implements AsyncDisposable {
     const { queue, state, clock, logger } = this.#options;
     const before = queue.preview(state.get());
     const { expected: _, ...bare } = command;
-    const { outcome } = apply(before, before.index + 1, bare);
+    const { outcome } = preview(before, bare);
     if (outcome.kind === "rejected") {
       const committed = state.get();
-      if (apply(committed, committed.index + 1, bare).outcome.kind === "rejected") return outcome;
+      if (preview(committed, bare).outcome.kind === "rejected") return outcome;
       // Drop the remedy, which refers to a state that does not exist yet.
       const [reason] = splitSentences(outcome.message);
       const message = `There is no quorum, and this change would be rejected after those already queued on this node ("${reason}"). See: skein queue ls`;

@@ -5,7 +5,7 @@ import { diffMaps } from "../../lib/persistent-map.ts";
 import { describeHostMount } from "../../model/state/admission/host-mounts.ts";
 import { policiesFor } from "../../model/state/automation/policy-scope.ts";
 import { boundClaimOf, claimKind } from "../../model/state/claims/claims.ts";
-import { apply, type ClusterState, sameValue } from "../../model/state/index.ts";
+import { type ClusterState, preview, sameValue } from "../../model/state/index.ts";
 import { recordsOf } from "../../model/state/objects/stored-object.ts";
 import type { PolicyReviewer, PolicyVerdict } from "../../node/consensus/policy-gate.ts";
 import type { EventDraft } from "../events/index.ts";
@@ -22,7 +22,7 @@ const isEnforced = ({ mode }: PolicyViolation) => mode === "enforce";
 
 export function createReviewer(deps: ReviewDeps): PolicyReviewer {
   return async (before, command, { isDryRun, isPublic, signal }) => {
-    const { state } = apply(before, before.index + 1, command);
+    const { state } = preview(before, command);
     const changed = new Set(findChangedSpecs(before, command, state));
     const subjects = [...new Set([...changed, ...findReconfiguredSpecs(before, command)])].flatMap(
       (spec) =>

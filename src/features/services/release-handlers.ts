@@ -10,7 +10,7 @@ import { checkPromotable } from "../../api/views/promotion-plan.ts";
 import { releaseViews } from "../../api/views/release-view.ts";
 import type { CommandOf } from "../../model/state/apply-result.ts";
 import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/index.ts";
-import { checkHasReleases, planRollback } from "../../model/state/releases/plan-rollback.ts";
+import { planRollback } from "../../model/state/releases/plan-rollback.ts";
 import { promote } from "./promote.ts";
 import { type ReleaseDeps, submitRelease } from "./submit-release.ts";
 
@@ -57,8 +57,6 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const { params, body, signal } = request;
       if (!body.dryRun) await deps.raft.barrier({ signal });
       const { state } = deps.facts();
-      const refusal = checkHasReleases(state);
-      if (refusal !== undefined) throw new ApiError(refusal.code, refusal.message);
       checkPromotable(state, params.namespace);
       return await promote(deps, { ...body, from: params.namespace }, request);
     },

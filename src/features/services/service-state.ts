@@ -7,10 +7,10 @@ import { withRevision } from "../../api/views/changes.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   placeholderValueCommands,
+  preview,
   type Service,
 } from "../../model/state/index.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
@@ -42,11 +42,11 @@ export function findReleaseNumber({ state }: ClusterFacts, namespace: string, in
 export function withPlaceholderSecrets(current: ClusterState, command: Command): ClusterState {
   const values =
     command.kind === "put_services" ? placeholderValueCommands(current, command.specs) : [];
-  return values.reduce((state, value) => apply(state, state.index + 1, value).state, current);
+  return values.reduce((state, value) => preview(state, value).state, current);
 }
 
 /** Applies a command to a copy of the state. @throws ApiError if it would be rejected. */
 export function checkCommand(current: ClusterState, command: Command): void {
   const state = withPlaceholderSecrets(current, command);
-  acceptedIndex(apply(state, state.index + 1, command).outcome);
+  acceptedIndex(preview(state, command).outcome);
 }

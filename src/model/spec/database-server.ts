@@ -1,5 +1,4 @@
-// Reads a database's version and data directory from its spec. `apply` reads the result, so a
-// change of it needs a new cluster version.
+// Reads a database's version and data directory from its spec.
 
 import { forceImageLabel, keepsDatabase } from "./database.ts";
 import { repositoryOf, withoutPin } from "./images/image-reference.ts";

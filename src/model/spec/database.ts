@@ -1,6 +1,5 @@
 // Recognizes a database server from its spec. A newer version may convert the files on its first
-// start, after which the older one cannot read them. `apply` reads the result, so a change of it
-// needs a new cluster version.
+// start, after which the older one cannot read them.
 
 import { repositoryOf } from "./images/image-reference.ts";
 import { findDatabaseName } from "./network/database-ports.ts";

@@ -14,6 +14,7 @@ import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { Restore } from "./backups/restore-record.ts";
+import { maxClusterVersion } from "./fsm/cluster-version.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { KeyHolder, Keyring } from "./keys/keyring.ts";
@@ -240,11 +241,9 @@ export type ClusterState = {
   readonly removedNodes: ReadonlySet<NodeId>;
   /** Maximum number of voters, if one was set. */
   readonly maxVoters?: number;
-  /** Absent before cluster version 7. `storageOf` works in every version. */
+  /** Read through `storageOf`. */
   readonly storage?: StorageRecords;
-  /**
-   * Volume locations before cluster version 7: the node for each `VOLUME#SLOT`. Empty since then.
-   */
+  /** Only the frozen rules use this, below cluster version 7. It is empty from then on. */
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
   /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
@@ -256,29 +255,29 @@ export type ClusterState = {
   readonly clusterBackup?: ClusterBackup;
   /** Git sources, admission policies, receivers and hooks. Absent if there are none. */
   readonly automations?: Automations;
-  /** The open alerts. Absent if there are none, and below cluster version 8. */
+  /** The open alerts. Absent if there are none. */
   readonly alerts?: readonly AlertRecord[];
   /** Oldest first. Absent if there are none. */
   readonly expiredJobs?: readonly ExpiredJob[];
   /** Read through `limitsOf`. Absent until an admin changes one. */
   readonly limits?: Limits;
-  /** Read through `releasesOf`. Absent if there are none, and below cluster version 10. */
+  /** Read through `releasesOf`. Absent if there are none. */
   readonly releases?: Releases;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */
   readonly rules?: number;
-  /** Absent in cluster versions without service discovery. */
+  /** Absent before the bootstrap. */
   readonly addresses?: AddressTable;
   /** Configs, secrets and registry credentials. Absent while there are none. */
   readonly values?: StoredValues;
   /** TLS state for ingress hosts. Absent until a host is served over TLS. */
   readonly https?: HttpsState;
-  /** Read through `ownersOf`. Absent below cluster version 7. */
+  /** Read through `ownersOf`. */
   readonly owners?: Owners;
   /** Read through `isRestrictedNamespace`. Sorted, and absent until the first is recorded. */
   readonly restrictedNamespaces?: readonly string[];
-  /** What was removed from routes. Absent if there is nothing, and below cluster version 10. */
+  /** What was removed from routes. Absent if there is nothing. */
   readonly revocations?: readonly Revocation[];
   /** Objects of the Kubernetes API. Absent until the first is stored. */
   readonly objects?: StoredObjects;
@@ -286,13 +285,14 @@ export type ClusterState = {
   readonly podEdits?: PodEdits;
   /** Absent until the first key rotation. Until then, each node's credentials have the only root. */
   readonly keyring?: Keyring;
-  /** Absent below cluster version 8. */
+  /** Absent until the first is recorded. */
   readonly keyHolders?: readonly KeyHolder[];
 };
 
 export const defaultMaxVoters = 5;
 
-export const emptyClusterState: ClusterState = {
+/** The state to which the first entry of every log is applied. */
+export const stateBeforeBootstrap: ClusterState = {
   index: 0,
   clusterId: "",
   nodes: new Map(),
@@ -302,6 +302,14 @@ export const emptyClusterState: ClusterState = {
   removedNodes: new Set(),
   volumeHomes: new Map(),
   quotas: new Map(),
+};
+
+/** A state of this release's cluster version that holds nothing. */
+export const emptyClusterState: ClusterState = {
+  ...stateBeforeBootstrap,
+  rules: maxClusterVersion,
+  storage: new Map(),
+  owners: new Map(),
 };
 
 /** Maximum size of `removedNodes`. The oldest entries are dropped first. */

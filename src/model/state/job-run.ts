@@ -54,7 +54,7 @@ export type JobRun = {
   readonly failure?: StoredFailure | null;
   /** The record remains only so that its number and due time are not used again. */
   readonly isDeleted?: true;
-  /** A user deleted it, which ends its alert. Set from cluster version 8 on. */
+  /** A user deleted it, which ends its alert. */
   readonly isDismissed?: true;
 };
 

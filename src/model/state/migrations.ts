@@ -9,7 +9,6 @@ import { awaitedJobsOf, isJobMode, runsOncePerRevision } from "../spec/service-q
 import type { ServiceSpec } from "../spec/service-spec.ts";
 import { atRevision } from "./at-revision.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "./cluster-state.ts";
-import { clusterVersionOf, migrationsMinVersion } from "./fsm/cluster-version.ts";
 
 /** `state` is read only if the spec alone cannot answer, because the scheduler tracks its reads. */
 type StateSource = { readonly state: Pick<ClusterState, "services" | "rules"> };
@@ -37,9 +36,7 @@ export function runsAtMostOnce(spec: ServiceSpec, source: StateSource): boolean 
   const { batch, mode, schedule } = spec;
   if (batch !== undefined) return batch.backoffLimit === 0;
   if (mode.kind !== "replicated-job" || mode.retries > 0 || schedule !== undefined) return false;
-  const { state } = source;
-  if (clusterVersionOf(state) < migrationsMinVersion) return false;
-  return dependentsByJob(state.services).has(serviceKeyOf(spec));
+  return dependentsByJob(source.state.services).has(serviceKeyOf(spec));
 }
 
 /** The deployed `pre_start` and `x-pre_deploy` jobs that a spec waits for. */

@@ -5,7 +5,6 @@ import { diffMaps } from "../../lib/persistent-map.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "./apply-result.ts";
 import type { ClusterState, NamespaceQuota, Service } from "./cluster-state.ts";
-import { clusterVersionOf, namedQuotasMinVersion } from "./fsm/cluster-version.ts";
 import { sameValue } from "./same-value.ts";
 import { maxReplicasOf } from "./scaling.ts";
 
@@ -105,8 +104,7 @@ function checkReservations(
   for (const [key, service] of next) {
     const { spec } = service;
     if (spec.namespace !== namespace || services.get(key) === service) continue;
-    if (clusterVersionOf(state) >= 2 && isScaleDown(services.get(key), service, state.nodes.size))
-      continue;
+    if (isScaleDown(services.get(key), service, state.nodes.size)) continue;
     if (isExemptWithoutTasks(state, spec)) continue;
     for (const amount of ["cpuMillis", "memoryBytes"] as const) {
       if (quota?.[amount] === undefined || chargedAmount(spec.template, amount) !== undefined)
@@ -119,9 +117,7 @@ function checkReservations(
 
 /** A service without tasks uses nothing. It has to declare its needs when it is scaled up. */
 export function isExemptWithoutTasks(state: ClusterState, spec: Service["spec"]): boolean {
-  return (
-    clusterVersionOf(state) >= namedQuotasMinVersion && maxTaskCount(spec, state.nodes.size) === 0
-  );
+  return maxTaskCount(spec, state.nodes.size) === 0;
 }
 
 function reservationKey({ owner }: Service["spec"], amount: Amount): string {

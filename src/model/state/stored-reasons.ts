@@ -11,21 +11,14 @@ import {
 import type { TaskFailure } from "../reasons/schemas.ts";
 import { formatStopCause, maxStopReasonLength, type StopCause } from "../reasons/stop-cause.ts";
 import { fromStoredFailure, toStoredFailure } from "../reasons/stored-failure.ts";
-import type { ClusterState } from "./cluster-state.ts";
-import { clusterVersionOf, stopCodesMinVersion } from "./fsm/cluster-version.ts";
 import type { JobRun, TaskResult } from "./job-run.ts";
 import type { Task, TaskStop } from "./task.ts";
 
-type Versioned = Pick<ClusterState, "rules">;
 type StopFields = Pick<Task, "desired" | "stopReason" | "stopRecord">;
 type FailureRecord = Pick<TaskResult, "message" | "failure">;
 
 /** The limit of the texts in a task's status, which is rebuilt from its result. */
 const maxResultTextLength = 1_000;
-
-export function storesReasonCodes(state: Versioned): boolean {
-  return clusterVersionOf(state) >= stopCodesMinVersion;
-}
 
 export type StopOptions = {
   readonly failure?: TaskFailure | undefined;
@@ -33,15 +26,13 @@ export type StopOptions = {
   readonly leavesVolumes?: boolean;
 };
 
-/** What to store for a stop at the cluster's version. */
+/** What to store for a stop. */
 export function recordStop(
-  state: Versioned,
   cause: StopCause,
   { failure, leavesVolumes = false }: StopOptions = {},
 ): TaskStop {
   const sentence = formatStopCause(cause, failure);
   const reason = leavesVolumes ? `${sentence} Its volumes wait on its node.` : sentence;
-  if (!storesReasonCodes(state)) return { reason };
   const record = {
     cause,
     ...(failure && { failure: toStoredFailure(failure, maxStopReasonLength) }),

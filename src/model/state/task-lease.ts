@@ -5,7 +5,6 @@ import type { NodeId } from "../../lib/index.ts";
 import { leaseMs, minLeaseMs } from "../spec/fencing-lease.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
 import { type ClusterState, defaultMaxVoters, templateOf } from "./cluster-state.ts";
-import { clusterVersionOf, writerLeaseMinVersion } from "./fsm/cluster-version.ts";
 import { groupsOfTask } from "./replication/groups.ts";
 import type { Task } from "./task.ts";
 import { isConfinedTo, soleWriterStorage } from "./volumes/sole-writer.ts";
@@ -34,17 +33,16 @@ export function hasOwnLease(state: ClusterState, task: Task): boolean {
 
 /** A node enforces a lease before it is recorded, and until its end is recorded. */
 function enforcedStorageLease(state: ClusterState, task: Task): number | undefined {
-  if (task.claimLeaseMs !== undefined || !mayChangeLease(state, task)) return task.claimLeaseMs;
+  if (task.claimLeaseMs !== undefined || !mayChangeLease(task)) return task.claimLeaseMs;
   return storageLeaseOf(state, task);
 }
 
 /** Whether the task's node has to record that it gains or loses its lease on shared storage. */
 export function hasOutdatedLease(state: ClusterState, task: Task): boolean {
-  return mayChangeLease(state, task) && task.claimLeaseMs !== storageLeaseOf(state, task);
+  return mayChangeLease(task) && task.claimLeaseMs !== storageLeaseOf(state, task);
 }
 
-function mayChangeLease(state: ClusterState, { desired, result }: Task): boolean {
-  if (clusterVersionOf(state) < writerLeaseMinVersion) return false;
+function mayChangeLease({ desired, result }: Task): boolean {
   return desired === "running" && result === undefined;
 }
 

@@ -4,6 +4,7 @@
 import type { RecoveryView } from "../../api/contract/index.ts";
 import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
+import { toOperableState } from "../../model/state/fsm/choose-rules.ts";
 import {
   type Command,
   checkVersionGates,
@@ -43,6 +44,7 @@ export class QuorumRecovery {
     positions.set(self, raft.position());
     const { voters, commitIndex } = raft.status.get();
     const unreachable = [...nodes.keys()].filter((node) => !positions.has(node));
+    const operable = toOperableState(state.get());
     return {
       clusterId,
       commitIndex,
@@ -53,8 +55,8 @@ export class QuorumRecovery {
         isVoter: voters.includes(id),
         position: positions.get(id) ?? null,
       })),
-      volumes: neededVolumesOn(state.get(), unreachable),
-      storage: storageLeftOn(state.get(), unreachable),
+      volumes: neededVolumesOn(operable, unreachable),
+      storage: storageLeftOn(operable, unreachable),
       ...(trust && { hasClusterKey: trust.clusterKeys.get().length > 0 }),
       refusal: this.#findBlocker(positions) ?? null,
     };

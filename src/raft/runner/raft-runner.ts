@@ -707,6 +707,7 @@ class Runner implements RaftRunner {
   #maybeSnapshot(): void {
     const policy = this.#options.snapshots ?? defaultSnapshotPolicy;
     const isDue =
+      this.#options.stateMachine.wantsSnapshot === true ||
       this.#entriesSinceSnapshot >= policy.everyEntries ||
       this.#bytesSinceSnapshot >= policy.everyBytes ||
       this.#applyMsSinceSnapshot >= (policy.everyApplyMs ?? Number.POSITIVE_INFINITY);

@@ -4,7 +4,6 @@ import { type NodeId, nodeId, type ServiceKey, serviceKey, taskId } from "../../
 import { editMap } from "../../lib/persistent-map.ts";
 import type { Steps } from "../../lib/steps.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   imagesToPrefetch,
@@ -13,6 +12,7 @@ import {
   type NodeReport,
   type Observations,
   type Outcome,
+  preview,
   type Task,
   type TaskStatus,
   tasksOf,
@@ -72,7 +72,7 @@ export function* whatIf(input: WhatIfInput, scenario: WhatIfScenario): Steps<Wha
   const unmovable = listUnmovableJobs(input.state, scenario);
   let state = withoutTimeDependence(withNodes(input.state, scenario), unmovable);
   for (const command of scenario.commands) {
-    const applied = apply(state, state.index + 1, command);
+    const applied = preview(state, command);
     if (applied.outcome.kind === "rejected") return applied.outcome;
     state = applied.state;
     yield;
@@ -112,7 +112,7 @@ export function* whatIf(input: WhatIfInput, scenario: WhatIfScenario): Steps<Wha
     if (advanced) {
       state = advanced;
     } else if (step.command !== undefined) {
-      const applied = apply(state, state.index + 1, step.command);
+      const applied = preview(state, step.command);
       if (applied.outcome.kind === "rejected") break;
       state = applied.state;
     } else if (step.nextWakeMs !== undefined && (round === 0 || isUpdating(state))) {
@@ -133,7 +133,7 @@ export function* whatIf(input: WhatIfInput, scenario: WhatIfScenario): Steps<Wha
 function applyAccepted(before: ClusterState, commands: readonly Command[] = []) {
   let state = before;
   for (const command of commands) {
-    const applied = apply(state, state.index + 1, command);
+    const applied = preview(state, command);
     if (applied.outcome.kind === "accepted") state = applied.state;
   }
   return state === before ? undefined : state;

@@ -74,7 +74,7 @@ function startScheduled(
   // Nothing changes before the next due time, unless a wrong clock left a time in the future.
   const isRegular = view.hasPassed(service.dueAfterMs ?? service.updatedAtMs);
   const now = isRegular ? view.untrackedNow : view.now;
-  const afterMs = handledUntilMs(view.stateFor(key), service, now);
+  const afterMs = handledUntilMs(service, now);
   const next = nextDueMs(parsed.cron, schedule.timezone, Math.max(now, afterMs));
   if (next !== undefined) draft.wakeAt(next);
   const due = lastDueMs(parsed.cron, schedule.timezone, { afterMs, untilMs: now });

@@ -19,7 +19,7 @@ export function findAwaitedRestorePoint(
 ): PendingReplica | undefined {
   const { view } = draft;
   const { spec } = service;
-  if (findServer(view.stateFor(slot.service), spec) === undefined) return undefined;
+  if (findServer(spec) === undefined) return undefined;
   const { state } = view;
   const data = findDatabaseData(state, spec, spec.template, slot.slot);
   const location = data && findLocation(state, data.mount, slot.only);

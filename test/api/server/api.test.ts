@@ -38,8 +38,8 @@ import {
   taskId,
 } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   type LogStatus,
@@ -47,7 +47,15 @@ import {
   type NodeReport,
   noObservations,
 } from "../../../src/model/state/index.ts";
-import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import {
+  applyAll,
+  clusterOf,
+  serviceSpec,
+  task,
+  template,
+  updateTasks,
+  withVolumeData,
+} from "../../builders.ts";
 import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
 import { createDeployGate } from "../../features/services/deploy-gate.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -787,7 +795,7 @@ t.test("force-removing a node lists the volumes that stay on it", async (t) => {
   const data = { kind: "volume", source: "shop_data", target: "/data", readOnly: false } as const;
   const db = serviceSpec({ name: "db", template: template({ mounts: [data] }) });
   await client.call("applyServices", { body: { services: [db], dryRun: false }, signal });
-  const before = { ...state.get(), volumeHomes: new Map([["shop_data#1", nodeId("n2")]]) };
+  const before = withVolumeData(state.get(), "shop_data", 1, "n2");
   const remove = async (output: Session["output"], force: boolean) => {
     state.set(before);
     let text = "";
@@ -803,6 +811,7 @@ t.test("force-removing a node lists the volumes that stay on it", async (t) => {
   t.strictSame(JSON.parse(await remove("json", true)), {
     removed: "n2",
     volumes: [{ volume: "shop_data", services: ["shop/db"] }],
+    storage: [{ name: "shop_data", kind: "volume", services: ["shop/db"] }],
   });
 });
 

@@ -12,7 +12,6 @@ import { nodeId } from "../../../src/lib/index.ts";
 import type { FailureFields } from "../../../src/model/reasons/failure.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { redactFailure } from "../../../src/model/reasons/redact.ts";
-import { stopCodesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { decodeReport, type Grant, maxClusterVersion } from "../../../src/model/state/index.ts";
 import { leaderStatus } from "../../features/alerts/alert-harness.ts";
 import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
@@ -158,7 +157,8 @@ for (const [description, text, fields] of [
   });
 
   t.test(`${description} is hidden from a viewer if the state has only its sentence`, async (t) => {
-    const rules = stopCodesMinVersion - 1;
+    // Release 0.4 stored no codes.
+    const rules = 8;
     for (const name of ["getService", "listTasks", "listAttention", "why"] as const) {
       t.notMatch(await callAs({ role: "viewer" }, name, text, fields, rules), secret, name);
     }

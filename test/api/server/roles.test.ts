@@ -13,7 +13,6 @@ import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { reportEntry } from "../../model/state/reports.ts";
@@ -41,9 +40,8 @@ function createGuard(
   before: readonly Command[],
   grant = shopGrant,
   queuedChanges: readonly QueuedChangeView[] = [],
-  rules = 4,
 ) {
-  const state = applyAll(before, { ...clusterOf("n1"), rules });
+  const state = applyAll(before, clusterOf("n1"));
   const reports = new Map([reportEntry("n1", { httpsPort: 443 })]);
   const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
   const guard = new Guard(grant, () => facts as unknown as ClusterFacts);
@@ -326,7 +324,7 @@ t.test("the rollback or promotion of a project is admitted like a deploy", async
   });
   const verdictAfter = (specs: readonly ServiceSpec[], namespaces: string[]) => {
     const commands = [put(parseSpec("prod", "")), ...specs.flatMap((spec) => [put(spec), done])];
-    return createGuard(commands, { role: "deploy", namespaces }, [], releasesMinVersion).verdict;
+    return createGuard(commands, { role: "deploy", namespaces }).verdict;
   };
   const plain = parseSpec("shop", "");
   const privileged = { ...plain, template: { ...plain.template, engine: { privileged: true } } };

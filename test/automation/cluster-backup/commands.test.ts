@@ -1,7 +1,8 @@
 import t from "tap";
 import { clusterBackupWarnings } from "../../../src/model/state/backups/cluster-backup-warnings.ts";
-import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { ClusterState, Command } from "../../../src/model/state/index.ts";
+import { applyAll } from "../../builders.ts";
 import { configured, secret, spec, status, update, withSecret } from "./fixtures.ts";
 
 const outcomeOf = (state: ClusterState, command: Command) =>
@@ -40,20 +41,13 @@ t.test("a restore pauses backups once, and never those of a cluster in use", asy
   t.notOk(applyAll([update({ kind: "resume" }), restore("a")], paused).clusterBackup?.isPaused);
 });
 
-t.test("an upgrade holds nothing in a cluster that 0.3 has rebuilt", async (t) => {
-  const rebuilt = applyAll([{ kind: "raise_rules", rules: 7 }, restore("a")], clusterOf("n1"));
-  const { clusterBackup } = applyAll([{ kind: "raise_rules", rules: 8 }], rebuilt);
-  t.equal(clusterBackup?.isPaused, true);
-  t.equal(clusterBackup?.isRehearsal, undefined);
-});
-
 t.test("a backup that is overdue causes a warning", async (t) => {
   const state = applyAll([record], configured);
   t.same(clusterBackupWarnings(state, 3_600_000), []);
   t.match(clusterBackupWarnings(state, 3 * 3_600_000)[0]?.message, "is overdue");
 });
 
-t.test("the last backup stays on record after --off, from cluster version 10 on", async (t) => {
+t.test("the last backup stays on record after --off", async (t) => {
   const success = { id: "b1", atMs: 5, bytes: 1 };
   const backedUp = applyAll(
     [update({ kind: "record", status: { ...status, index: 9, success } })],
@@ -64,5 +58,4 @@ t.test("the last backup stays on record after --off, from cluster version 10 on"
   t.strictSame(applyAll([off], backedUp).clusterBackup?.lastBeforeOff, lastBeforeOff);
   const undone = applyAll([off, update({ kind: "configure", spec }), off], backedUp);
   t.strictSame(undone.clusterBackup?.lastBeforeOff, lastBeforeOff, "also after a failed attempt");
-  t.equal(applyAll([off], { ...backedUp, rules: 9 }).clusterBackup?.lastBeforeOff, undefined);
 });

@@ -1,5 +1,4 @@
 import type { ClusterBackupCommand } from "../../../src/model/state/backups/cluster-backup.ts";
-import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 
 export const secret = { kind: "secret", name: "key" } as const;
@@ -18,7 +17,6 @@ export function update(change: ClusterBackupCommand["change"]): ClusterBackupCom
 
 export const withSecret = applyAll(
   [
-    { kind: "raise_rules", rules: maxClusterVersion },
     {
       kind: "put_value",
       value: secret,

@@ -5,7 +5,8 @@ import { automationBackupHandlers } from "../../../src/automation/cluster-backup
 import { Cell } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { findAutomation } from "../../../src/model/state/automation/records.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { noObservations } from "../../../src/model/state/observations.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
 import { trustClock } from "../../trusted-clock.ts";

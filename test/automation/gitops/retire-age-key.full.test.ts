@@ -10,7 +10,8 @@ import {
 } from "../../../src/automation/gitops/leader-calls.ts";
 import { retireAgeKeys, rotateAgeKey } from "../../../src/automation/gitops/replace-age-key.ts";
 import { automationsOf } from "../../../src/model/state/automation/records.ts";
-import { apply, type Command, maxClusterVersion } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { type Command, maxClusterVersion } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
 import { failureOf, needs, signal, startRendering } from "./render-harness.ts";
 import { unsealedCredentials } from "./unsealed-credentials.ts";

@@ -13,7 +13,14 @@ async function runRecover({ isVoter }: { readonly isVoter: boolean }) {
     send: async () => ({
       status: 200,
       lines: (async function* () {
-        yield JSON.stringify({ clusterId: "c", commitIndex: 7, nodes, refusal: null, index: 8 });
+        yield JSON.stringify({
+          clusterId: "c",
+          commitIndex: 7,
+          nodes,
+          storage: [],
+          refusal: null,
+          index: 8,
+        });
       })(),
     }),
   });

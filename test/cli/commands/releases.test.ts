@@ -22,7 +22,8 @@ import { rolloutHandlers } from "../../../src/features/services/rollout-handlers
 import { serviceHandlers } from "../../../src/features/services/service-handlers.ts";
 import { nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { releasesOf } from "../../../src/model/state/releases/release.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { createDeployGate } from "../../features/services/deploy-gate.ts";

@@ -296,7 +296,7 @@ t.test("rollback asks before restoring a first deployment that was failing", asy
 
 t.test("node rm reports the volumes that stay on the node", async (t) => {
   const run = async (name: string) => {
-    const session = sessionWith({}, { removeNode: { name, volumes: [] } });
+    const session = sessionWith({}, { removeNode: { name, storage: [] } });
     await removeNodes(session, [name], {});
     return session.notes.join("");
   };
@@ -307,7 +307,7 @@ t.test("node rm reports the volumes that stay on the node", async (t) => {
 t.test("node rm warns that only one of two remaining nodes votes", async (t) => {
   const run = async (total: number) => {
     const left = { ...status, nodes: { ...status.nodes, total } };
-    const session = sessionWith({}, { status: left, removeNode: { name: "n3", volumes: [] } });
+    const session = sessionWith({}, { status: left, removeNode: { name: "n3", storage: [] } });
     await removeNodes(session, ["n3"], {});
     return session.notes.join("");
   };

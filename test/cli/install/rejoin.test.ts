@@ -11,7 +11,7 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { standBack } from "../../../src/daemon/stand-back.ts";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { addressFileName } from "../../../src/node/identity/duplicate-guard.ts";
 import { finishRejoin, prepareRejoin } from "../../../src/node/identity/rejoin.ts";
 import { isMarkedStale, markStale } from "../../../src/node/identity/stale-disk/stale-marker.ts";

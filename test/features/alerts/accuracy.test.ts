@@ -3,7 +3,7 @@ import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { ClusterStore, encodeCommand } from "../../../src/model/state/index.ts";
+import { encodeCommand } from "../../../src/model/state/index.ts";
 import {
   skippedEntryWarningMs,
   watchSkippedEntries,
@@ -11,7 +11,7 @@ import {
 import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warning.ts";
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { serviceSpec, template } from "../../builders.ts";
+import { createStore, serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "./alert-harness.ts";
@@ -206,7 +206,7 @@ t.test("a node that stands back is node_stale, and not merely lost", async (t) =
 t.test("an entry that a node cannot decode is logged, and is an alert for an hour", async (t) => {
   const { looking: harness } = cluster();
   const clock = new VirtualClock();
-  const store = new ClusterStore();
+  const store = createStore();
   const errors: unknown[] = [];
   const logger = { ...silentLogger, error: (fields: unknown) => errors.push(fields) };
   store.apply({ index: 1, data: Uint8Array.of(0xc1, 0xc1) });

@@ -157,16 +157,12 @@ t.test("text that is redacted in a task's message is also redacted in its alert"
 t.test("a command is redacted for viewers even in a truncated message", async (t) => {
   const message = `The command run hunter2 ${"x".repeat(600)} is not an executable file.`;
   const failure = { ...uncoded(message), reason: "command_not_found" } as const;
-  for (const rules of [8, 9]) {
-    const { reason, record } = recordStop(
-      { rules },
-      { code: "not_started", node: "n3" },
-      { failure },
-    );
+  for (const hasRecord of [false, true]) {
+    const { reason, record } = recordStop({ code: "not_started", node: "n3" }, { failure });
     const stopped = {
       desired: "stopped",
       stopReason: reason,
-      ...(record && { stopRecord: record }),
+      ...(hasRecord && record && { stopRecord: record }),
     } as const;
     const view = redactStop({ stopReason: reason, stopFailure: stopFailureOf(stopped) }, "viewer");
     t.equal(view.stopReason, "Failed: The command <hidden by skein> is not an executable file.");

@@ -8,7 +8,7 @@ import {
   type Command,
   encodeCommand,
 } from "../../../src/model/state/index.ts";
-import { clusterNode, template } from "../../builders.ts";
+import { bootstrap, template } from "../../builders.ts";
 import { put, web } from "../../model/state/states.ts";
 
 const actor = { node: "n1", tokenId: "a1", tokenName: "ci", from: "192.0.2.7" };
@@ -23,8 +23,7 @@ function recordsAfter(commands: readonly Command[], by: typeof actor | null = ac
     restored: nothing,
     snapshotTaken: nothing,
   });
-  const first: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1"), rules: 4 };
-  for (const [at, command] of [first, ...commands].entries()) {
+  for (const [at, command] of [bootstrap, ...commands].entries()) {
     store.apply({ index: at + 1, data: encodeCommand(command, 5, undefined, by ?? undefined) });
   }
   return entries.flatMap((entry) => deriveAuditEvents(entry, { timeMs: 5 }));

@@ -2,8 +2,8 @@ import t from "tap";
 import { simulateLoad } from "../../../src/features/autoscale/index.ts";
 import { sampleService } from "../../../src/features/autoscale/sample.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   desiredReplicas,

@@ -3,7 +3,6 @@ import type { AutoscaleSpec, ServiceSpec } from "../../../src/model/spec/index.t
 import {
   type ClusterState,
   type Command,
-  maxClusterVersion,
   type Service,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
@@ -25,10 +24,7 @@ export function up(
 }
 
 export function clusterWith(...commands: readonly Command[]): ClusterState {
-  return applyAll(
-    [{ kind: "raise_rules", rules: maxClusterVersion }, ...commands],
-    clusterOf("n1", "n2"),
-  );
+  return applyAll([...commands], clusterOf("n1", "n2"));
 }
 
 export function webIn(state: ClusterState): Service {

@@ -8,7 +8,7 @@ import {
   isOverdue,
   volumeBackups,
 } from "../../../src/model/state/backups/volume-backups.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";

@@ -123,7 +123,7 @@ t.test(
       { ...volume("/"), kind: "bind" as const, target: "/host" },
     ];
     const arrange = () =>
-      new AdmissionFixture(10).admin(put(serviceSpec({ template: template({ mounts }) })));
+      new AdmissionFixture().admin(put(serviceSpec({ template: template({ mounts }) })));
     const foreignClient = { clients: [{ key: serviceKey("blog", "web") }] };
     t.equal(arrange().commit(record({})), "");
     t.match(arrange().commit(record(foreignClient)), /^forbidden/);

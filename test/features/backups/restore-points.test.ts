@@ -4,7 +4,7 @@ import { startRestorePoints } from "../../../src/features/backups/restore-points
 import { planExpiry } from "../../../src/features/backups/retention.ts";
 import { Cell, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
 import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { putSecret } from "../../api/server/admission/fixture.ts";
 import { spec, status, update } from "../../automation/cluster-backup/fixtures.ts";

@@ -10,7 +10,8 @@ import {
   type NodeHook,
   nodeHookName,
 } from "../../../src/model/state/automation/added-nodes.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode, template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";

@@ -33,7 +33,7 @@ import type {
   HostRecord,
   NodeReport,
 } from "../../../src/model/state/index.ts";
-import { applyAll } from "../../builders.ts";
+import { applyAll, clusterAtVersion, upgrade } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { reportEntry } from "../../model/state/reports.ts";
 import { describeOutcome, put, stateAfter } from "../../model/state/states.ts";
@@ -192,11 +192,14 @@ t.test("HTTP is redirected while clients trust the certificate, or on request", 
 });
 
 t.test("a host name from before the upgrade is only ever redirected on request", async (t) => {
-  const upgraded = stateAfter(
-    put({ ingress: [rule(host)] }),
-    { kind: "raise_rules", rules: 3 },
-    put({ ingress: [rule(host), rule("new.test")] }),
-    ...[host, "new.test"].map((name) => putHost(name, { certificate: certificate() })),
+  const upgraded = applyAll(
+    [
+      put({ ingress: [rule(host)] }),
+      ...upgrade,
+      put({ ingress: [rule(host), rule("new.test")] }),
+      ...[host, "new.test"].map((name) => putHost(name, { certificate: certificate() })),
+    ],
+    clusterAtVersion(1, "n1"),
   );
   const { state } = decodeState(encodeState(upgraded));
   t.notOk(redirectsToHttps(state, rule(host), 1));

@@ -12,8 +12,8 @@ import {
 } from "../../../src/features/certificates/types.ts";
 import { Cell, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   getStoredHost,
   type HttpsCommand,

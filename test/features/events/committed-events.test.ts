@@ -5,14 +5,15 @@ import {
   formatEventObject,
 } from "../../../src/features/events/index.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   emptyClusterState,
   type Task,
 } from "../../../src/model/state/index.ts";
 import {
+  bootstrap,
   clusterNode,
   clusterOf,
   serviceSpec,
@@ -21,7 +22,7 @@ import {
   updateTasks,
 } from "../../builders.ts";
 
-/** Applies commands, and returns their events as "REASON OBJECT: message". */
+/** Applies commands, and returns their events, except those of releases, as "REASON OBJECT: message". */
 function eventLines(
   commands: readonly Command[],
   from: ClusterState = emptyClusterState,
@@ -32,6 +33,7 @@ function eventLines(
     const { state: after, outcome } = apply(before, before.index + 1, command);
     if (outcome.kind === "rejected") throw new Error(outcome.message);
     for (const event of deriveCommittedEvents({ before, after, command }, { timeMs: 5_000 })) {
+      if (event.object.kind === "release") continue;
       lines.push(`${event.reason} ${formatEventObject(event.object)}: ${event.message}`);
     }
     before = after;
@@ -60,7 +62,7 @@ t.test("node and token commands produce their events", async (t) => {
   } as const;
   t.strictSame(
     eventLines([
-      { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") },
+      bootstrap,
       { kind: "put_token", token },
       { kind: "admit_node", node: clusterNode("n2"), tokenId: "t1", nowMs },
       { kind: "admit_node", node: clusterNode("n2"), nowMs },

@@ -14,7 +14,7 @@ import {
 } from "../../../src/model/state/index.ts";
 import type { Explanations } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { clusterNode, serviceSpec } from "../../builders.ts";
+import { bootstrap, clusterNode, serviceSpec } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { trustClock } from "../../trusted-clock.ts";
 
@@ -22,7 +22,7 @@ const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 const { signal } = new AbortController();
 
 const commands: readonly Command[] = [
-  { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") },
+  bootstrap,
   { kind: "put_services", specs: [serviceSpec()], nowMs: 2_000 },
   { kind: "set_eligibility", nodeId: n1, eligibility: "drain" },
 ];
@@ -64,6 +64,7 @@ async function startRecorder(t: Test, directory: string, clock = new VirtualCloc
 const committedReasons = [
   "ClusterCreated",
   "NodeJoined",
+  "ReleaseStarted",
   "ServiceCreated",
   "NodeDraining",
   "NodeDrained",
@@ -75,7 +76,11 @@ t.test("replaying the Raft log after a restart records no duplicates", async (t)
   for (const entry of log) first.store.apply(entry);
   t.strictSame(await first.storedReasons(), committedReasons);
   const times = (first.journal.after(0) ?? []).map(({ timeMs }) => timeMs);
-  t.strictSame(times.slice(2), [2_000, 3_000, 3_000], "events have the proposer's timestamps");
+  t.strictSame(
+    times.slice(2),
+    [2_000, 2_000, 3_000, 3_000],
+    "events have the proposer's timestamps",
+  );
   const second = await startRecorder(t, directory);
   for (const entry of log) second.store.apply(entry);
   t.strictSame(await second.storedReasons(), committedReasons);

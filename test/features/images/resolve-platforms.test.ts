@@ -3,12 +3,7 @@ import { withPlatformImages } from "../../../src/features/images/resolve-platfor
 import { proposeChange } from "../../../src/features/services/review/proposed-change.ts";
 import { reviewPlatforms } from "../../../src/features/services/review/review-platforms.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../src/model/spec/index.ts";
-import {
-  type ClusterState,
-  imagesOf,
-  maxClusterVersion,
-  noObservations,
-} from "../../../src/model/state/index.ts";
+import { type ClusterState, imagesOf, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { reportEntry } from "../../model/state/reports.ts";
@@ -19,7 +14,7 @@ const built = (id: string) => `web:1@content:${id.repeat(64)}`;
 const variants = { [amd]: built("a"), [arm]: built("b") };
 const web = (own: Partial<TaskTemplate>, more: Partial<ServiceSpec> = {}) =>
   serviceSpec({ template: template(own), ...more });
-const empty = applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf("n1", "n2"));
+const empty = clusterOf("n1", "n2");
 const deploy = (spec: ServiceSpec) =>
   applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], empty);
 

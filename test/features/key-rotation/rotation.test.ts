@@ -10,12 +10,7 @@ import { rotationView } from "../../../src/features/key-rotation/rotation-view.t
 import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { assert, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
 import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import {
-  type ClusterState,
-  type Command,
-  maxClusterVersion,
-  type Observations,
-} from "../../../src/model/state/index.ts";
+import type { ClusterState, Command, Observations } from "../../../src/model/state/index.ts";
 import type { RotationStep } from "../../../src/model/state/keys/key-commands.ts";
 import { listKeysToReseal } from "../../../src/model/state/keys/rotation-progress.ts";
 import { dataKeyId, formatSealedKey } from "../../../src/model/state/keys/sealed-key.ts";
@@ -108,10 +103,7 @@ function plan(facts: ReturnType<typeof factsOf>) {
 }
 
 const envelopes: (SealedName & { key: string; box: string })[] = [];
-const empty = applyAll(
-  [{ kind: "raise_rules", rules: maxClusterVersion }, putToken("old")],
-  clusterOf("n1", "n2", "n3"),
-);
+const empty = applyAll([putToken("old")], clusterOf("n1", "n2", "n3"));
 const writes = sealedWrites(empty, "a", (name) => {
   const envelope = old.seal(name);
   envelopes.push({ ...name, ...envelope });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { serviceSpec, template as taskTemplate } from "../../builders.ts";
 import { type Document, KubeHarness } from "./harness.ts";
 import { withoutTemplateField } from "./older-templates.ts";

@@ -2,9 +2,10 @@
 
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeCommand, encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import type { ClusterState, Command } from "../../../src/model/state/index.ts";
 import { seedsPerTier } from "../../tier.ts";
 import { type Document, KubeHarness } from "./harness.ts";
 import { claim, deployment, localVolume, statefulSet, storageClass } from "./storage/manifests.ts";

@@ -1,5 +1,6 @@
 // The real Kubernetes API, state machine and scheduler in one process, with simulated nodes.
 
+import { chooseRules } from "../../../src/model/state/fsm/choose-rules.ts";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -305,7 +306,7 @@ export class KubeHarness implements AsyncDisposable {
       throw new Error(`The log would not take ${JSON.stringify(proposed)}`);
     const before = this.cluster.state;
     const authority = authorityOf(author, () => 0);
-    const { state, outcome } = applyEntry(
+    const { state, outcome } = chooseRules(this.cluster.state, command).applyEntry(
       before,
       { index: before.index + 1 },
       { command, authority },

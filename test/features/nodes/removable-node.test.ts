@@ -4,7 +4,15 @@ import { findRemovableNode } from "../../../src/features/nodes/removable-node.ts
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import type { ClusterState, LogStatus, Member, TaskPhase } from "../../../src/model/state/index.ts";
-import { applyAll, clusterNode, clusterOf, serviceSpec, task, template } from "../../builders.ts";
+import {
+  applyAll,
+  clusterNode,
+  clusterOf,
+  serviceSpec,
+  task,
+  template,
+  withVolumeData,
+} from "../../builders.ts";
 
 type Case = {
   readonly name: string;
@@ -180,37 +188,28 @@ t.test("node rm: a node with data that a service needs requires force", async (t
   ];
   const db = (overrides: Partial<ServiceSpec> = {}) =>
     serviceSpec({ name: "db", template: template({ mounts }), ...overrides });
-  const stateWith = (spec: ServiceSpec, volumeKey: string) => ({
-    ...applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], createFacts(drained).state),
-    volumeHomes: new Map([[volumeKey, nodeId("n4")]]),
-  });
+  const stateWith = (spec: ServiceSpec, slot: number) => {
+    const state = applyAll(
+      [{ kind: "put_services", specs: [spec], nowMs: 0 }],
+      createFacts(drained).state,
+    );
+    return withVolumeData(state, "shop_data", slot, "n4");
+  };
   const drained: Case = { name: "", isDrained: true };
   const remove = (state: ClusterState, isForced = false) =>
     findRemovableNode({ ...createFacts(drained), state }, "n4", { isForced }).name;
 
-  const state = stateWith(db({ isStopped: true }), "shop_data#3");
+  const state = stateWith(db({ isStopped: true }), 3);
   t.throws(() => remove(state), {
     code: "conflict",
     message: /^Only n4 has the data of volume shop_data \(shop\/db\).*--force n4$/,
   });
   t.equal(remove(state, true), "n4");
-  t.equal(
-    remove(stateWith(db(), "shop_data#4")),
-    "n4",
-    "the data belongs to a replica that was scaled away",
-  );
-  t.equal(
-    remove(stateWith(db({ template: template() }), "shop_data#1")),
-    "n4",
-    "no service uses the volume",
-  );
+  t.equal(remove(stateWith(db(), 4)), "n4", "the data belongs to a replica that was scaled away");
+  t.equal(remove(stateWith(db({ template: template() }), 1)), "n4", "no service uses the volume");
   const global = db({ mode: { kind: "global" } });
-  t.equal(
-    remove(stateWith(global, "shop_data#1")),
-    "n4",
-    "a global service has a volume on each node",
-  );
+  t.equal(remove(stateWith(global, 1)), "n4", "a global service has a volume on each node");
   const left = task({ service: serviceKey("shop", "db"), slot: 4 });
-  const scaledDown = { ...stateWith(db(), "shop_data#4"), tasks: new Map([[left.id, left]]) };
+  const scaledDown = { ...stateWith(db(), 4), tasks: new Map([[left.id, left]]) };
   t.throws(() => remove(scaledDown), { code: "conflict" }, "scaling down may keep any slot");
 });

@@ -1,8 +1,8 @@
 import t from "tap";
 import { startHeartbeatLoop } from "../../../src/features/notifications/heartbeat-loop.ts";
 import { Cell, silentLogger } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   maxClusterVersion,

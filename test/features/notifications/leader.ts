@@ -1,5 +1,6 @@
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { WatchedClock } from "../../agent/watched-clock.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { leaderStatus } from "../alerts/alert-harness.ts";

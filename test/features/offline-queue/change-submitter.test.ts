@@ -152,7 +152,6 @@ t.test("a queued change is applied only while its author's token is valid", asyn
     const token = { id, role: "admin", secretHash: "0".repeat(64), ...times } as const;
     await submit(node, { kind: "put_token", token });
   };
-  await submit(node, { kind: "raise_rules", rules: 2 });
   for (const id of ["kept", "revoked"]) await put(id, 3_600_000);
   await put("short", 3_000);
   const by = (id: string) =>

@@ -7,13 +7,14 @@ import {
 import { Cell, type NodeId, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock, systemRandom } from "../../../src/lib/io/system.ts";
 import {
-  ClusterStore,
+  type ClusterStore,
   type Command,
   noObservations,
   type Outcome,
 } from "../../../src/model/state/index.ts";
 import { createSubmit } from "../../../src/node/consensus/submit.ts";
 import type { RaftRunner } from "../../../src/raft/index.ts";
+import { createStore } from "../../builders.ts";
 import { MemoryRaftNetwork, soon, startNode } from "../../raft/runners.ts";
 
 /** A node with real Raft, the real state machine and an offline queue. */
@@ -60,7 +61,7 @@ export class RaftCluster implements AsyncDisposable {
   static async start(): Promise<RaftCluster> {
     const cluster = new RaftCluster();
     for (const name of ["a", "b", "c"]) {
-      const store = new ClusterStore();
+      const store = createStore();
       const options = { stateMachine: store, bootstrap: name === "a", proposalTimeoutMs: 1_000 };
       const { id, runner } = await startNode(cluster.network, name, options);
       cluster.nodes.push({ id, runner, store, ...startSubmitter({ runner, store }) });

@@ -15,7 +15,7 @@ import {
 import { PolicyGate } from "../../../src/node/consensus/policy-gate.ts";
 import { createSubmit } from "../../../src/node/consensus/submit.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { clusterNode } from "../../builders.ts";
+import { bootstrap } from "../../builders.ts";
 
 export const digest = `@sha256:${"a".repeat(64)}`;
 export const { signal } = new AbortController();
@@ -43,7 +43,7 @@ export function createNode(overrides: Partial<ReviewDeps> = {}) {
   const commit = (...commands: Command[]) => {
     for (const command of commands) append(encodeCommand(command));
   };
-  commit({ kind: "bootstrap", clusterId: "c1", node: clusterNode("n1"), rules: 7 });
+  commit(bootstrap);
   /** Committed, but not applied on this node until it catches up. */
   const unapplied: Command[] = [];
   const events: EventDraft[] = [];

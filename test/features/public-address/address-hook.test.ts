@@ -3,7 +3,8 @@ import { startAddressHook } from "../../../src/features/public-address/address-h
 import { awaitWithdrawal } from "../../../src/features/public-address/withdraw.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import type { AddressHookCall } from "../../../src/model/state/automation/public-address.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { hasWhole } from "../../match-whole.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";

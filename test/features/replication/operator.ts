@@ -8,7 +8,8 @@ import { replicationHandlers } from "../../../src/features/replication/io/replic
 import type { Snapshot } from "../../../src/features/replication/pool.ts";
 import { assert, type NodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import type { PoolStatus } from "../../../src/model/state/replication/replication-report.ts";
 import { quietSession } from "../../cli/views.ts";
 import { n1, n2, n3, PlannedCluster, snapshot } from "./planner/planned-cluster.ts";

@@ -1,7 +1,8 @@
 import t from "tap";
 import { createShutdownSteps } from "../../../src/features/replication/shutdown-steps.ts";
 import { assert, silentLogger, taskId } from "../../../src/lib/index.ts";
-import { apply, type Command, type TaskStatus } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command, TaskStatus } from "../../../src/model/state/index.ts";
 import { listStrandedGroups } from "../../../src/model/state/replication/daemon-stop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { task, updateTasks } from "../../builders.ts";

@@ -8,7 +8,7 @@ import { assert } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { finishSteps } from "../../../src/lib/steps.ts";
 import type { Command } from "../../../src/model/state/index.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { clusterOf } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 import { createDeployGate } from "../services/deploy-gate.ts";
 import { backedUpCluster } from "./backed-up-cluster.ts";
@@ -99,7 +99,7 @@ t.test("what-if: a drain moves the volume, or says why it cannot", async (t) => 
 
 t.test("what-if: a new volume is placed before any node has reported pool support", async (t) => {
   const cluster = new OperatedCluster();
-  cluster.state = applyAll([{ kind: "raise_rules", rules: 7 }], clusterOf(n1, n2, n3));
+  cluster.state = clusterOf(n1, n2, n3);
   for (const [id, { replication: _, ...report }] of cluster.observations.reports)
     cluster.observations.reports.set(id, report);
   t.strictSame(plan(cluster, [], { kind: "put_services", specs: [database()], nowMs: 0 }), [

@@ -6,10 +6,10 @@ import type {
 } from "../../../src/features/backups/storage-support.ts";
 import { applyServices } from "../../../src/features/services/apply-services.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
-import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { clusterOf } from "../../builders.ts";
 import { findProblems, parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { createDeployGate } from "./deploy-gate.ts";
@@ -32,7 +32,7 @@ class Cluster {
   calls = 0;
 
   constructor(names = ["n1", "n2", "n3"]) {
-    this.state = applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(...names));
+    this.state = clusterOf(...names);
     const body = { kind: "sealed", key: "", box: "" } as const;
     this.submit({
       kind: "put_value",

@@ -463,7 +463,7 @@ t.test("anonymous volumes that were unbound before the upgrade stay so", async (
   const db = { image: "db:1", ...three };
   up({ db });
   world.state = { ...world.state, rules: 9 };
-  world.submit({ kind: "raise_rules", rules: 10 });
+  world.upgrade();
   matchWhole(t, notices({ db }), [/several tasks.*no longer bound to its anonymous volume f00/]);
   world.drain(home);
   world.run(300_000);

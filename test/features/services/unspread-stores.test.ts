@@ -3,7 +3,7 @@ import t, { type Test } from "tap";
 import { planSyncMounts, withSyncMounts } from "../../../src/client/deploy/file-sync/sync-plan.ts";
 import { unspreadStoreNotices } from "../../../src/features/services/unspread-stores.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";

@@ -16,12 +16,8 @@ import { type Inventory, takeInventory } from "../../../src/features/takeover/in
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import {
-  apply,
-  type Command,
-  maxClusterVersion,
-  type Observations,
-} from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command, Observations } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
@@ -60,7 +56,7 @@ function container(
 /** The deploy step, the handlers and the state machine, on two nodes with given inventories. The client is on n1. */
 function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}) {
   const folder = shortDirectory(t);
-  const state = new Cell(stateAfter({ kind: "raise_rules", rules: maxClusterVersion }));
+  const state = new Cell(stateAfter());
   const probed: string[] = [];
   const stopped: string[] = [];
   const submit = async (command: Command) => {
@@ -418,11 +414,11 @@ t.test("down says how to fetch what was written to a synced folder", async (t) =
     readOnly: false,
     delivery,
   } as const;
-  const state = stateAfter(
-    { kind: "raise_rules", rules: maxClusterVersion },
-    put({ template: template({ mounts: [mount] }) }),
-    { kind: "adopt_storage", name: "shop_d", nodeId: nodeId("n2") },
-  );
+  const state = stateAfter(put({ template: template({ mounts: [mount] }) }), {
+    kind: "adopt_storage",
+    name: "shop_d",
+    nodeId: nodeId("n2"),
+  });
   const removed = {
     index: 1,
     removed: [web],

@@ -31,7 +31,7 @@ for (const to of ["b", "c"]) {
       t.match(removalRefusal(views, { hasNode: false }), `add --node ${to}`);
       const storage = storageLeftOn(world.state, [a.id]);
       t.match(
-        formatStrandedData({ name: "a", volumes: [], storage }),
+        formatStrandedData({ name: "a", storage }),
         `shop/web will start on the backup imported on ${to}`,
       );
       world.submit({ kind: "remove_node", nodeId: a.id });

@@ -110,8 +110,7 @@ t.test("removing a node names all data on it, also that of services that are dow
   const { a, world, settle } = fixture;
   addPath(fixture);
   await addAnonymous(fixture);
-  const text = () =>
-    formatStrandedData({ name: "a", volumes: [], storage: storageLeftOn(world.state, [a.id]) });
+  const text = () => formatStrandedData({ name: "a", storage: storageLeftOn(world.state, [a.id]) });
   t.match(
     text(),
     /^the data in \/srv\/files .*\n.*of volume data .*shop\/web will wait.*\n.*anonymous volumes of shop\/web .*reset shop\/web\n$/,

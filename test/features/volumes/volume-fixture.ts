@@ -7,7 +7,7 @@ import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { Cell, type Clock, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { MountSpec, ServiceSpec } from "../../../src/model/spec/index.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";

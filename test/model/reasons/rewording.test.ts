@@ -22,13 +22,8 @@ import { describeChanges } from "../../../src/cli/output/format-changes.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { FailureCode, TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import { nodeWarning } from "../../../src/model/reasons/warning.ts";
-import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
-import {
-  apply,
-  decodeReport,
-  encodeReport,
-  type TaskStatus,
-} from "../../../src/model/state/index.ts";
+import { apply, applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
+import { decodeReport, encodeReport, type TaskStatus } from "../../../src/model/state/index.ts";
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { template } from "../../builders.ts";

@@ -1,11 +1,10 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
-  emptyClusterState,
   ipv4ToNumber,
   isInRange,
   parseCidr,
@@ -13,11 +12,17 @@ import {
   taskAddress,
   validateAddressRange,
 } from "../../../src/model/state/index.ts";
-import { applyAll, clusterNode, task, updateTasks } from "../../builders.ts";
+import {
+  applyAll,
+  bootstrap,
+  clusterAtVersion,
+  task,
+  updateTasks,
+  upgrade,
+} from "../../builders.ts";
 import { describeOutcome, put, putImage, stateAfter, web } from "./states.ts";
 
-const raise: Command = { kind: "raise_rules", rules: 3 };
-const small: Command = { ...raise, addressRange: "10.9.0.0/22" };
+const small: Command = { ...bootstrap, addressRange: "10.9.0.0/22" };
 const db = serviceKey("shop", "db");
 const replicas = (count: number, name = "web") =>
   put({ name, mode: { kind: "replicated", replicas: count } });
@@ -38,7 +43,7 @@ const first = ["198.18.1.0", "198.18.1.1", "198.18.1.2", "198.18.1.3"];
 t.test(
   "a service and its slots keep their addresses through updates and a scale to zero",
   async (t) => {
-    const state = stateAfter(raise, put());
+    const state = stateAfter(put());
     t.strictSame(all(state), first);
     const later = applyAll([putImage("web:2"), scale(0), replicas(1, "db"), scale(4)], state);
     t.strictSame(all(later), first);
@@ -48,27 +53,8 @@ t.test(
   },
 );
 
-t.test(
-  "raising the cluster version allocates addresses for existing services and changes nothing else",
-  async (t) => {
-    const old = stateAfter({ ...raise, rules: 2 }, put(), updateTasks({ create: [task()] }));
-    t.notOk("addresses" in old);
-    const raised = applyAll([raise], old);
-    t.strictSame(all(raised), first);
-    t.equal(raised.services, old.services);
-    t.equal(raised.tasks, old.tasks);
-  },
-);
-
 t.test("a new cluster uses the address range of its bootstrap", async (t) => {
-  const bootstrap: Command = {
-    kind: "bootstrap",
-    clusterId: "c",
-    node: clusterNode("n1"),
-    rules: 3,
-    addressRange: "10.9.0.0/22",
-  };
-  t.equal(serviceAddress(applyAll([bootstrap, put()], emptyClusterState), web), "10.9.1.0");
+  t.equal(serviceAddress(applyAll([small, put()]), web), "10.9.1.0");
 });
 
 t.test(
@@ -76,7 +62,6 @@ t.test(
   async (t) => {
     const network = { attachments: [{ key: "back" }] };
     const state = stateAfter(
-      raise,
       put({ network }),
       updateTasks({ create: [task()] }),
       remove,
@@ -100,7 +85,6 @@ t.test("a global service has an address for each member node", async (t) => {
   const tasks = [task(), task({ id: taskId("t2"), nodeId: nodeId("n2") })];
   const addresses = (state: ClusterState) => tasks.map((each) => taskAddress(state, each));
   const state = stateAfter(
-    raise,
     put({ mode: { kind: "global" } }),
     updateTasks({ create: tasks }),
     updateTasks({ forget: tasks.map(({ id }) => id) }),
@@ -112,12 +96,12 @@ t.test("a global service has an address for each member node", async (t) => {
 
 t.test("only the active slots of a job have an address", async (t) => {
   const mode = { kind: "replicated-job", completions: 5_000, parallelism: 1, retries: 0 } as const;
-  const state = stateAfter(
+  const state = applyAll([
     small,
     put({ mode }),
     updateTasks({ create: [task({ run: 1 })] }),
     replicas(0, "db"),
-  );
+  ]);
   t.strictSame(all(state), ["10.9.1.0", "10.9.1.1", undefined, undefined]);
   const result = { outcome: "succeeded", message: "", atMs: 1 } as const;
   t.equal(
@@ -127,7 +111,7 @@ t.test("only the active slots of a job have an address", async (t) => {
 });
 
 t.test("an exhausted range rejects requests, and wraps once addresses are free", async (t) => {
-  const full = stateAfter(small, replicas(0, "db"), replicas(766));
+  const full = applyAll([small, replicas(0, "db"), replicas(766)]);
   t.equal(slotAddress(full, 766), "10.9.3.255");
   t.match(
     describeOutcome(full, scale(767)),
@@ -143,7 +127,11 @@ t.test("an exhausted range rejects requests, and wraps once addresses are free",
 });
 
 t.test("an upgrade that exhausts the range succeeds and blocks no other service", async (t) => {
-  const state = stateAfter(replicas(1, "db"), replicas(800), small);
+  const raise: Command = { kind: "raise_rules", rules: 3, addressRange: "10.9.0.0/22" };
+  const state = applyAll(
+    [replicas(1, "db"), replicas(800), raise, ...upgrade],
+    clusterAtVersion(1, "n1"),
+  );
   t.strictSame([slotAddress(state, 765), slotAddress(state, 766)], ["10.9.3.255", undefined]);
   t.equal(describeOutcome(state, replicas(0, "db")), "accepted");
 });

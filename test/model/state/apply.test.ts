@@ -1,14 +1,11 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { PortSpec } from "../../../src/model/spec/index.ts";
-import {
-  apply,
-  type ClusterState,
-  type Command,
-  type Token,
-} from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { ClusterState, Command, Token } from "../../../src/model/state/index.ts";
 import {
   applyAll,
+  bootstrap,
   clusterNode,
   clusterOf,
   serviceSpec,
@@ -287,7 +284,6 @@ t.test("a plan removes a service with its tasks, and ignores a missing service",
 });
 
 t.test("a second bootstrap is rejected", async (t) => {
-  const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
   t.strictSame(applyAll([bootstrap]), clusterOf("n1"));
   t.equal(
     describeOutcome(clusterOf("n1"), bootstrap),

@@ -7,6 +7,7 @@ import {
   formatAuthor,
   parseAuthorToken,
 } from "../../../src/model/state/index.ts";
+import { bootstrap } from "../../builders.ts";
 import { stateAfter } from "./states.ts";
 
 const token = { id: "a1", role: "admin", secretHash: "0".repeat(64), createdAtMs: 0 } as const;
@@ -18,7 +19,7 @@ const token = { id: "a1", role: "admin", secretHash: "0".repeat(64), createdAtMs
 function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): number | undefined {
   const store = new ClusterStore();
   const put = { kind: "put_token", token: { ...token, expiresAtMs: 10 } } as const;
-  const entries = [put, ...before].map((command) => encodeCommand(command));
+  const entries = [bootstrap, put, ...before].map((command) => encodeCommand(command));
   const authority = { tokenId: token.id, nowMs };
   entries.push(encodeCommand({ kind: "set_max_voters", maxVoters: 7 }, 1, authority));
   entries.forEach((data, at) => {
@@ -28,12 +29,10 @@ function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): 
 }
 
 t.test("a change is applied only if its token is valid at that point in the log", async (t) => {
-  const raise = { kind: "raise_rules", rules: 2 } as const;
   const revocation = { kind: "revoke_token", tokenId: token.id } as const;
-  t.equal(votersAfter([raise]), 7);
-  t.equal(votersAfter([raise, revocation]), undefined, "revoked");
-  t.equal(votersAfter([raise], 10), undefined, "expired");
-  t.equal(votersAfter([revocation]), 7, "cluster version 1 does not check, like older members");
+  t.equal(votersAfter([]), 7);
+  t.equal(votersAfter([revocation]), undefined, "revoked");
+  t.equal(votersAfter([], 10), undefined, "expired");
 });
 
 t.test("a token is valid only for its own role and until it expires", async (t) => {

@@ -8,47 +8,45 @@ import { describeOutcome, stateAfter } from "./states.ts";
 const policy = { kind: "policy", name: "base", spec: { mode: "warn", namespace: "shop" } } as const;
 const status = { scannedAtMs: 1, passed: [], findings: [] };
 const credentials = { key: "key", box: "box" };
-const raise = { kind: "raise_rules", rules: 7 } as const;
 const remove = { kind: "remove_automation", record: policy } as const;
 
 function put(record: AutomationContent = policy, expectedVersion?: number): Command {
   return { kind: "put_automation", record, expectedVersion };
 }
 
-/** The first command is at index 3. */
-const after = (...commands: Command[]) => stateAfter(raise, ...commands);
-
 t.test("a record is written only if it has the expected version", async (t) => {
-  t.equal(describeOutcome(after(), put(policy, 0)), "accepted");
-  t.equal(describeOutcome(after(put()), put(policy, 3)), "accepted");
-  t.match(describeOutcome(after(put()), put(policy, 0)), /^stale/, "it exists");
+  t.equal(describeOutcome(stateAfter(), put(policy, 0)), "accepted");
+  t.equal(describeOutcome(stateAfter(put()), put(policy, 2)), "accepted");
+  t.match(describeOutcome(stateAfter(put()), put(policy, 0)), /^stale/, "it exists");
   for (const since of [[put({ ...policy, status })], [remove], [remove, put()]])
-    t.match(describeOutcome(after(put(), ...since), put(policy, 3)), /^stale/);
+    t.match(describeOutcome(stateAfter(put(), ...since), put(policy, 2)), /^stale/);
 });
 
 t.test("only the spec and credentials start a generation, and absent parts stay", async (t) => {
   const full = { ...policy, status, credentials };
   for (const [change, generation] of [
-    [{}, 3],
-    [{ status: { ...status, scannedAtMs: 2 } }, 3],
-    [{ credentials: { ...credentials } }, 3],
-    [{ credentials: { ...credentials, box: "other" } }, 4],
-    [{ spec: { mode: "enforce" } }, 4],
+    [{}, 2],
+    [{ status: { ...status, scannedAtMs: 2 } }, 2],
+    [{ credentials: { ...credentials } }, 2],
+    [{ credentials: { ...credentials, box: "other" } }, 3],
+    [{ spec: { mode: "enforce" } }, 3],
   ] as const) {
-    const state = after(put(full), put({ ...policy, ...change }));
-    const expected = { ...full, ...change, generation, version: 4 };
+    const state = stateAfter(put(full), put({ ...policy, ...change }));
+    const expected = { ...full, ...change, generation, version: 3 };
     t.strictSame(findAutomation(state, "policy", "base"), expected);
   }
 });
 
 t.test("removing the last record leaves nothing in the state", async (t) => {
-  const state = after(put(), remove);
+  const state = stateAfter(put(), remove);
   t.notOk("automations" in state);
   t.match(describeOutcome(state, remove), /^not_found: The policy base/);
 });
 
 t.test("a kind has at most 500 records, which can still be changed", async (t) => {
-  const state = after(...Array.from({ length: 500 }, (_, i) => put({ ...policy, name: `p${i}` })));
+  const state = stateAfter(
+    ...Array.from({ length: 500 }, (_, i) => put({ ...policy, name: `p${i}` })),
+  );
   t.match(describeOutcome(state, put()), /^conflict: .*limit is 500/);
   t.equal(describeOutcome(state, put({ ...policy, name: "p499", status })), "accepted");
   t.equal(describeOutcome(state, put({ kind: "ageKey", name: "cluster", spec: {} })), "accepted");
@@ -68,7 +66,7 @@ t.test("only an admin's token can write or remove a record", async (t) => {
       expiresAtMs: 9,
       ...grant,
     };
-    const state = after(put(), { kind: "put_token", token });
+    const state = stateAfter(put(), { kind: "put_token", token });
     for (const command of [put(), remove]) {
       const { outcome } = applyAuthorized({ tokenId: "a1", nowMs: 1 }, state, 5, command);
       t.equal(outcome.kind === "rejected" ? outcome.code : outcome.kind, expected, grant.role);

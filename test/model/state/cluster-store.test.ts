@@ -1,20 +1,21 @@
 import { pack } from "msgpackr";
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
+import { stateBeforeBootstrap } from "../../../src/model/state/cluster-state.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  ClusterStore,
   type Command,
   emptyClusterState,
   encodeCommand,
   maxClusterVersion,
 } from "../../../src/model/state/index.ts";
+import { createStore } from "../../builders.ts";
 import { put, stateAfter } from "./states.ts";
 
 const refused: Command = { kind: "revoke_token", tokenId: "none" };
 
 t.test("an observer is notified of accepted entries and snapshots", async (t) => {
-  const store = new ClusterStore();
+  const store = createStore();
   const events: unknown[] = [];
   store.setObservers({
     applied: ({ before, after, command, atMs }) =>
@@ -34,14 +35,14 @@ t.test("an observer is notified of accepted entries and snapshots", async (t) =>
 });
 
 t.test("no entry is applied twice", async (t) => {
-  const store = new ClusterStore();
+  const store = createStore();
   const entry = { index: 1, data: encodeCommand(refused) };
   store.apply(entry);
   t.throws(() => store.apply(entry), { message: /entry 1 comes after the applied 1/ });
 });
 
 t.test("proposedAtMs follows the last entry and is cleared by a restore", async (t) => {
-  const store = new ClusterStore();
+  const store = createStore();
   const seen = [50, 40, undefined, 60].map((atMs, i) => {
     store.apply({ index: i + 1, data: encodeCommand(refused, atMs) });
     return store.proposedAtMs;
@@ -51,9 +52,9 @@ t.test("proposedAtMs follows the last entry and is cleared by a restore", async 
 });
 
 t.test("check validates a snapshot without restoring it", async (t) => {
-  const store = new ClusterStore();
+  const store = createStore();
   store.check(encodeState(stateAfter(put())));
-  t.equal(store.state.get(), emptyClusterState);
+  t.strictSame(store.state.get(), emptyClusterState);
   t.throws(() => store.check(encodeState({ ...emptyClusterState, rules: maxClusterVersion + 1 })), {
     message: /Upgrade it/,
   });
@@ -76,6 +77,6 @@ t.test(
       tasks: [],
       tokens: [],
     };
-    t.strictSame(decodeState(pack(early)).state, emptyClusterState);
+    t.strictSame(decodeState(pack(early)).state, stateBeforeBootstrap);
   },
 );

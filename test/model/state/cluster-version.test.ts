@@ -1,43 +1,38 @@
 import { unpack } from "msgpackr";
 import t from "tap";
+import { stateBeforeBootstrap } from "../../../src/model/state/cluster-state.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import { minClusterVersion } from "../../../src/model/state/fsm/upgrade-path.ts";
 import {
-  apply,
   type ClusterState,
   ClusterStore,
-  type Command,
   clusterVersionOf,
-  emptyClusterState,
   encodeCommand,
   maxClusterVersion,
+  preview,
 } from "../../../src/model/state/index.ts";
-import { applyAll, clusterNode } from "../../builders.ts";
+import { bootstrap, clusterAtVersion, clusterOf } from "../../builders.ts";
 
-const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
-
-t.test("the cluster version starts at 1 and can only be raised", (t) => {
-  const first = applyAll([bootstrap]);
-  t.equal(clusterVersionOf(first), 1, "the start of every 0.1 log");
-  const raised = applyAll([{ kind: "raise_rules", rules: 2 }], first);
-  t.equal(clusterVersionOf(raised), 2);
-  for (const version of [1, 2]) {
-    const { state, outcome } = apply(raised, raised.index + 1, {
-      kind: "raise_rules",
-      rules: version,
-    });
-    t.match(outcome, { kind: "rejected", code: "conflict" });
-    t.equal(clusterVersionOf(state), 2);
-  }
-  t.equal(
-    clusterVersionOf(applyAll([{ ...bootstrap, rules: 2 }])),
-    2,
-    "bootstrap can set the version",
-  );
-  t.end();
-});
+t.test(
+  "the cluster version is only raised, and to this release's only from the one before",
+  async (t) => {
+    for (let from = 1; from <= maxClusterVersion; from += 1) {
+      for (let to = 1; to <= maxClusterVersion; to += 1) {
+        const raise = { kind: "raise_rules", rules: to } as const;
+        const { state, outcome } = preview(clusterAtVersion(from, "n1"), raise);
+        const isAllowed = to > from && (to <= minClusterVersion || from >= minClusterVersion);
+        t.strictSame(
+          [outcome.kind, clusterVersionOf(state)],
+          isAllowed ? ["accepted", to] : ["rejected", from],
+          `from ${from} to ${to}`,
+        );
+      }
+    }
+  },
+);
 
 t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (t) => {
-  const state: ClusterState = { ...emptyClusterState, index: 7, clusterId: "c1" };
+  const state: ClusterState = { ...stateBeforeBootstrap, index: 7, clusterId: "c1" };
   t.same(decodeState(encodeState(state)).state, state, "version 1, as 0.1 wrote it");
   const raised = { ...state, rules: maxClusterVersion };
   t.same(decodeState(encodeState(raised)).state, raised);
@@ -50,7 +45,7 @@ t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (
 
 t.test("a daemon stops before applying an unsupported cluster version", (t) => {
   const store = new ClusterStore();
-  store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: maxClusterVersion }) });
+  store.apply({ index: 1, data: encodeCommand(bootstrap) });
   const data = encodeCommand({ kind: "raise_rules", rules: maxClusterVersion + 1 });
   t.throws(() => store.apply({ index: 2, data }), {
     message: new RegExp(`cluster version ${maxClusterVersion + 1}.*Upgrade it`),
@@ -60,7 +55,7 @@ t.test("a daemon stops before applying an unsupported cluster version", (t) => {
 });
 
 t.test("a snapshot omits unset keys, since older members hash these bytes", async (t) => {
-  t.strictSame(Object.keys(unpack(encodeState(applyAll([bootstrap])))), [
+  t.strictSame(Object.keys(unpack(encodeState(clusterAtVersion(1, "n1")))), [
     "formatVersion",
     "index",
     "clusterId",
@@ -74,6 +69,6 @@ t.test("a snapshot omits unset keys, since older members hash these bytes", asyn
 });
 
 t.test("a snapshot keeps the cluster's name", async (t) => {
-  const named = { ...applyAll([bootstrap]), rules: 4, name: "prod" };
+  const named = { ...clusterOf("n1"), name: "prod" };
   t.equal(decodeState(encodeState(named)).state.name, "prod");
 });

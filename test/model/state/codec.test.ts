@@ -13,13 +13,13 @@ import {
   encodeReport,
   type NodeReport,
 } from "../../../src/model/state/index.ts";
-import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
+import { bootstrap, serviceSpec, task, template } from "../../builders.ts";
 import { uncoded } from "../reasons/uncoded.ts";
 import { taskStatus } from "./reports.ts";
 import { put } from "./states.ts";
 
 const commands: readonly Command[] = [
-  { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1"), maxVoters: 3 },
+  { ...bootstrap, maxVoters: 3 },
   { kind: "set_max_voters", maxVoters: 7 },
   { kind: "put_services", specs: [serviceSpec()], nowMs: 5 },
   {

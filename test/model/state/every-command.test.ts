@@ -1,13 +1,12 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  apply,
   type ClusterState,
   ClusterStore,
   findStoredValue,
-  maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
 import { everyCommand, specsIn } from "./every-command.ts";
@@ -30,7 +29,6 @@ t.test("no command touches a bystander whose names begin like those of its targe
   const running = task({ service: serviceKey(namespace, "db") });
   let state = applyAll(
     [
-      { kind: "raise_rules", rules: maxClusterVersion },
       { kind: "put_services", specs: specsIn(namespace), nowMs: 0 },
       { kind: "set_quota", namespace, quota: { tasks: 9 } },
       {

@@ -2,6 +2,7 @@ import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import type { CommandOf } from "../../../src/model/state/apply-result.ts";
+import { minClusterVersion } from "../../../src/model/state/fsm/upgrade-path.ts";
 import {
   type ClusterState,
   type Command,
@@ -80,10 +81,10 @@ type Script = {
 
 /**
  * Commands of every kind, in an order in which all are accepted. The type demands a row for a new
- * kind, which puts it into the recorded log, the cluster simulation and the bystander test.
+ * kind, which puts it into the log of its release, the cluster simulation and the bystander test.
  */
 const script: Script = {
-  bootstrap: () => [{ clusterId: "c1", node: clusterNode("n1") }],
+  bootstrap: () => [{ clusterId: "c1", node: clusterNode("n1"), rules: minClusterVersion }],
   raise_rules: () => [{ rules: maxClusterVersion }],
   set_max_voters: () => [{ maxVoters: 3 }],
   update_cluster_backup: () => {
@@ -420,7 +421,7 @@ const script: Script = {
     { specs: [serviceSpec({ namespace, template: template({ image: "web:0" }) })], nowMs },
     { specs: specsIn(namespace), nowMs },
   ],
-  update_tasks: (state) => {
+  update_tasks: () => {
     const nothing = { basedOn: {}, create: [], stop: [], forget: [], rollouts: [] };
     const run = {
       number: 1,
@@ -443,7 +444,7 @@ const script: Script = {
       message: `task 1 failed once: ${exited.message}`,
       ...recordRunFailure(exited),
     } as const;
-    const stop = recordStop(state, { code: "failed" }, { failure: exited, leavesVolumes: true });
+    const stop = recordStop({ code: "failed" }, { failure: exited, leavesVolumes: true });
     return [
       { ...nothing, create: [writer, outdated] },
       { ...nothing, create: [moved] },
@@ -593,8 +594,6 @@ const script: Script = {
   remove_node: () => [{ nodeId: first }, { nodeId: idle, onlyIfUnused: true, releasesHost: true }],
   recover: () => [{ lost: [second] }],
 };
-
-export const commandKinds = Object.keys(script);
 
 /** The caller applies each command before it takes the next. */
 export function* everyCommand(state: () => ClusterState): Iterable<Command> {

@@ -1,6 +1,7 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { apply, type Command, type ExpectedVersions } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command, ExpectedVersions } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { describeOutcome } from "./states.ts";
 

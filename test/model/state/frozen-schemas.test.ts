@@ -1,6 +1,6 @@
 import t from "tap";
 import { z } from "zod";
-import { ShapeTable } from "../../../scripts/outlines/shape-table.ts";
+import { ShapeTable } from "../../../scripts/freeze/shape-table.ts";
 import { userAgent } from "../../../src/api/contract/http.ts";
 import { contentSchema, newestFormat } from "../../../src/client/backup/backup-format.ts";
 import type { Shape } from "../../../src/lib/outline.ts";

@@ -1,6 +1,7 @@
 import t from "tap";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, ClusterStore, type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
+import { ClusterStore, type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
 import { clusterOf, serviceSpec, template } from "../../builders.ts";
 
 const { signal } = new AbortController();

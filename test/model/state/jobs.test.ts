@@ -8,7 +8,7 @@ import {
 } from "../../../src/model/state/index.ts";
 import { applyRunChange } from "../../../src/model/state/job-run.ts";
 import { template, updateTasks } from "../../builders.ts";
-import { describeOutcome, put, stateAfter, web, webAfter } from "./states.ts";
+import { describeOutcome, endRelease, put, stateAfter, web, webAfter } from "./states.ts";
 
 const mode = { kind: "replicated-job", completions: 2, parallelism: 1, retries: 0 } as const;
 const job = put({ mode });
@@ -56,22 +56,21 @@ t.test("triggering a job starts a run with the next number", async (t) => {
   t.strictSame(webAfter(job, plan(start(7), end(7)), trigger).runs?.at(-1), run(8));
 });
 
-t.test("from cluster version 5, a job rollback skips revisions whose run failed", async (t) => {
+t.test("a job rollback skips revisions whose run failed", async (t) => {
   const putJob = (image: string) => put({ mode, template: template({ image }) });
   const rollBack: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
-  const imageAfter = (version: number, ...runs: readonly RunChange[]) =>
+  const imageAfter = (...runs: readonly RunChange[]) =>
     webAfter(
-      { kind: "raise_rules", rules: version },
       putJob("v1"),
+      plan(start(1), { ...end(1), state: "succeeded" }),
       putJob("v2"),
       plan(...runs),
       putJob("v3"),
       rollBack,
     ).spec.template.image;
-  const second = start(1, { revision: 2 });
-  t.equal(imageAfter(5, second, end(1)), "v1");
-  t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
-  t.equal(imageAfter(4, second, end(1)), "v2");
+  const second = start(2, { revision: 2 });
+  t.equal(imageAfter(second, end(2)), "v1");
+  t.equal(imageAfter(second, { ...end(2), state: "succeeded" }), "v2");
 });
 
 t.test(
@@ -192,9 +191,18 @@ t.test("changing completions creates a revision only for a finished job", async 
 });
 
 t.test("the template of a run is kept until the run ends", async (t) => {
-  const updates = [..."abcdefg"].map((image) => put({ mode, template: template({ image }) }));
-  t.equal(webAfter(job, trigger, ...updates, plan()).templates.has(1), true);
-  t.equal(webAfter(job, trigger, ...updates, plan(end(1))).templates.has(1), false);
+  // A revision of a scheduled job is a rollback target without a run, so these displace the first.
+  const schedule = {
+    cron: "@daily",
+    timezone: "UTC",
+    overlap: "forbid",
+    isSuspended: false,
+  } as const;
+  const updates = [..."abcdefg"].map((image) =>
+    put({ mode, schedule, template: template({ image }) }),
+  );
+  t.equal(webAfter(job, trigger, ...updates, endRelease).templates.has(1), true);
+  t.equal(webAfter(job, trigger, ...updates, endRelease, plan(end(1))).templates.has(1), false);
 });
 
 t.test("countResults counts only the run's own finished tasks", async (t) => {

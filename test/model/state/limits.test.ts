@@ -1,8 +1,8 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
 import {
-  apply,
   type ClusterNode,
   type ClusterState,
   ClusterStore,
@@ -18,11 +18,18 @@ import {
   type TaskStatus,
   unknownOutcome,
 } from "../../../src/model/state/index.ts";
-import { applyAll, clusterNode, clusterOf, serviceSpec, updateTasks } from "../../builders.ts";
+import {
+  applyAll,
+  bootstrap,
+  clusterNode,
+  clusterOf,
+  serviceSpec,
+  updateTasks,
+} from "../../builders.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { uncoded } from "../reasons/uncoded.ts";
 import { reportEntry } from "./reports.ts";
-import { web } from "./states.ts";
+import { endRelease, web } from "./states.ts";
 
 /** Tests each size limit at its maximum and one above. */
 
@@ -100,7 +107,6 @@ t.test("a node may have 128 assigned labels", (t) => {
 
 t.test("the outcomes of the last 4,096 commands are kept", async (t) => {
   const store = new ClusterStore();
-  const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
   store.apply({ index: 1, data: encodeCommand(bootstrap) });
   const refused = encodeCommand({ kind: "revoke_token", tokenId: "none" });
   for (let index = 2; index <= 5_000; index += 1) store.apply({ index, data: refused });
@@ -142,7 +148,7 @@ t.test("a service keeps a bounded set of rollback targets, however often it chan
       nowMs: index,
     }),
   );
-  const state = applyAll([...changes, updateTasks()], clusterOf("n1"));
+  const state = applyAll([...changes, endRelease], clusterOf("n1"));
   const service = state.services.get(serviceKey("shop", "web"));
   t.equal(service?.revision, 40);
   t.equal(service?.revisions?.length, 20, "history records");

@@ -1,9 +1,9 @@
 import t from "tap";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  apply,
   type Command,
   computeNamespaceUsage,
   type NamespaceQuota,
@@ -187,17 +187,15 @@ t.test("at most 10,000 namespaces may have a quota", async (t) => {
 
 t.test("a service that predates a quota may scale down without reservations", async (t) => {
   const before = [put({}), quota({ cpuMillis: 1_000 })];
-  const raise: Command = { kind: "raise_rules", rules: 2 };
-  const last = (command: Command, ...first: Command[]) => {
-    const state = applyAll([...before, ...first], three);
+  const last = (command: Command) => {
+    const state = applyAll(before, three);
     return apply(state, state.index + 1, command).outcome.kind;
   };
   const other = put({
     template: template({ image: "other:1" }),
     mode: { kind: "replicated", replicas: 1 },
   });
-  t.equal(last(scale(2), raise), "accepted");
-  t.equal(last(scale(4), raise), "rejected");
-  t.equal(last(other, raise), "rejected", "a new revision must declare them");
-  t.equal(last(scale(2)), "rejected", "cluster version 1 rejects it");
+  t.equal(last(scale(2)), "accepted");
+  t.equal(last(scale(4)), "rejected");
+  t.equal(last(other), "rejected", "a new revision must declare them");
 });

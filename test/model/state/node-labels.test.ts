@@ -1,6 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
-import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { ClusterState, Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf } from "../../builders.ts";
 
 const n1 = nodeId("n1");

@@ -7,7 +7,6 @@ import {
   defaultReplication,
 } from "../../../src/model/spec/storage/protection-defaults.ts";
 import { backupSecretsOn } from "../../../src/model/state/backups/volume-backups.ts";
-import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { type Command, findStoredValue } from "../../../src/model/state/index.ts";
 import { groupsOf } from "../../../src/model/state/replication/groups.ts";
 import { withUndeclaredProtection } from "../../../src/model/state/volumes/recorded-settings.ts";
@@ -18,7 +17,7 @@ import {
   putSecret,
   volume,
 } from "../../api/server/admission/fixture.ts";
-import { serviceSpec, template } from "../../builders.ts";
+import { serviceSpec, template, upgrade } from "../../builders.ts";
 import { withPool } from "../../features/services/pool.ts";
 
 const n1 = nodeId("n1");
@@ -44,8 +43,12 @@ function spec(settings?: VolumeSettings, fields: Partial<ServiceSpec> = {}, sour
   });
 }
 
-function deployed(clusterVersion = 8) {
-  return new AdmissionFixture(clusterVersion).admin(storeSecret, put(spec(both)), writeData);
+function deployed(clusterVersion?: number) {
+  return new AdmissionFixture(["shop"], clusterVersion).admin(
+    storeSecret,
+    put(spec(both)),
+    writeData,
+  );
 }
 
 function outcome({ state }: AdmissionFixture) {
@@ -99,7 +102,7 @@ for (const [operation, commands] of Object.entries(ending))
   });
 
 t.test("a volume that never had data does not keep the secret", async (t) => {
-  const cluster = new AdmissionFixture(8).admin(storeSecret, put(spec(both)), down("shop"));
+  const cluster = new AdmissionFixture().admin(storeSecret, put(spec(both)), down("shop"));
   t.strictSame(outcome(cluster), ended);
 });
 
@@ -110,7 +113,7 @@ t.test("a rollback puts the settings back into the spec", async (t) => {
 
 t.test("a project's rollback puts the settings back into the spec", async (t) => {
   const switched = spec(both, {}, "shop_new");
-  const { state } = deployed(releasesMinVersion).admin(put(switched), {
+  const { state } = deployed().admin(put(switched), {
     kind: "put_services",
     specs: [{ ...switched, template: spec().template }],
     release: { source: 1, revisions: { db: 1 } },
@@ -140,15 +143,10 @@ t.test("volume unprotect is refused while a service declares the settings", asyn
   t.match(deployed().commit(unprotect), /^conflict: A service still declares/);
 });
 
-t.test("cluster version 7 records nothing, and the raise migrates the settings", async (t) => {
-  t.strictSame(outcome(deployed(7).admin(down("shop"))), ended);
-  t.strictSame(outcome(deployed(7).admin({ kind: "raise_rules", rules: 8 }, down("shop"))), kept);
-});
-
 t.test("a restore brings back the protection, from the record or an older spec", async (t) => {
   const restore = ({ state }: AdmissionFixture) => {
     const command = { kind: "restore_storage", records: exportStorageRecords(state) } as Command;
-    return new AdmissionFixture(8).admin(storeSecret, command);
+    return new AdmissionFixture().admin(storeSecret, command);
   };
   t.strictSame(outcome(restore(deployed().admin(down("shop")))), kept);
   t.strictSame(outcome(restore(deployed(7)).admin(put(spec(both)), down("shop"))), kept);
@@ -164,7 +162,7 @@ t.test("a change of a templated volume also applies to a slot that was scaled do
     protection: both,
     locations,
   } as const;
-  const cluster = new AdmissionFixture(8).admin(perSlot(both), {
+  const cluster = new AdmissionFixture().admin(perSlot(both), {
     kind: "restore_storage",
     records: [third],
   });
@@ -180,7 +178,7 @@ t.test("the raise keeps the copies of a project that is down", async (t) => {
     ([id, group]) => [id, { ...group, policy: replication }] as const,
   );
   cluster.state = { ...pooled, volumeGroups: new Map(groups) };
-  t.strictSame(outcome(cluster.admin({ kind: "raise_rules", rules: 8 })).protection, {
+  t.strictSame(outcome(cluster.admin(...upgrade)).protection, {
     replication,
   });
 });

@@ -42,7 +42,7 @@ t.test(
   async (t) => {
     const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
     t.equal(describeOutcome(state, up({ b: "10.0.0.1:81:80" })), "accepted");
-    for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
+    for (const port of ["81:80", "127.0.0.1:81:80", "23-2000:23-2000"]) {
       t.match(describeOutcome(state, up({ b: port })), "service shop/a has it");
     }
   },

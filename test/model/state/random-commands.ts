@@ -38,7 +38,7 @@ export function* randomCommands(
   const putServices = () => ({
     kind: "put_services",
     specs: some(names, 3).map(spec),
-    ...(rules >= 7 && { remove: some(current().services.keys(), 25) }),
+    remove: some(current().services.keys(), 25),
   });
   const updateTasks = () => {
     const { services, tasks, nodes } = current();

@@ -2,10 +2,10 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
 import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  apply,
   ClusterStore,
   type Command,
   emptyClusterState,
@@ -17,7 +17,7 @@ import { everyCommand } from "./every-command.ts";
 
 /**
  * Writes a log with every kind of command, and the state hash after each entry, to standard output.
- * Run it for each release: `node test/model/state/record-log.ts >
+ * Run it once for each release: `node test/model/state/record-log.ts >
  * test/model/state/logs/VERSION.gz`.
  */
 

@@ -1,10 +1,11 @@
 import t from "tap";
 import { historyView } from "../../../src/api/views/history-view.ts";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { webAfter } from "./states.ts";
+import { endRelease, webAfter } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -20,8 +21,6 @@ function rollBack(revision?: number): Command {
   const chosen = revision === undefined ? {} : { revision };
   return { kind: "roll_back_service", service: web, ...chosen, nowMs: 9 };
 }
-
-const emptyPlan = updateTasks();
 
 const failure = updateTasks({ rollouts: [{ service: web, state: "rolled_back" }] });
 
@@ -48,79 +47,61 @@ t.test("a rollback skips a revision that was rolled back automatically", async (
   t.equal(webAfter(...commands, rollBack(3)).spec.template.image, "web:bad", "unless it is named");
 });
 
-t.test("from cluster version 5, a rollback skips a revision that never had a task", async (t) => {
+t.test("a rollback skips a revision that never had a task", async (t) => {
   const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 7 };
-  const imageAfter = (version: number, ...more: readonly Command[]) => {
+  const imageAfter = (...more: readonly Command[]) => {
     const held = [put("web:1"), updateTasks({ create: [task()] }), put("web:held")];
-    const state = applyAll([...held, ...more], { ...clusterOf("n1"), rules: version });
+    const state = applyAll([...held, ...more], clusterOf("n1"));
     return state.services.get(web)?.spec.template.image;
   };
-  t.equal(imageAfter(5, put("web:bad"), failure), "web:1");
-  t.equal(imageAfter(5, put("web:3"), rollBack()), "web:1");
-  t.equal(imageAfter(5, restart, put("web:3"), rollBack()), "web:1");
-  t.equal(imageAfter(5, rollBack(), put("web:bad"), failure), "web:1");
-  t.equal(imageAfter(5, put("web:3"), rollBack(2)), "web:held", "unless it is named");
+  t.equal(imageAfter(put("web:bad"), failure), "web:1");
+  t.equal(imageAfter(put("web:3"), rollBack()), "web:1");
+  t.equal(imageAfter(restart, put("web:3"), rollBack()), "web:1");
+  t.equal(imageAfter(rollBack(), put("web:bad"), failure), "web:1");
+  t.equal(imageAfter(put("web:3"), rollBack(2)), "web:held", "unless it is named");
   const started = updateTasks({ create: [task({ id: taskId("t2"), revision: 2 })] });
   t.equal(
-    imageAfter(5, started, put("web:3"), rollBack()),
+    imageAfter(started, put("web:3"), rollBack()),
     "web:held",
     "a started revision is not skipped",
   );
-  t.equal(imageAfter(4, put("web:3"), rollBack()), "web:held");
 });
 
-t.test("from cluster version 6, a rollback skips a job revision that never ran", async (t) => {
+t.test("a rollback skips a job revision that never ran", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   const job = (image: string): Command => ({
     kind: "put_services",
     specs: [serviceSpec({ mode, template: template({ image }) })],
     nowMs: 1,
   });
-  const outcome = (version: number) =>
-    apply(
-      applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules: version }),
-      9,
-      rollBack(),
-    ).outcome;
-  t.match(outcome(6), { kind: "rejected", message: /^Nothing to roll back to/ });
-  t.match(outcome(5), { kind: "accepted" });
+  const { outcome } = apply(applyAll([job("bad"), job("good")], clusterOf("n1")), 9, rollBack());
+  t.match(outcome, { kind: "rejected", message: /^Nothing to roll back to/ });
 });
 
-t.test(
-  "from cluster version 6, a first deployment that only waited is marked as never run",
-  async (t) => {
-    const dependsOn = [
-      { service: "db", condition: "started", isRequired: true, restart: false } as const,
-    ];
-    const waiting = (image: string): Command => ({
-      kind: "put_services",
-      specs: [serviceSpec({ dependsOn, template: template({ image }) })],
-      nowMs: 1,
-    });
-    const control = (action: "stop" | "start"): Command => ({
-      kind: "steer_service",
-      service: web,
-      action,
-      nowMs: 7,
-    });
-    const neverRan = (version: number, ...commands: readonly Command[]) =>
-      applyAll([waiting("web:1"), ...commands, waiting("web:3")], {
-        ...clusterOf("n1"),
-        rules: version,
-      })
-        .services.get(web)
-        ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
-    t.strictSame(neverRan(6, waiting("web:2")), [1, 2]);
-    t.strictSame(neverRan(6, updateTasks({ create: [task()] })), []);
-    t.strictSame(
-      neverRan(6, control("stop")),
-      [],
-      "a stopped service's tasks may have been deleted",
-    );
-    t.strictSame(neverRan(6, control("stop"), control("start")), []);
-    t.strictSame(neverRan(5), []);
-  },
-);
+t.test("a first deployment that only waited is marked as never run", async (t) => {
+  const dependsOn = [
+    { service: "db", condition: "started", isRequired: true, restart: false } as const,
+  ];
+  const waiting = (image: string): Command => ({
+    kind: "put_services",
+    specs: [serviceSpec({ dependsOn, template: template({ image }) })],
+    nowMs: 1,
+  });
+  const control = (action: "stop" | "start"): Command => ({
+    kind: "steer_service",
+    service: web,
+    action,
+    nowMs: 7,
+  });
+  const neverRan = (...commands: readonly Command[]) =>
+    applyAll([waiting("web:1"), ...commands, waiting("web:3")], clusterOf("n1"))
+      .services.get(web)
+      ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
+  t.strictSame(neverRan(waiting("web:2")), [1, 2]);
+  t.strictSame(neverRan(updateTasks({ create: [task()] })), []);
+  t.strictSame(neverRan(control("stop")), [], "a stopped service's tasks may have been deleted");
+  t.strictSame(neverRan(control("stop"), control("start")), []);
+});
 
 t.test(
   "history describes a pruned revision whose template survives under a newer number",
@@ -169,7 +150,7 @@ t.test("a rollback without a valid target is rejected", async (t) => {
 
 t.test("revision records and templates are bounded", async (t) => {
   const images = Array.from({ length: 40 }, (_, i) => put(`web:${i}`));
-  const service = webAfter(...images, emptyPlan);
+  const service = webAfter(...images, endRelease);
   t.equal(service.revisions?.length, 20);
   t.strictSame([...service.templates.keys()], [35, 36, 37, 38, 39, 40]);
 });

@@ -1,6 +1,7 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { webAfter } from "./states.ts";
 

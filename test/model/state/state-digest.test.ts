@@ -6,10 +6,10 @@ import { packChunks, packr } from "../../../src/model/state/fsm/pack-chunks.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { DigestChain } from "../../../src/model/state/fsm/state-digest.ts";
 import { ClusterStore, type Command, emptyClusterState } from "../../../src/model/state/index.ts";
-import { clusterNode, serviceSpec, task } from "../../builders.ts";
+import { bootstrap, serviceSpec, task } from "../../builders.ts";
 
 const first: readonly Command[] = [
-  { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") },
+  bootstrap,
   { kind: "put_services", specs: [serviceSpec()], nowMs: 5 },
   {
     kind: "update_tasks",

@@ -1,13 +1,13 @@
 import t from "tap";
-import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import type { ClusterState, Command } from "../../../src/model/state/index.ts";
 import type { LimitChanges } from "../../../src/model/state/limits/limits.ts";
 import { measureCluster, measureNamespace } from "../../../src/model/state/limits/state-size.ts";
 import { applyAll, template } from "../../builders.ts";
 import { describeOutcome, put, stateAfter, web } from "./states.ts";
 
-const empty = stateAfter({ kind: "raise_rules", rules: maxClusterVersion });
+const empty = stateAfter();
 const start = applyAll([put()], empty);
 const namespaceFull = /^quota_exceeded: Namespace shop would hold .* skein ns limits$/;
 
@@ -120,11 +120,4 @@ t.test("a node that starts from a snapshot has the same sizes and limits", async
     t.equal(measureNamespace(restored, "shop"), measureNamespace(state, "shop"));
     t.has(restored.limits, { streams: 7 });
   }
-});
-
-t.test("cluster version 7 has no limit on services", async (t) => {
-  const state = stateAfter({ kind: "raise_rules", rules: 7 });
-  const large = put({ labels: { a: "x".repeat(2 ** 25) } });
-  t.equal(describeOutcome(state, large), "accepted");
-  t.match(describeOutcome(empty, large), namespaceFull);
 });

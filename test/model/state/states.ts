@@ -1,14 +1,13 @@
 import { serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import {
-  apply,
-  type ClusterState,
-  type Command,
-  type Service,
-} from "../../../src/model/state/index.ts";
-import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { ClusterState, Command, Service } from "../../../src/model/state/index.ts";
+import { applyAll, clusterOf, serviceSpec, template, updateTasks } from "../../builders.ts";
 
 export const web = serviceKey("shop", "web");
+
+/** An active release keeps the revision to which it would return. */
+export const endRelease = updateTasks({ releases: { done: [web], failures: [], atMs: 9 } });
 
 export function put(spec: Partial<ServiceSpec> = {}, nowMs = 5): Command {
   return { kind: "put_services", specs: [serviceSpec(spec)], nowMs };

@@ -3,8 +3,7 @@ import { taskId } from "../../../src/lib/index.ts";
 import type { TaskFailure } from "../../../src/model/reasons/schemas.ts";
 import type { StopCause } from "../../../src/model/reasons/stop-cause.ts";
 import { decodeCommand, encodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
-import { encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import type { Command, JobRun, Task } from "../../../src/model/state/index.ts";
+import type { JobRun, Task } from "../../../src/model/state/index.ts";
 import {
   hasLeftVolumes,
   recordResultFailure,
@@ -18,15 +17,14 @@ import {
 } from "../../../src/model/state/stored-reasons.ts";
 import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../../builders.ts";
 
-const [version8, version9] = [{ rules: 8 }, { rules: 9 }];
 const exited: TaskFailure = {
   reason: "exited",
   message: "The container exited (exit code 3).",
   details: { exitCode: 3 },
 };
 
-function stoppedAt(version: { rules: number }, cause: StopCause, options?: StopOptions): Task {
-  const { reason, record } = recordStop(version, cause, options);
+function stoppedWith(cause: StopCause, options?: StopOptions): Task {
+  const { reason, record } = recordStop(cause, options);
   return task({ desired: "stopped", stopReason: reason, ...(record && { stopRecord: record }) });
 }
 
@@ -116,19 +114,11 @@ const stops = Object.entries(sentences).flatMap(([code, rows]) =>
   })),
 );
 
-t.test("below cluster version 9, a stop stores only the sentence of release 0.4", async (t) => {
-  for (const { cause, failure, sentence } of stops) {
-    t.strictSame(recordStop(version8, cause, { failure }), { reason: sentence });
-    t.strictSame(recordStop(version8, cause, { failure, leavesVolumes: true }), {
-      reason: `${sentence} Its volumes wait on its node.`,
-    });
-  }
-});
-
 t.test("a stop that has only a sentence is understood", async (t) => {
   for (const { cause, failure, sentence } of stops) {
     for (const leavesVolumes of [false, true]) {
-      const stopped = stoppedAt(version8, cause, { failure, leavesVolumes });
+      const stopReason = leavesVolumes ? `${sentence} Its volumes wait on its node.` : sentence;
+      const stopped = task({ desired: "stopped", stopReason });
       t.equal(
         stopCodeOf(stopped),
         cause.code in decisiveSentences ? cause.code : undefined,
@@ -145,7 +135,7 @@ t.test("a stop that has only a sentence is understood", async (t) => {
 t.test("a stop with a record keeps its sentence, which no reader looks at", async (t) => {
   const misleading = "Failed: Stopped here: for no reason. Its volumes wait on its node.";
   for (const { cause, failure, sentence } of stops) {
-    const stopped = stoppedAt(version9, cause, { failure });
+    const stopped = stoppedWith(cause, { failure });
     t.equal(stopped.stopReason, sentence);
     const reworded = { ...stopped, stopReason: misleading };
     t.equal(stopCodeOf(reworded), cause.code);
@@ -157,7 +147,7 @@ t.test("a stop with a record keeps its sentence, which no reader looks at", asyn
 t.test("every stop survives the log", async (t) => {
   const stop = stops.map(({ cause, failure }) => ({
     id: taskId("t1"),
-    ...recordStop(version9, cause, { failure, leavesVolumes: true }),
+    ...recordStop(cause, { failure, leavesVolumes: true }),
   }));
   const command = updateTasks({ stop });
   t.strictSame(decodeCommand(encodeCommand(command)), command);
@@ -166,7 +156,7 @@ t.test("every stop survives the log", async (t) => {
 t.test("a stop limits the texts of its failure to 500 characters", async (t) => {
   const long = "x".repeat(600);
   const failure = { ...exited, reason: "unknown", message: long, output: long } as const;
-  const stopped = stoppedAt(version9, { code: "failed" }, { failure });
+  const stopped = stoppedWith({ code: "failed" }, { failure });
   t.equal(stopped.stopReason, "Failed: ".padEnd(500, "x"));
   t.equal(stopFailureOf(stopped)?.message.length, 500);
   t.equal(stopFailureOf(stopped)?.output?.length, 500);
@@ -207,37 +197,25 @@ t.test("the failure of a run is its record, or else its sentence", async (t) => 
   t.equal(runFailureOf({ ...run, ...recordRunFailure(undefined) }), undefined);
 });
 
-t.test("a plan's codes reach the state only from cluster version 9 on", async (t) => {
+t.test("a plan's codes reach the state", async (t) => {
   const attempt = task({ run: 1 });
   const { id, service } = attempt;
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
-  const planAt = (version: { rules: number }): Command => {
-    const hasCodes = version === version9;
-    const recorded = hasCodes ? recordResultFailure(exited) : { message: exited.message };
-    const result = { outcome: "failed", ...recorded, atMs: 0 } as const;
-    const end = { kind: "end", number: 1, state: "failed", atMs: 0, message: "Failed." } as const;
-    return updateTasks({
-      stop: [{ id, ...recordStop(version, { code: "run_failed", run: 1 }) }],
-      results: [{ id, result }],
-      runs: [{ service, change: { ...end, ...(hasCodes && recordRunFailure(exited)) } }],
-    });
-  };
-  const stateAfter = (version: { rules: number }, plan: Command) =>
-    applyAll(
-      [
-        { kind: "put_services", specs: [serviceSpec({ mode })], nowMs: 0 },
-        { kind: "trigger_job", service, nowMs: 0 },
-        updateTasks({ create: [attempt] }),
-        plan,
-      ],
-      { ...clusterOf("n1"), ...version },
-    );
-  t.strictSame(
-    encodeState(stateAfter(version8, planAt(version9))),
-    encodeState(stateAfter(version8, planAt(version8))),
-    "as on a node of 0.4, which drops the fields",
+  const result = { outcome: "failed", ...recordResultFailure(exited), atMs: 0 } as const;
+  const end = { kind: "end", number: 1, state: "failed", atMs: 0, message: "Failed." } as const;
+  const state = applyAll(
+    [
+      { kind: "put_services", specs: [serviceSpec({ mode })], nowMs: 0 },
+      { kind: "trigger_job", service, nowMs: 0 },
+      updateTasks({ create: [attempt] }),
+      updateTasks({
+        stop: [{ id, ...recordStop({ code: "run_failed", run: 1 }) }],
+        results: [{ id, result }],
+        runs: [{ service, change: { ...end, ...recordRunFailure(exited) } }],
+      }),
+    ],
+    clusterOf("n1"),
   );
-  const state = stateAfter(version9, planAt(version9));
   t.strictSame(state.tasks.get(id)?.stopRecord, { cause: { code: "run_failed", run: 1 } });
   t.strictSame(state.tasks.get(id)?.result?.failure, exited);
   t.strictSame(state.services.get(service)?.runs?.[0]?.failure, exited);

@@ -2,9 +2,9 @@ import t from "tap";
 import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { valueMountsOf } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   decodeCommand,
@@ -113,12 +113,6 @@ t.test("after random commands, exactly the needed versions are kept", async (t) 
   t.strictSame(failedSteps, []);
   t.ok((findStoredValue(state, db)?.versions.length ?? 0) < 40);
   t.strictSame(decodeState(encodeState(state)).state.values, state.values);
-});
-
-t.test("the total size of sealed values is limited", async (t) => {
-  const body = { kind: "sealed", key: "", box: "x".repeat(9 * 2 ** 20) };
-  const other = set(1, { body, value: { ...db, name: "other" } });
-  t.match(describeOutcome(stateAfter(set(1, { body })), other), "more than 16 MiB");
 });
 
 t.test("stored value commands round-trip", async (t) => {

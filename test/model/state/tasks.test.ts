@@ -1,3 +1,4 @@
+import { endRelease } from "./states.ts";
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import {
@@ -85,9 +86,14 @@ t.test("a plan preserves the identity of services that it does not change", asyn
 });
 
 t.test("a template is kept while a task uses it", async (t) => {
-  const updates = [..."abcdefghi"].map((image) => putImage(image));
-  const { templates } = webAfter(...updates, create({}, { id: t2, revision: 2 }));
-  t.strictSame([...templates.keys()], [1, 2, 4, 5, 6, 7, 8, 9]);
+  const ids = [..."123456789"].map((digit) => taskId(`t${digit}`));
+  const updates = ids.flatMap((id, i) => [
+    putImage(id),
+    updateTasks({ create: [task({ id, revision: i + 1 })] }),
+  ]);
+  const forget = updateTasks({ forget: ids.filter((id) => id !== t2) });
+  const { templates } = webAfter(...updates, endRelease, forget);
+  t.strictSame([...templates.keys()], [2, 4, 5, 6, 7, 8, 9]);
 });
 
 t.test("a node is in use only while it has an active task", async (t) => {
@@ -107,7 +113,6 @@ t.test("from cluster version 2, a removed service's task records its resources",
       hostPorts: [port, { ...port, published: 53 }],
     }),
   });
-  const raise: Command = { kind: "raise_rules", rules: 2 };
   const remove: Command = { kind: "remove_services", services: [web] };
   const heldAfter = (...commands: readonly Command[]) => {
     const state = stateAfter(...commands);
@@ -115,17 +120,8 @@ t.test("from cluster version 2, a removed service's task records its resources",
   };
   const held = { cpuMillis: 500, hostPorts: ["53/udp"] };
   t.strictSame(heldAfter(large, create({})), [held]);
-  t.strictSame(heldAfter(large, create({}), remove), [{}], "not in cluster version 1");
-  t.strictSame(
-    heldAfter(raise, large, create({}), remove, put()),
-    [held],
-    "even if the name is reused",
-  );
-  t.strictSame(
-    heldAfter(raise, put(), create({}), remove, large),
-    [{}],
-    "even if it holds nothing",
-  );
+  t.strictSame(heldAfter(large, create({}), remove, put()), [held], "even if the name is reused");
+  t.strictSame(heldAfter(put(), create({}), remove, large), [{}], "even if it holds nothing");
 });
 
 t.test("the tasks of a service are ordered by slot, then by id", async (t) => {

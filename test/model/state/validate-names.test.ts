@@ -1,21 +1,17 @@
 import t from "tap";
-import {
-  apply,
-  ClusterStore,
-  type Command,
-  encodeCommand,
-} from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { type Command, encodeCommand } from "../../../src/model/state/index.ts";
 import {
   validateNamespaceName,
   validateServiceName,
 } from "../../../src/model/state/validate-names.ts";
-import { clusterOf, serviceSpec } from "../../builders.ts";
+import { clusterOf, createStore, serviceSpec } from "../../builders.ts";
 
 const { signal } = new AbortController();
 
 /** A store with a log that commits everything at once. */
 function storeWithLog() {
-  const store = new ClusterStore();
+  const store = createStore();
   const proposed: Uint8Array[] = [];
   const propose = async (data: Uint8Array) => {
     const index = proposed.push(data);

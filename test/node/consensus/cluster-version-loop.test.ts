@@ -1,22 +1,23 @@
 import t from "tap";
 import { Cell, silentLogger } from "../../../src/lib/index.ts";
+import { stateBeforeBootstrap } from "../../../src/model/state/cluster-state.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { minClusterVersion } from "../../../src/model/state/fsm/upgrade-path.ts";
 import {
-  apply,
   type Command,
   clusterVersionOf,
-  emptyClusterState,
   maxClusterVersion,
   noObservations,
   type Observations,
 } from "../../../src/model/state/index.ts";
 import { startClusterVersionLoop } from "../../../src/node/consensus/cluster-version-loop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { clusterOf } from "../../builders.ts";
+import { clusterAtVersion } from "../../builders.ts";
 import { reportEntry } from "../../model/state/reports.ts";
 
 t.test("the leader raises the cluster version once every member supports it", async (t) => {
   const clock = new VirtualClock();
-  const state = new Cell(emptyClusterState);
+  const state = new Cell(stateBeforeBootstrap);
   const isLeader = new Cell(true);
   const observations = new Cell<Observations>(noObservations);
   const submitted: Command[] = [];
@@ -38,7 +39,7 @@ t.test("the leader raises the cluster version once every member supports it", as
 
   await clock.advance(10_000);
   t.same(submitted, [], "the bootstrap, with the address range, comes first");
-  state.set(clusterOf("n1", "n2", "n3"));
+  state.set(clusterAtVersion(minClusterVersion, "n1", "n2", "n3"));
   const two = [reportEntry("n1", upgraded), reportEntry("n2", upgraded)];
   observations.set({ ...noObservations, reports: new Map(two) });
   await clock.advance(10_000);

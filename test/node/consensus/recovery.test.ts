@@ -87,33 +87,39 @@ t.test("recovery must run on the node with the most recent log", async (t) => {
   t.strictSame(recovered, [["b"]], "responding nodes become learners");
 });
 
-t.test("recovery lists the volumes whose data is on lost nodes", async (t) => {
-  const specs = ["db", "files"].map((name) => {
-    const data = { kind: "volume", target: "/data", readOnly: false } as const;
-    const mounts = [{ ...data, source: `shop_${name}` }];
-    return serviceSpec({ name, template: template({ mounts }) });
-  });
-  const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
-  const volumeHomes = new Map([
-    ["shop_db#1", nodeId("b")],
-    ["shop_files#1", nodeId("a")],
-  ]);
-  const base: Case = {
-    voters: "abc",
-    self: "a",
-    responding: {},
-    stateOverrides: { services, volumeHomes },
-  };
-  const { recovery, signal } = createRecovery(base);
-  const view = await recovery.view({ signal });
-  t.strictSame(view.volumes, [{ volume: "shop_db", services: ["shop/db"] }]);
+t.test(
+  "recovery lists the volumes whose data is on lost nodes, also in a state of 0.1",
+  async (t) => {
+    const specs = ["db", "files"].map((name) => {
+      const data = { kind: "volume", target: "/data", readOnly: false } as const;
+      const mounts = [{ ...data, source: `shop_${name}` }];
+      return serviceSpec({ name, template: template({ mounts }) });
+    });
+    const { services } = applyAll([{ kind: "put_services", specs, nowMs: 0 }]);
+    const volumeHomes = new Map([
+      ["shop_db#1", nodeId("b")],
+      ["shop_files#1", nodeId("a")],
+    ]);
+    const base: Case = {
+      voters: "abc",
+      self: "a",
+      responding: {},
+      stateOverrides: { services, volumeHomes, rules: 1, storage: undefined as never },
+    };
+    const { recovery, signal } = createRecovery(base);
+    const view = await recovery.view({ signal });
+    t.strictSame(view.volumes, [{ volume: "shop_db", services: ["shop/db"] }]);
 
-  let text = "";
-  const print = (more: string) => {
-    text += more;
-  };
-  const client = { call: async (route: string) => (route === "recovery" ? view : { index: 10 }) };
-  await recover(quietSession(client as unknown as Session["client"], { print }), { yes: true });
-  t.match(text, /data +of volume shop_db is lost with them: shop\/db will start without it/);
-  t.notMatch(text, /shop_files/);
-});
+    let text = "";
+    const print = (more: string) => {
+      text += more;
+    };
+    const client = { call: async (route: string) => (route === "recovery" ? view : { index: 10 }) };
+    await recover(quietSession(client as unknown as Session["client"], { print }), { yes: true });
+    t.match(
+      text,
+      /data +of volume shop_db is lost with them: shop\/db will wait until it is restored/,
+    );
+    t.notMatch(text, /shop_files/);
+  },
+);

@@ -1,7 +1,8 @@
 import { join } from "node:path";
 import t from "tap";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
-import { apply, type ClusterState, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { ClusterState, Command } from "../../../src/model/state/index.ts";
 import { AddressSelector } from "../../../src/node/identity/address-selector.ts";
 import { announceSelf } from "../../../src/node/identity/announce-self.ts";
 import { openFormerHosts } from "../../../src/node/identity/former-hosts.ts";

@@ -1,11 +1,12 @@
 import t from "tap";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
-import { apply } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { maxClusterVersion } from "../../../src/model/state/index.ts";
 import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { parseRouteTables } from "../../../src/proxy/discovery/host-routes.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { applyAll, clusterOf } from "../../builders.ts";
+import { applyAll, bootstrap, clusterOf } from "../../builders.ts";
 
 t.test("a node joins only if its version and its routes suit the cluster", async (t) => {
   const clock = new VirtualClock();
@@ -38,17 +39,21 @@ t.test("a node joins only if its version and its routes suit the cluster", async
       },
       { signal: new AbortController().signal },
     );
-  state.set(
-    applyAll([{ kind: "raise_rules", rules: 9, addressRange: "10.56.0.0/15" }], state.get()),
-  );
-  t.equal((await join("n2", 9)).length, 2);
-  await t.rejects(join("n3", 8), { message: /older than the cluster's.*Install the version/ });
-  t.equal((await join("n4", 10)).length, 3);
+  const { addresses } = applyAll([{ ...bootstrap, addressRange: "10.56.0.0/15" }]);
+  state.set({ ...state.get(), ...(addresses && { addresses }) });
+  t.equal((await join("n2", maxClusterVersion)).length, 2);
+  await t.rejects(join("n3", maxClusterVersion - 1), {
+    message: /older than the cluster's.*Install the version/,
+  });
+  t.equal((await join("n4", maxClusterVersion + 1)).length, 3);
 
-  await t.rejects(join("n5", 9, "10.57.0.0/24 dev wg0"), {
+  await t.rejects(join("n5", maxClusterVersion, "10.57.0.0/24 dev wg0"), {
     message: /range 10\.56\.0\.0\/15 overlaps this host's route to 10\.57\.0\.0\/24 on wg0/,
   });
-  t.equal((await join("n5", 9, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length, 4);
+  t.equal(
+    (await join("n5", maxClusterVersion, "10.0.0.0/24 dev eth0\n0.0.0.0/1 dev tun0")).length,
+    4,
+  );
 });
 
 t.test(
@@ -79,7 +84,7 @@ t.test(
     const rejoin = (id: string, name: string, { secret = "s", mayRemoveFormer = true } = {}) => {
       const node = { nodeId: nodeId(id), name, address: `${id}:1`, labels: {}, formerId };
       return admit(
-        { ...node, tokenId: "t1", secret, rules: 9, routes: [], mayRemoveFormer },
+        { ...node, tokenId: "t1", secret, rules: maxClusterVersion, routes: [], mayRemoveFormer },
         new AbortController(),
       );
     };

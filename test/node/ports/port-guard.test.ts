@@ -13,26 +13,24 @@ import { planTable } from "../../../src/proxy/route-planner.ts";
 import { emptyTable } from "../../../src/proxy/table/indexed-table.ts";
 import { listTablePorts } from "../../../src/proxy/table/table-ports.ts";
 import { port, put } from "../../api/server/admission/fixture.ts";
-import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
+import {
+  applyAll,
+  clusterAtVersion,
+  serviceSpec,
+  task,
+  template,
+  updateTasks,
+  upgrade,
+} from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 
 const options = { signal: new AbortController().signal };
 const tcp = (published: number): HostPort => ({ protocol: "tcp", published });
-const addToken: Command = {
-  kind: "put_token",
-  token: {
-    id: "ci",
-    role: "deploy",
-    namespaces: ["shop"],
-    secretHash: "",
-    expiresAtMs: 9,
-    createdAtMs: 0,
-  },
-};
+const restrict: Command = { kind: "set_owners", owners: [], restrictedNamespaces: ["shop"] };
 
-/** A node with the service shop/web. It is at cluster version 7, where `apply` accepts any port. */
+/** A node with the service shop/web. It was deployed under release 0.3, which accepted any port. */
 class TestNode {
-  readonly state = new Cell(applyAll([{ kind: "raise_rules", rules: 7 }], clusterOf("n1")));
+  readonly state = new Cell(clusterAtVersion(7, "n1"));
   readonly #file: string;
   ssh: HostPort[] = [];
   listeners: HostPort[] = [];
@@ -41,7 +39,11 @@ class TestNode {
 
   constructor(t: Test, ports: readonly Partial<PortSpec>[] = []) {
     this.#file = join(t.testdir(), "host-ports.json");
-    this.apply(put(serviceSpec({ ports: ports.map(port) })), updateTasks({ create: [task()] }));
+    this.apply(
+      put(serviceSpec({ ports: ports.map(port) })),
+      updateTasks({ create: [task()] }),
+      ...upgrade,
+    );
   }
 
   apply(...commands: Command[]): this {
@@ -50,10 +52,10 @@ class TestNode {
   }
 
   assign(name: string, namespace: string | null = "shop"): void {
-    this.apply(
-      { kind: "raise_rules", rules: 8 },
-      { kind: "set_owners", owners: [{ kind: "port", name, namespace, isExplicit: true }] },
-    );
+    this.apply({
+      kind: "set_owners",
+      owners: [{ kind: "port", name, namespace, isExplicit: true }],
+    });
   }
 
   plan() {
@@ -125,10 +127,10 @@ class TestNode {
 t.test(
   "a restricted namespace inherits no port, also after a reboot, until it is assigned",
   async (t) => {
-    const node = new TestNode(t, [tcp(9100), tcp(9200)]).apply(addToken);
+    const node = new TestNode(t, [tcp(9100), tcp(9200)]).apply(restrict);
     node.listeners = [tcp(9100)];
     matchWhole(t, (await node.route()).messages, [/skein owner set port 9100\/tcp shop$/]);
-    node.apply({ kind: "revoke_token", tokenId: "ci" }).reboot();
+    node.reboot();
     t.strictSame((await node.route()).ports, ["9200/tcp"]);
     await t.rejects(node.startContainer(tcp(9100)), { code: "port_in_use" }, "nor in mode host");
     node.assign("9100/tcp");
@@ -145,7 +147,7 @@ t.test("an admin's service waits for a taken port, unless that is reserved", asy
 });
 
 t.test("a port passes from the node's own container to any service", async (t) => {
-  const node = new TestNode(t, [tcp(9100)]).apply(addToken);
+  const node = new TestNode(t, [tcp(9100)]).apply(restrict);
   node.listeners = [tcp(9100)];
   node.containerPorts = [tcp(9100)];
   t.has(await node.startContainer(tcp(9100)), tcp(9100));
@@ -157,7 +159,7 @@ t.test("of UDP ports and ranges, only the taken ports close, and only on this no
   const node = new TestNode(t, [
     { ...dns, target: 53 },
     { published: 9000, count: 200 },
-  ]).apply(addToken);
+  ]).apply(restrict);
   node.listeners = [dns, tcp(9000), tcp(9100)];
   t.strictSame((await node.route()).ports, ["9001-9099/tcp", "9101-9199/tcp"]);
   const service = node.table.services.get("shop/web") ?? {};
@@ -210,7 +212,7 @@ t.test("while SSH holds an assigned port, the remedy is to move it", async (t) =
 });
 
 t.test("a range in mode host omits a port that another process has held", async (t) => {
-  const node = new TestNode(t).apply(addToken);
+  const node = new TestNode(t).apply(restrict);
   const among = { first: 9000, last: 9009 };
   node.listeners = [tcp(9002)];
   await node.startContainer({ among });

@@ -17,7 +17,12 @@ function rolloutState(
   const put = (image: string) =>
     ({
       kind: "put_services",
-      specs: [serviceSpec({ template: template({ image }) })],
+      specs: [
+        serviceSpec({
+          template: template({ image }),
+          ingress: [{ host: "web.test", path: "/", port: 80 }],
+        }),
+      ],
       nowMs: 0,
     }) as const;
   const state = applyAll([put("web:1"), put("web:2")], clusterOf("n1"));

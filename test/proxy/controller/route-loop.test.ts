@@ -1,7 +1,8 @@
 import t from "tap";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
-import { apply, type ClusterState, noObservations } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import { type ClusterState, noObservations } from "../../../src/model/state/index.ts";
 import { startRouteLoop } from "../../../src/proxy/controller/route-loop.ts";
 import type { IndexedTable } from "../../../src/proxy/table/indexed-table.ts";
 import { clusterOf } from "../../builders.ts";

@@ -3,7 +3,7 @@ import t from "tap";
 import { Cell, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import type { ClusterView } from "../../../src/model/state/cluster-view.ts";
-import { maxClusterVersion, type Task, type TaskStatus } from "../../../src/model/state/index.ts";
+import type { Task, TaskStatus } from "../../../src/model/state/index.ts";
 import { listUnconfirmedStops } from "../../../src/proxy/controller/awaited-tasks.ts";
 import { isUrgentChange, watchRouteInputs } from "../../../src/proxy/controller/route-urgency.ts";
 import { commonNetworks, type DiscoveryService } from "../../../src/proxy/discovery/index.ts";
@@ -30,7 +30,7 @@ const deployed = applyAll([{ kind: "put_services", specs, nowMs: 0 }], clusterOf
 /** A task, and the ports that it listens on. Without `tcp`, it has no status. */
 type Replica = Partial<Task> & { readonly of: string; readonly tcp?: readonly number[] };
 
-function viewOf(replicas: readonly Replica[], rules = maxClusterVersion): ClusterView {
+function viewOf(replicas: readonly Replica[]): ClusterView {
   const tasks = replicas.map(({ of, tcp, ...fields }, i) => {
     const [namespace = "", name = ""] = of.split("/");
     const id = taskId(`t${i}`);
@@ -41,7 +41,7 @@ function viewOf(replicas: readonly Replica[], rules = maxClusterVersion): Cluste
   const statusesOn = (node: string): readonly TaskStatus[] =>
     tasks.flatMap(({ record, status }) => (record.nodeId === node && status ? status : []));
   return {
-    state: { ...deployed, rules, tasks: new Map(tasks.map(({ record }) => [record.id, record])) },
+    state: { ...deployed, tasks: new Map(tasks.map(({ record }) => [record.id, record])) },
     observations: {
       members: new Map([self, other].map((id) => [id, { status: "alive", sinceMs: 0 }])),
       reports: new Map([self, other].map((id) => reportEntry(id, { tasks: statusesOn(id) }))),
@@ -51,7 +51,7 @@ function viewOf(replicas: readonly Replica[], rules = maxClusterVersion): Cluste
 
 /** Returns the view with these replicas. What has not changed keeps its identity, as in a daemon. */
 function change(before: ClusterView, replicas: readonly Replica[]): ClusterView {
-  const { state, observations } = viewOf(replicas, before.state.rules);
+  const { state, observations } = viewOf(replicas);
   const reports = replaceEntries(before.observations.reports, observations.reports);
   return {
     state: { ...state, tasks: replaceEntries(before.state.tasks, state.tasks) },
@@ -91,21 +91,13 @@ t.test(
   },
 );
 
-t.test(
-  "a worker's stop needs a confirmation only while a node of 0.5 may wait for it",
-  async (t) => {
-    for (const [rules, isAwaited] of [
-      [9, true],
-      [10, false],
-    ] as const) {
-      const before = viewOf([worker], rules);
-      const after = change(before, [{ ...worker, ...stop }]);
-      t.equal(isUrgentChange(self, before, after), isAwaited);
-      t.equal(listUnconfirmedStops(after, other, 4).length > 0, isAwaited);
-    }
-    t.equal(listUnconfirmedStops(viewOf([{ ...server, ...stop }]), other, 4).length, 1);
-  },
-);
+t.test("a worker's stop needs no confirmation", async (t) => {
+  const before = viewOf([worker]);
+  const after = change(before, [{ ...worker, ...stop }]);
+  t.notOk(isUrgentChange(self, before, after));
+  t.strictSame(listUnconfirmedStops(after, other, 4), []);
+  t.equal(listUnconfirmedStops(viewOf([{ ...server, ...stop }]), other, 4).length, 1);
+});
 
 t.test(
   "changes that can wait share one notification, which an urgent one takes over",
@@ -149,7 +141,7 @@ function describeConnections({ head, services, nodes, ...routes }: IndexedTable)
 t.test("after random changes, one that can wait affects no connection", async (t) => {
   const firstSeed = freshSeed();
   const withCurrentRules = ({ state, observations }: ClusterView) => ({
-    state: { ...state, rules: maxClusterVersion },
+    state,
     observations,
   });
   let batched = 0;

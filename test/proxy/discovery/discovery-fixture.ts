@@ -67,7 +67,7 @@ export const on = (...keys: readonly string[]) => ({
  * Builds services on three nodes. The task id of `web.2` is `web2`, and of `blog/web.2` `blogweb2`.
  */
 export class DiscoveryFixture {
-  state = applyAll([{ kind: "raise_rules", rules: 3 }], clusterOf(...nodes));
+  state = clusterOf(...nodes);
   readonly statuses = new Map<string, TaskStatus>();
   readonly members = new Map(
     nodes.map((node) => [nodeId(node), { status: "alive", sinceMs: 0 } as Member]),

@@ -5,11 +5,6 @@ import { DiscoveryFixture } from "./discovery-fixture.ts";
 
 /** A cluster that can have pods and frontends. The address of the frontend `web` is named `svc:web`. */
 export class PodFixture extends DiscoveryFixture {
-  constructor() {
-    super();
-    this.apply({ kind: "raise_rules", rules: 7 });
-  }
-
   expose(path: string, more: Partial<FrontendRecord> = {}): this {
     return this.apply(putFrontend(this.state, path, more));
   }

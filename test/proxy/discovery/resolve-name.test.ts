@@ -1,6 +1,5 @@
 import t, { type Test } from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
-import { maxClusterVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { resolveDnsName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
 import { resolveDnsNameForTask } from "../../../src/proxy/discovery/resolve-name.ts";
 import { selectTargetTasks } from "../../../src/proxy/discovery/service-directory.ts";
@@ -395,7 +394,6 @@ t.test("a service that is removed with its dependent stays reachable for it", as
     { service: "db", condition: "started", isRequired: true, restart: false },
   ] as const;
   const cluster = new DiscoveryFixture()
-    .apply({ kind: "raise_rules", rules: maxClusterVersion })
     .add("db", ["n2"])
     .add("cache")
     .add("worker", ["n1"], { dependsOn: [...dependsOn] })

@@ -61,6 +61,13 @@ export function* planRandomChanges(seed: number, steps: number) {
   }
 }
 
+const canary = {
+  kind: "canary",
+  share: { kind: "count", count: 1 },
+  bakeMs: 0,
+  pauses: true,
+} as const;
+
 class RandomCluster {
   inputs: RoutingInputs = {
     state: clusterOf(...nodes),
@@ -94,11 +101,18 @@ class RandomCluster {
   }
 
   readonly #workloadChanges: Record<string, (node: NodeId) => void> = {
-    deploy: () =>
-      this.#apply(
-        { kind: "raise_rules", rules: this.#pick(2, 7, 7) },
-        { kind: "put_services", specs: [this.#spec()], nowMs: 1 },
-      ),
+    deploy: () => this.#apply({ kind: "put_services", specs: [this.#spec()], nowMs: 1 }),
+    // Single changes seldom leave two revisions of a canary serving.
+    startCanary: (node) => {
+      const drawn = this.#spec();
+      for (const image of ["stable", "canary"]) {
+        const update = { ...drawn.update, strategy: canary };
+        const spec = { ...drawn, update, template: { ...drawn.template, image } };
+        this.#apply({ kind: "put_services", specs: [spec], nowMs: 1 });
+        const service = this.inputs.state.services.get(serviceKeyOf(spec));
+        this.#createTask(node, service ? [service] : []);
+      }
+    },
     createTask: (node) => this.#createTask(node),
     createLocalTask: () => this.#createTask(this.inputs.self),
     reportStatus: () => this.#sample(this.inputs.state.tasks).forEach(this.#reportStatus),
@@ -127,10 +141,7 @@ class RandomCluster {
         mode: { kind: "replicated", replicas: 3 },
         ...pods,
       });
-      this.#apply(
-        { kind: "raise_rules", rules: 7 },
-        { kind: "put_services", specs: [spec], nowMs: 1 },
-      );
+      this.#apply({ kind: "put_services", specs: [spec], nowMs: 1 });
     },
     changeFrontend: () => {
       const { state } = this.inputs;
@@ -226,8 +237,8 @@ class RandomCluster {
       }),
   };
 
-  #createTask(node: NodeId): void {
-    for (const { spec, revision } of this.#sample(this.inputs.state.services)) {
+  #createTask(node: NodeId, services = this.#sample(this.inputs.state.services)): void {
+    for (const { spec, revision } of services) {
       this.#lastTask += 1;
       const created = task({
         id: taskId(`t${this.#lastTask}`),
@@ -279,12 +290,6 @@ class RandomCluster {
         { weight: 3, forwardAuth: { url: `http://${this.#pick("a", "b", "a.shop", "a.test")}/x` } },
       ),
     };
-    const canary = {
-      kind: "canary",
-      share: { kind: "count", count: 1 },
-      bakeMs: 0,
-      pauses: true,
-    } as const;
     return serviceSpec({
       namespace: this.#maybe("blog") ?? "shop",
       name: this.#pick(...serviceNames),

@@ -115,6 +115,16 @@ t.test(
   },
 );
 
+t.test("a state machine gets a snapshot when it asks for one", async (t) => {
+  const { propose, storage, stateMachine } = await startScriptedRunner(t, "a");
+  await propose("u")();
+  t.equal(storage.snapshotMeta(), undefined);
+  const wantsSnapshot = () => stateMachine.texts.at(-1) === "v" && !storage.snapshotMeta();
+  Object.defineProperty(stateMachine, "wantsSnapshot", { get: wantsSnapshot });
+  await propose("v")();
+  t.equal(storage.snapshotMeta()?.index, 4);
+});
+
 t.test("proposals commit between the steps of a snapshot, and are replayed after it", async (t) => {
   const snapshots = { everyEntries: 3, everyBytes: 1e9, retainedEntries: 4 };
   const { runner, storage, stateMachine, clock } = await startScriptedRunner(t, "a", { snapshots });

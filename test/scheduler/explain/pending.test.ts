@@ -16,6 +16,7 @@ import {
   suggestPlacementRemedy,
 } from "../../../src/scheduler/explain/pending.ts";
 import { explainService } from "../../../src/scheduler/explain/why.ts";
+import { withVolumeData } from "../../builders.ts";
 import { web } from "../fake-cluster.ts";
 import {
   draining,
@@ -243,7 +244,7 @@ t.test("one more task would follow the volume of the next slot", async (t) => {
       { a: {} },
       { n3: lost },
     );
-    fixture.state = { ...fixture.state, volumeHomes: new Map([["data#2", nodeId(dataNode)]]) };
+    fixture.state = withVolumeData(fixture.state, "data", 2, dataNode);
     t.equal(verdictsOf(fixture)?.[0], `no: the data of volume data is on ${expected}`);
   }
 });

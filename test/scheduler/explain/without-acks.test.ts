@@ -14,10 +14,7 @@ t.test(
       mode: { kind: "replicated", replicas: 1 },
     });
     const state = applyAll(
-      [
-        { kind: "raise_rules", rules: 7 },
-        { kind: "put_services", specs: [spec], nowMs: 0 },
-      ],
+      [{ kind: "put_services", specs: [spec], nowMs: 0 }],
       clusterOf("n1", "n2", "n3"),
     );
     const volumes = [{ name: "data", isThere: true }];

@@ -11,7 +11,8 @@ import {
   serviceKey,
 } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { freshSeed, perTier } from "../../tier.ts";
 import { FakeCluster } from "../fake-cluster.ts";

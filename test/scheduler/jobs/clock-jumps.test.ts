@@ -1,5 +1,4 @@
 import t from "tap";
-import { storageMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { ClockSkewCorrector } from "../../../src/scheduler/jobs/clock-skew.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster, web } from "../fake-cluster.ts";
@@ -59,13 +58,6 @@ t.test("a schedule continues after a node with a wrong clock resumed it", async 
       nowMs: cluster.now + yearMs,
     });
   t.equal(countRuns(10 * minuteMs), 10);
-});
-
-t.test("before cluster version 7, a due time far in the future is not rewound", async (t) => {
-  const { cluster, countRuns } = scheduled();
-  cluster.state = { ...cluster.state, rules: storageMinVersion - 1 };
-  countRuns(6_000, yearMs);
-  t.equal(countRuns(2 * minuteMs), 0);
 });
 
 t.test("the planner sees no run or revision in the future", async (t) => {

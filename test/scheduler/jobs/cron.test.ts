@@ -1,8 +1,8 @@
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../../src/lib/index.ts";
 import { formatSpecDiff, type ScheduleSpec } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import type { ClusterState, JobRun } from "../../../src/model/state/index.ts";
-import { apply } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";

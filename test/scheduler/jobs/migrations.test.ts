@@ -2,8 +2,8 @@
 
 import t from "tap";
 import { assert, nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
-import { releasesMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
-import { apply, type Command } from "../../../src/model/state/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../src/model/state/index.ts";
 import { findSpecToSave, runsAtMostOnce } from "../../../src/model/state/migrations.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -76,7 +76,7 @@ function control(shop: FakeCluster, action: "restart" | "stop" | "start"): void 
 /** Without releases nothing goes back by itself, and an upgraded cluster may be in that state. */
 function createClusterWithoutReleases(): FakeCluster {
   const shop = createCluster();
-  shop.state = { ...shop.state, rules: releasesMinVersion - 1 };
+  shop.state = { ...shop.state, rules: 9 };
   return shop;
 }
 
@@ -85,6 +85,7 @@ function afterFailedMigration(): FakeCluster {
   const shop = createClusterWithoutReleases();
   deploy(shop, withJob("web:1", "tool:1"));
   deploy(shop, withJob("web:2", "bad:2"));
+  shop.upgrade();
   return shop;
 }
 

@@ -1,14 +1,9 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { buildOneOffSpec, containersOf } from "../../../src/model/spec/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import {
-  apply,
-  maxClusterVersion,
-  storageOf,
-  tasksOf,
-  volumeLocationNodes,
-} from "../../../src/model/state/index.ts";
+import { storageOf, tasksOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../fake-cluster.ts";
@@ -324,7 +319,7 @@ t.test("legacy volume locations become records when the cluster version is raise
     ["shop_a#2", nodeId("n2")],
   ]);
   cluster.state = { ...state, rules: 6, volumeHomes };
-  cluster.submit({ kind: "raise_rules", rules: maxClusterVersion });
+  cluster.upgrade();
   settle(cluster);
   t.strictSame(cluster.state.tasks, tasks);
   const stored = decodeState(encodeState(cluster.state)).state.storage?.get("shop_a");

@@ -32,7 +32,11 @@ t.test("synced files pin a replica to its node only after it writes to them", as
   cluster.run(30_000);
   t.strictSame(cluster.perNode(), { n2: 1 });
   write(cluster, first);
-  t.equal(cluster.state.volumeHomes.size, 0, "a replaced task's write pins nothing");
+  t.strictSame(
+    [...(cluster.state.storage?.values() ?? [])].flatMap(({ locations }) => locations),
+    [],
+    "a replaced task's write pins nothing",
+  );
   write(cluster);
   cluster.setMember("n2", "failed");
   cluster.run(30_000);

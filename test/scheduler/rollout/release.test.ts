@@ -2,9 +2,10 @@
 
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
+import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { applyEntry } from "../../../src/model/state/fsm/apply-entry.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
-import { apply, templateOf } from "../../../src/model/state/index.ts";
+import { templateOf } from "../../../src/model/state/index.ts";
 import { releasesOf } from "../../../src/model/state/releases/release.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../fake-cluster.ts";
@@ -116,22 +117,18 @@ t.test("a release records its members, its author and its outcome", async (t) =>
   t.equal(shop.state.releases, undefined);
 });
 
-t.test(
-  "there are no releases below cluster version 10, and the first names what ran",
-  async (t) => {
-    const shop = new Shop();
-    shop.state = { ...shop.state, rules: 9 };
-    shop.deploy(app(1));
-    t.equal(shop.state.releases, undefined);
-    t.notOk(shop.commands.some(({ releases }) => releases));
-    shop.submit({ kind: "raise_rules", rules: 10 });
-    shop.deploy(app(1));
-    t.equal(shop.countCreated("web"), 1);
-    shop.deploy(app(2, { web: does("fails") }));
-    t.equal(shop.releases.map(({ cause }) => cause).join(), "earlier,deploy");
-    t.equal(shop.images("web", "worker"), "app:1 app:1");
-  },
-);
+t.test("the first release after an upgrade from 0.5 names what ran", async (t) => {
+  const shop = new Shop();
+  shop.state = { ...shop.state, rules: 9 };
+  shop.deploy(app(1));
+  t.equal(shop.state.releases, undefined);
+  shop.upgrade();
+  shop.deploy(app(1));
+  t.equal(shop.countCreated("web"), 1);
+  shop.deploy(app(2, { web: does("fails") }));
+  t.equal(shop.releases.map(({ cause }) => cause).join(), "earlier,deploy");
+  t.equal(shop.images("web", "worker"), "app:1 app:1");
+});
 
 t.test("when a service fails", async (t) => {
   for (const behaviour of ["fails", "crashes", "dies", "is refused"]) {

@@ -90,23 +90,21 @@ export const neededVolumeSchema = z.object({
 });
 
 /** Recorded data on nodes that leave. */
-export const abandonedStorageSchema = z
-  .array(
-    z.object({
-      name: z.string(),
-      /** `volume`, `synced`, `path` or `image`. */
-      kind: z.string(),
-      /** Empty if none uses it now. */
-      services: z.array(z.string()).readonly(),
-      /** The node whose imported backup takes over. Without one, its services wait. */
-      replacement: z.string().optional(),
-      /** The time of its last off-site backup. */
-      backupAtMs: z.number().optional(),
-      /** The remaining nodes that it can fail over to. */
-      standbys: z.array(z.string()).optional(),
-    }),
-  )
-  .optional();
+export const abandonedStorageSchema = z.array(
+  z.object({
+    name: z.string(),
+    /** `volume`, `synced`, `path` or `image`. */
+    kind: z.string(),
+    /** Empty if none uses it now. */
+    services: z.array(z.string()).readonly(),
+    /** The node whose imported backup takes over. Without one, its services wait. */
+    replacement: z.string().optional(),
+    /** The time of its last off-site backup. */
+    backupAtMs: z.number().optional(),
+    /** The remaining nodes that it can fail over to. */
+    standbys: z.array(z.string()).optional(),
+  }),
+);
 
 export const removedNodeSchema = z.object({
   index: z.number(),

@@ -19,7 +19,7 @@ export function planRevision(state: ClusterState, service: Service, data: Restor
   const point =
     points.find(({ id }) => id === data.id) ??
     (beforeFailure && data.atMs <= beforeFailure.atMs ? beforeFailure : undefined);
-  if (point === undefined || point.image === findServer(state, spec)?.image) return undefined;
+  if (point === undefined || point.image === findServer(spec)?.image) return undefined;
   const { image, revision: to } = point;
   if (to !== undefined) return { from, to, image };
   const key = serviceKeyOf(spec);
@@ -32,7 +32,7 @@ export function planRevision(state: ClusterState, service: Service, data: Restor
 /** The last image that worked, and the time until which it had the data to itself. */
 function findLastUpdate(state: ClusterState, service: Service) {
   const [[revision, template] = []] = templatesBefore(service);
-  const image = template && findServer(state, service.spec, template)?.image;
+  const image = template && findServer(service.spec, template)?.image;
   if (revision === undefined || image === undefined) return undefined;
   const saved = listRestorePoints(state, service).findLast((point) => point.image === image);
   const deployed = service.revisions?.find((record) => record.revision > revision);

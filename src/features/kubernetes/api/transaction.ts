@@ -6,10 +6,10 @@ import { randomBelow } from "../../../lib/index.ts";
 import { admitAuthor } from "../../../model/state/admission/admit.ts";
 import { checkReservedPorts } from "../../../model/state/admission/reserved-ports.ts";
 import {
-  apply,
   type Command,
   checkVersionGates,
   type Outcome,
+  preview,
 } from "../../../model/state/index.ts";
 import type { Findings } from "../findings.ts";
 import type { Entry } from "../projection/kind-cache.ts";
@@ -79,7 +79,7 @@ export class Transaction implements RequestContext {
     if (denial !== undefined) return { kind: "rejected", ...denial };
     const portRefusal = checkReservedPorts(command, view);
     if (portRefusal !== undefined) return portRefusal;
-    const { state, outcome } = apply(view.state, view.state.index + 1, command);
+    const { state, outcome } = preview(view.state, command);
     this.view = { ...view, state };
     this.#operation.backend.onDryRun?.(state);
     return outcome;

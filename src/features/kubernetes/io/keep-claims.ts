@@ -4,7 +4,7 @@ import { ApiError } from "../../../api/contract/problem.ts";
 import type { CallerContext } from "../../../api/server/handler.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { dataKinds } from "../../../model/state/automation/source-fingerprints.ts";
-import { apply, type ClusterState } from "../../../model/state/index.ts";
+import { type ClusterState, preview } from "../../../model/state/index.ts";
 import {
   describeObject,
   findObject,
@@ -51,7 +51,7 @@ export async function keepClaims(
 
 export function wouldDeleteData(state: ClusterState, object: StoredObject): boolean {
   const command = { kind: "delete_object", object, basedOn: object.version, nowMs: 0 } as const;
-  const { objects = noObjects } = apply(state, state.index + 1, command).state;
+  const { objects = noObjects } = preview(state, command).state;
   return [...diffMaps(state.objects ?? noObjects, objects)].some(
     ({ before, after }) =>
       before &&

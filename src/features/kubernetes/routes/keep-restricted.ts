@@ -7,7 +7,7 @@ import {
   listPublishedPorts,
   parseFrontendKey,
 } from "../../../model/state/frontends/frontend.ts";
-import { apply, type ClusterState } from "../../../model/state/index.ts";
+import { type ClusterState, preview } from "../../../model/state/index.ts";
 import { withSameVersion } from "../../../model/state/objects/edit-objects.ts";
 import {
   describeObject,
@@ -49,7 +49,7 @@ export async function keepRestricted(
   }
   if (hasRecord(stored, "route")) return await closeOpened(state, stored, command, context);
   if (!limitsClients(listAllowed(state, stored))) return;
-  const after = apply(state, state.index + 1, command).state;
+  const after = preview(state, command).state;
   const changed = findObject(after, stored);
   if (changed !== undefined && isOpen(after, changed))
     refuse(context.findings, `the ${describeObject(stored)}`);
@@ -80,7 +80,7 @@ async function closeOpened(
 ): Promise<void> {
   const restricted = [...listRestrictedRules(before).filter((route) => isServedBy(route, origin))];
   if (restricted.length === 0) return;
-  const after = apply(before, before.index + 1, command).state;
+  const after = preview(before, command).state;
   const findRoute = createRouteFinder(after);
   const opened: Route[] = [];
   for (const old of restricted) {

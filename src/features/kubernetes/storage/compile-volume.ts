@@ -120,7 +120,7 @@ function compileProtection(
     findings.warn(path, "existing data is copied into a pool, which stops its pods once");
   if (after.replication === undefined) return after;
   const bytes = sizeToReserve(bytesOf(spec?.capacity), context);
-  return { ...after, replication: withRequestedSize(context.view.state, after.replication, bytes) };
+  return { ...after, replication: withRequestedSize(after.replication, bytes) };
 }
 
 /** A change to a pooled volume keeps its size, unless it is to the capacity. */

@@ -13,12 +13,12 @@ import {
   valueNameRule,
 } from "../../../model/spec/storage/stored-value-spec.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   findStoredValue,
   findValueVersion,
   lastVersion,
+  preview,
   type StoredValueName,
   sameValue,
   storedValueKey,
@@ -85,7 +85,7 @@ export async function putStoredValue(
     ...(isTemplate && { isTemplate }),
     nowMs: deps.now(),
   });
-  const simulated = apply(before, before.index + 1, command);
+  const simulated = preview(before, command);
   if (simulated.outcome.kind === "rejected") throw rejectionError(simulated.outcome);
   const changes = changesBetween(before, simulated.state);
   const isUnchanged = sameValue(

@@ -74,7 +74,7 @@ export function describeUnsavedUpdates({ after, observations, specs }: Change): 
 
 function reviewService(change: Change, spec: ServiceSpec): string | undefined {
   const { before, after } = change;
-  const server = findServer(after, spec);
+  const server = findServer(spec);
   if (server === undefined || isImageForced(spec, server.image)) return undefined;
   // A restore changes the image together with the data.
   if (findRestoreOfService(before, serviceKeyOf(spec))) return undefined;
@@ -141,7 +141,7 @@ function listSharedUse(change: Change, mount: StorageMount): UsedData[] {
   const data = task && findTaskData(before, task);
   if (service === undefined || task === undefined || data === undefined) return [];
   const earlierImages = templatesBefore({ ...service, revision: task.revision }).map(
-    ([, template]) => findServer(before, service.spec, template)?.image ?? "",
+    ([, template]) => findServer(service.spec, template)?.image ?? "",
   );
   return [{ mount, use: { ...data, taskId: task.id, earlierImages } }];
 }

@@ -106,7 +106,7 @@ function reviewStorage(change: ProposedChange): readonly Finding[] {
 }
 
 async function reviewDatabases(change: ProposedChange): Promise<readonly Finding[]> {
-  if (!change.specs.some((spec) => findServer(change.after, spec))) return [];
+  if (!change.specs.some((spec) => findServer(spec))) return [];
   const { findDatabaseConflict, describeUnsavedUpdates } = await import("./database-conflicts.ts");
   const message = findDatabaseConflict(change);
   if (message === undefined) return toWarnings(describeUnsavedUpdates(change));

@@ -9,11 +9,11 @@ import { servicesThatMayBind } from "../../../model/state/claims/claim-mounts.ts
 import { boundClaimOf, type PersistentVolume } from "../../../model/state/claims/claims.ts";
 import { toServiceCommand } from "../../../model/state/fsm/apply-objects.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   desiredReplicas,
   type Observations,
+  preview,
   serviceKeyOf,
 } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
@@ -46,7 +46,7 @@ export function proposeChange(
   for (const command of commands) {
     const state = isDryRun ? withPlaceholderSecrets(after, command) : after;
     // A rejection is left to the log, since this node may be behind it.
-    after = apply(state, state.index + 1, command).state;
+    after = preview(state, command).state;
   }
   const within = namespacesOfAuthor(before, author);
   const services = new Set(commands.flatMap((command) => listNamedServices(before, command)));

@@ -21,7 +21,6 @@ import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
-import { clusterVersionOf, limitsMinVersion, podWritesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { allocatePorts } from "../network/allocate-ports.ts";
 import type { Observations } from "../observations.ts";
@@ -47,7 +46,7 @@ import { type Ownable, Tenant } from "./tenant.ts";
 
 /**
  * Decides whether a token that is not an admin's may have a command applied. It runs when a request
- * arrives, when the command is proposed and, from cluster version 7, when it is applied.
+ * arrives, when the command is proposed and when it is applied.
  */
 export function admit(
   tenant: Tenant,
@@ -164,9 +163,6 @@ export function admitPod(
   command: Command,
   { state, observations }: Parameters<typeof admitToken>[2],
 ): Denial | undefined {
-  // An older node cannot read this authority, and would apply the command as an admin's.
-  if (clusterVersionOf(state) < podWritesMinVersion)
-    return forbidden("A write by a pod requires a newer version of Skein on every node.");
   const task = state.tasks.get(taskId);
   const account = task && findAccountOfTask(state, task);
   if (account === undefined)
@@ -207,7 +203,6 @@ function ingressPortsOf(observations: Observations | undefined): readonly number
 
 /** Comes before the checks that expand templates. Kept revisions read the new labels too. */
 function checkTemplateSize(state: ClusterState, specs: readonly ServiceSpec[]) {
-  if (clusterVersionOf(state) < limitsMinVersion) return undefined;
   const revisions = specs.flatMap((spec) => {
     const service = state.services.get(serviceKeyOf(spec));
     if (service === undefined || sameValue(service.spec.labels, spec.labels)) return [];

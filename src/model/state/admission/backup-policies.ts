@@ -4,7 +4,6 @@ import type { ServiceSpec } from "../../spec/index.ts";
 import type { BackupSpec } from "../../spec/storage/protection-spec.ts";
 import { volumesWithSource } from "../claims/claims.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { clusterVersionOf, recordedProtectionMinVersion } from "../fsm/cluster-version.ts";
 import { sameValue } from "../same-value.ts";
 import { recordsWithSecret } from "../secrets/stored-value-references.ts";
 import { expandVolumeName } from "../volumes/storage-mounts.ts";
@@ -44,7 +43,6 @@ export function continuesBackups(state: ClusterState, spec: ServiceSpec, use: Re
  */
 export function findBackupSecretReads(tenant: Tenant, spec: ServiceSpec): readonly string[] {
   const { state } = tenant;
-  if (clusterVersionOf(state) < recordedProtectionMinVersion) return [];
   const isForBackups = (use: ResourceUse) =>
     recordsWithSecret(state, use).length > 0 || tenant.uses({ ...use, access: "backup" });
   return resourceUses(spec)

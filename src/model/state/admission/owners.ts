@@ -39,10 +39,7 @@ const usersCache = new WeakMap<
   WeakMap<object, ReadonlyMap<string, readonly ResourceUser[]>>
 >();
 
-/**
- * The owners in the storage records and in `state.owners`, which takes precedence. Below cluster
- * version 7 nothing is recorded, and they are derived from the current services.
- */
+/** The owners in the storage records and in `state.owners`, which takes precedence. */
 export function ownersOf(state: ClusterState): Owners {
   const byStorage = ownersCache.getOrInsertComputed(state.owners ?? state, () => new WeakMap());
   return byStorage.getOrInsertComputed(state.storage ?? state, () => {
@@ -50,8 +47,7 @@ export function ownersOf(state: ClusterState): Owners {
       // Host paths and anonymous volumes have a slash in their name.
       namespace === undefined || /[/{]/.test(name) ? [] : volumeOwnership(name, namespace),
     );
-    const others =
-      state.owners?.values() ?? newClaims({ ...state, owners: new Map() }, specsOf(state));
+    const others = state.owners?.values() ?? [];
     return new Map([...volumes, ...others].map((each) => [resourceKey(each), each]));
   });
 }

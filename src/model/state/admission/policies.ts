@@ -48,10 +48,7 @@ type Review = {
 
 type Policy = (review: Review) => Denial | undefined;
 
-/**
- * The first denial counts. The state machine runs these too, so a new or changed policy must depend
- * on the cluster version of `tenant.state`.
- */
+/** The first denial counts. The state machine runs these too. */
 export const policies: readonly Policy[] = [
   ({ tenant, spec }) => checkNamespace(tenant, spec.namespace),
   checkConfinement,

@@ -1,26 +1,11 @@
 // Tracks the namespaces in which a deploy token or Git source has published ports. Nodes give them
 // no port that another process has held. This is recorded, because a token may expire first.
 
-import { findAutomation } from "../automation/records.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
-import { clusterVersionOf, reservedPortsMinVersion } from "../fsm/cluster-version.ts";
-import { isInScope } from "../namespace-scope.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 
 export function isRestrictedNamespace(state: ClusterState, namespace: string): boolean {
-  if (clusterVersionOf(state) >= reservedPortsMinVersion)
-    return state.restrictedNamespaces?.includes(namespace) ?? false;
-  // Earlier versions do not record who deployed, so it counts who could have.
-  const hasDeployToken = state.tokens
-    .values()
-    .some(({ role, namespaces }) => role === "deploy" && isInScope(namespaces, namespace));
-  return hasDeployToken || findAutomation(state, "source", namespace) !== undefined;
-}
-
-export function listRestrictedNamespaces(state: ClusterState): string[] {
-  return [...listDeployedNamespaces(state)].filter((namespace) =>
-    isRestrictedNamespace(state, namespace),
-  );
+  return state.restrictedNamespaces?.includes(namespace) ?? false;
 }
 
 /** Adds namespaces to the record. Drops those that have become empty, which bounds it. */
@@ -28,7 +13,6 @@ export function withRestrictedNamespaces(
   state: ClusterState,
   added: readonly string[],
 ): ClusterState {
-  if (clusterVersionOf(state) < reservedPortsMinVersion) return state;
   const { restrictedNamespaces: recorded = [] } = state;
   if (added.every((namespace) => recorded.includes(namespace))) return state;
   const remaining = listDeployedNamespaces(state).intersection(new Set(recorded));

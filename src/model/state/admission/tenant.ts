@@ -151,7 +151,7 @@ export class Tenant {
       );
   }
 
-  /** The owner of a host name chooses its certificate. No source has a host below cluster version 8. */
+  /** The owner of a host name chooses its certificate. */
   #hasWebhooksOfOthers(host: Resource): boolean {
     return listWebhookRules(this.state)
       .filter((rule) => overlaps(host, { kind: "host", name: rule.host }))

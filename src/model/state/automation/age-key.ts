@@ -4,7 +4,7 @@ import { z } from "zod";
 
 export const ageKeySchemas = {
   spec: z.strictObject({
-    /** Counts the keys from 1. It is absent for the first, and needs cluster version 9. */
+    /** Counts the keys from 1. It is absent for the first. */
     serial: z.int().min(2).optional(),
   }),
   status: z.object({}),

@@ -28,7 +28,7 @@ const spec = z.strictObject({
   /** A build can do more than a deploy token, so an admin must allow it. */
   allowsBuilds: z.boolean().optional(),
   isSuspended: z.boolean(),
-  // The rest needs cluster version 8, so a default is stored as an absent key.
+  // From here on, a default is stored as an absent key.
   /** Defaults to the name of the source. */
   namespace: namespace.optional(),
   /** Further namespaces in which it has the rights of a deploy token. */

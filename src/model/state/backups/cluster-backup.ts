@@ -49,7 +49,7 @@ export const clusterBackupSchema = z.object({
   spec: backupSpec.optional(),
   data: dataBackupSchema.optional(),
   status: statusSchema.optional(),
-  /** The last backup before it was last turned off. Set from cluster version 10 on. */
+  /** The last backup before it was last turned off. */
   lastBeforeOff: z.object({ repository: z.string(), id: z.string(), atMs: z.number() }).optional(),
   /** The log index at which a backup was last requested. */
   requestedIndex: z.int().optional(),

@@ -5,7 +5,6 @@ import { deriveUuid, hashText } from "../../../lib/text-hash.ts";
 import { storageKind } from "../../spec/index.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { awaitedStorageMinVersion, clusterVersionOf } from "../fsm/cluster-version.ts";
 import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { storageOf } from "../volumes/storage.ts";
@@ -94,7 +93,6 @@ function classNameOf(state: ClusterState, { record }: Claim): string {
 
 /** Whether claims of this class wait for it. Its name may promise more than one node's disk. */
 export function isClassMissing(state: ClusterState, name: string): boolean {
-  if (clusterVersionOf(state) < awaitedStorageMinVersion) return false;
   if (name === "" || localClassNames.has(name)) return false;
   return findClass(state, name) === undefined && staticVolumesOfClass(state, name).length === 0;
 }
@@ -195,7 +193,7 @@ function provision(state: ClusterState, claim: Claim): PersistentVolume | undefi
       ...(server && { ignoresFsGroup: true }),
       ...(nodes && { nodes }),
       ...(deletesData && { deletesData }),
-      ...(replication && { replication: withRequestedSize(state, replication, bytes) }),
+      ...(replication && { replication: withRequestedSize(replication, bytes) }),
       ...(backup && { backup }),
       ...(coverage && { coverage }),
     },

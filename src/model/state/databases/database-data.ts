@@ -11,7 +11,6 @@ import {
 import { isJobMode } from "../../spec/service-queries.ts";
 import type { ServiceSpec, TaskTemplate } from "../../spec/service-spec.ts";
 import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
-import { clusterVersionOf, databaseRecordsMinVersion } from "../fsm/cluster-version.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findLocation } from "../volumes/storage.ts";
@@ -39,12 +38,8 @@ export type DatabaseData = Pick<DatabaseUse, "image" | "target" | "directory"> &
 const containers = new WeakMap<TaskTemplate, TaskTemplate | undefined>();
 
 /** The container of a service that is a database. A job is only a client. */
-export function findServer(
-  state: ClusterState,
-  spec: ServiceSpec,
-  template = spec.template,
-): TaskTemplate | undefined {
-  if (clusterVersionOf(state) < databaseRecordsMinVersion || isJobMode(spec.mode)) return undefined;
+export function findServer(spec: ServiceSpec, template = spec.template): TaskTemplate | undefined {
+  if (isJobMode(spec.mode)) return undefined;
   return containers.getOrInsertComputed(template, findDatabaseContainer);
 }
 
@@ -54,7 +49,7 @@ export function findDatabaseData(
   template: TaskTemplate,
   slot: number,
 ): DatabaseData | undefined {
-  const server = findServer(state, spec, template);
+  const server = findServer(spec, template);
   if (server === undefined) return undefined;
   const storage = replicaStorage(state, spec, template, slot);
   const targets = server.mounts.filter(mayHoldData).map(({ target }) => target);
@@ -90,7 +85,7 @@ export type LocatedData = { readonly name: string; readonly location: StorageLoc
 
 /** The locations of a database's files on which some image has been recorded. */
 export function listDatabaseLocations(state: ClusterState, { spec }: Service): LocatedData[] {
-  if (findServer(state, spec) === undefined) return [];
+  if (findServer(spec) === undefined) return [];
   const located = new Map<StorageLocation, string>();
   for (const slot of new Set(serviceStorageMounts(state, spec).map((mount) => mount.slot))) {
     const mount = findDatabaseData(state, spec, spec.template, slot)?.mount;

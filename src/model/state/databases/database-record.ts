@@ -40,7 +40,7 @@ export type DatabaseUse = {
   readonly directory?: string;
 };
 
-/** A part of a storage location. From cluster version 10. */
+/** A part of a storage location. */
 export type DatabaseRecord = {
   readonly service: ServiceKey;
   /** Absent from a restore of the data until the next start. */

@@ -33,14 +33,14 @@ export function describeRestore(
   const image = withoutPin(point.image);
   const service = location.database && state.services.get(location.database.service);
   // The manifest of a Kubernetes workload would bring the new image back.
-  if (service === undefined || service.spec.owner || !findRevisionOf(state, service, point.image))
+  if (service === undefined || service.spec.owner || !findRevisionOf(service, point.image))
     return `To return to ${image}, deploy it after you have restored ${copy}: ${restore}`;
   return `To return to ${image} with ${copy}: ${restore}`;
 }
 
 /** Says how to undo the update of a database, once a new image has been started on the data. */
 export function describeUndo(state: ClusterState, service: Service): string | undefined {
-  const image = findServer(state, service.spec)?.image;
+  const image = findServer(service.spec)?.image;
   for (const data of listDatabaseLocations(state, service)) {
     const { use, restorePoint: point } = data.location.database ?? {};
     if (use === undefined) continue;
@@ -60,14 +60,14 @@ export function describeUndo(state: ClusterState, service: Service): string | un
 export function listRestorePoints(state: ClusterState, service: Service) {
   return listDatabaseLocations(state, service)
     .flatMap(({ location }) => restorePointsOf(location.database))
-    .map((point) => ({ ...point, revision: findRevisionOf(state, service, point.image) }));
+    .map((point) => ({ ...point, revision: findRevisionOf(service, point.image) }));
 }
 
 /** The newest revision that ran an image. */
-function findRevisionOf(state: ClusterState, service: Service, image: string): number | undefined {
+function findRevisionOf(service: Service, image: string): number | undefined {
   const { spec, templates, revisions = [] } = service;
   return revisions.findLast(({ revision, hasFailed, hasNotRun }) => {
     const template = hasFailed || hasNotRun ? undefined : templates.get(revision);
-    return template !== undefined && findServer(state, spec, template)?.image === image;
+    return template !== undefined && findServer(spec, template)?.image === image;
   })?.revision;
 }

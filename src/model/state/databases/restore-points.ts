@@ -30,7 +30,7 @@ export type DueRestorePoint = LocatedData &
 export function listDueRestorePoints(state: ClusterState, service: Service): DueRestorePoint[] {
   // Its backups wait for the restore, which keeps what it replaces.
   if (findRestoreOfService(state, serviceKeyOf(service.spec))) return [];
-  const next = findServer(state, service.spec)?.image;
+  const next = findServer(service.spec)?.image;
   const due: DueRestorePoint[] = [];
   for (const data of listDatabaseLocations(state, service)) {
     const { use, restorePoint: point, failure } = data.location.database ?? {};
@@ -91,7 +91,7 @@ export function completeUpdates(state: ClusterState, keys: readonly ServiceKey[]
   let next = state;
   for (const key of keys) {
     const service = state.services.get(key);
-    const image = service && findServer(state, service.spec)?.image;
+    const image = service && findServer(service.spec)?.image;
     if (service === undefined || image === undefined || !isRolledOut(state, service)) continue;
     for (const { name, location } of listDatabaseLocations(state, service)) {
       next = editRecords(next, name, location.nodeId, (record) => {

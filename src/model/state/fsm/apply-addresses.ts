@@ -18,7 +18,6 @@ import { recordsOf } from "../objects/stored-object.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import { inCreationOrder, tasksOf } from "../task-indexes.ts";
-import { clusterVersionOf, discoveryMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 /**
@@ -45,8 +44,7 @@ export function reconcileAddresses(
   applied: ApplyResult,
 ): ApplyResult {
   const { state } = applied;
-  if (applied.outcome.kind !== "accepted" || clusterVersionOf(state) < discoveryMinVersion)
-    return applied;
+  if (applied.outcome.kind !== "accepted") return applied;
   const isSame =
     !alwaysAllocates(command) &&
     (["services", "tasks", "nodes"] as const).every((field) => state[field] === before[field]);
@@ -120,10 +118,7 @@ export function isAddressFree(state: ClusterState, address: string): boolean {
   );
 }
 
-/**
- * Whether a command hands freed addresses to waiting slots even if it changes nothing else. The
- * list is that of release 0.2, whose nodes must allocate at the same log index.
- */
+/** Whether a command hands freed addresses to waiting slots even if it changes nothing else. */
 function alwaysAllocates(command: Command): boolean {
   switch (command.kind) {
     case "put_services":

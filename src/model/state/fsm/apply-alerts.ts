@@ -4,7 +4,6 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { type ExpiredJob, maxAlertRecords, maxExpiredJobs } from "../alert-record.ts";
 import { type ApplyResult, accepted, type CommandOf } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { alertsMinVersion, clusterVersionOf } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 export function recordAlerts(
@@ -25,7 +24,7 @@ export function reconcileAlerts(
   applied: ApplyResult,
 ): ApplyResult {
   const { outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(before) < alertsMinVersion) return applied;
+  if (outcome.kind === "rejected") return applied;
   const state = forgetRemovedServices(before, applied.state);
   return { outcome, state: trackExpiredJobs(before, command, state) };
 }

@@ -11,7 +11,6 @@ import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { apply, applyRestricted } from "./apply.ts";
 import { reconcileOwners, releaseRemovedAddresses } from "./apply-owners.ts";
-import { clusterVersionOf, namedSourcesMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 export function applyAsSource(
@@ -32,10 +31,7 @@ export function applyAsSource(
   const denial = isAdmin ? undefined : admit(new Tenant(grant, before), command);
   if (denial !== undefined) return rejected({ ...before, index }, denial.code, denial.message);
   const applied = isAdmin ? apply(before, index, command) : applyRestricted(before, index, command);
-  const { state, outcome } =
-    clusterVersionOf(before) >= namedSourcesMinVersion
-      ? releaseAddresses(before, command, applied)
-      : applied;
+  const { state, outcome } = releaseAddresses(before, command, applied);
   const services = editMap(state.services);
   for (const { key, after } of diffMaps(before.services, state.services)) {
     if (after?.revisions?.at(-1)?.index !== index) continue;

@@ -19,7 +19,6 @@ import {
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { isReserveUsedUp } from "../limits/check-state-size.ts";
 import { withObject } from "../objects/edit-objects.ts";
-import { findExceededLimit } from "../objects/object-limits.ts";
 import {
   findNamespaceObject,
   findObject,
@@ -28,7 +27,6 @@ import {
 } from "../objects/stored-object.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { clusterVersionOf, limitsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { collectGarbage, markDeleted } from "./delete-objects.ts";
 
@@ -122,17 +120,13 @@ function neededClaims(state: ClusterState, { service: key, record }: ClaimSet) {
   );
 }
 
-function isFull(state: ClusterState, namespace: string): boolean {
-  if (clusterVersionOf(state) >= limitsMinVersion) return isReserveUsedUp(state, namespace);
-  return findExceededLimit(state, namespace) !== undefined;
-}
-
 function createSlotClaims(state: ClusterState, set: ClaimSet, nowMs: number): ClusterState {
   const { namespace } = set;
   if (findNamespaceObject(state, namespace)?.deletedAtMs !== undefined) return state;
   let next = state;
   for (const [name, { labels, body, record }] of neededClaims(state, set)) {
-    if (findClaim(next, namespace, name) !== undefined || isFull(next, namespace)) continue;
+    if (findClaim(next, namespace, name) !== undefined || isReserveUsedUp(next, namespace))
+      continue;
     next = withObject(next, {
       kind: claimKind,
       namespace,

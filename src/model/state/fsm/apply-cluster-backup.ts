@@ -10,14 +10,6 @@ import {
 import { volumeBackups } from "../backups/volume-backups.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findValueVersion } from "../secrets/stored-values.ts";
-import { findLocation } from "../volumes/storage.ts";
-import { allStorageMounts } from "../volumes/storage-mounts.ts";
-import {
-  clusterVersionOf,
-  dataBackupMinVersion,
-  lastBackupMinVersion,
-  rehearsalMinVersion,
-} from "./cluster-version.ts";
 
 type Change<Kind> = Extract<ClusterBackupCommand["change"], { readonly kind: Kind }>;
 
@@ -69,8 +61,7 @@ function configureWithData(state: ClusterState, change: Change<"configure">): Ap
 function configure(state: ClusterState, { spec }: Change<"configure">): ApplyResult {
   const { spec: _spec, status, ...rest } = state.clusterBackup ?? {};
   if (spec === undefined) {
-    if (status?.success === undefined || clusterVersionOf(state) < lastBackupMinVersion)
-      return store(state, rest);
+    if (status?.success === undefined) return store(state, rest);
     const { id, atMs } = status.success;
     return store(state, { ...rest, lastBeforeOff: { repository: status.repository, id, atMs } });
   }
@@ -102,28 +93,16 @@ export function changeCoverage(state: ClusterState, change: Change<"cover">): Ap
   return store(state, { ...state.clusterBackup, data });
 }
 
-/** Release 0.3 counts only mounted volumes, and all nodes must decide alike. */
-function hasVolumeBackups(state: ClusterState): boolean {
-  const backups = volumeBackups(state);
-  if (clusterVersionOf(state) >= dataBackupMinVersion) return backups.length > 0;
-  return backups.some(({ name, location }) =>
-    allStorageMounts(state).some(
-      (mount) => mount.name === name && findLocation(state, mount, location.nodeId)?.hasData,
-    ),
-  );
-}
-
 function beginRestore(state: ClusterState, { from, spec }: Change<"restore">): ApplyResult {
   const current = state.clusterBackup ?? {};
   if (current.restoredFrom?.id === from.id) return accepted(state);
-  if (current.restoredFrom || current.spec || hasVolumeBackups(state))
+  if (current.restoredFrom || current.spec || volumeBackups(state).length > 0)
     return rejected(
       state,
       "conflict",
       "This cluster has off-site backups of its own, or was restored from another backup. Restore into a new cluster, or restore one namespace with -n.",
     );
-  const hold = clusterVersionOf(state) >= rehearsalMinVersion && ({ isRehearsal: true } as const);
-  return store(state, { ...hold, spec, restoredFrom: from, isPaused: true });
+  return store(state, { isRehearsal: true, spec, restoredFrom: from, isPaused: true });
 }
 
 function store(state: ClusterState, clusterBackup: ClusterBackup): ApplyResult {

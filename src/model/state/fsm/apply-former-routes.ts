@@ -8,7 +8,6 @@ import type { ApplyResult } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { findFrontend, frontendKey } from "../frontends/frontend.ts";
 import { listFrontendFormerRoutes, listServiceFormerRoutes } from "../network/former-routes.ts";
-import { hasPrivatePorts } from "../network/private-ports.ts";
 import { withSameVersion } from "../objects/edit-objects.ts";
 import type { RecordType } from "../objects/records.ts";
 import { recordsOf } from "../objects/stored-object.ts";
@@ -18,7 +17,7 @@ import { sameValue } from "../same-value.ts";
 
 export function reconcileFormerRoutes(before: ClusterState, applied: ApplyResult): ApplyResult {
   const { state: after, outcome } = applied;
-  if (outcome.kind === "rejected" || !hasPrivatePorts(before)) return applied;
+  if (outcome.kind === "rejected") return applied;
   let state = after;
   for (const key of listAffected(before, after)) {
     const [service, frontend] = [after.services.get(key), findFrontend(after, key)];

@@ -55,11 +55,3 @@ export function putHosts(state: ClusterState, { changes }: CommandOf<"put_hosts"
   }
   return accepted({ ...state, https: { ...state.https, hosts } });
 }
-
-/** Records the hosts that are routed when the cluster version enables HTTPS. */
-export function recordPlainHosts(state: ClusterState): ClusterState {
-  const rules = [...state.services.values()].flatMap(({ spec }) => spec.ingress);
-  if (rules.length === 0) return state;
-  const shared = { plainHosts: rules.map(({ host }) => host) };
-  return putHttps(state, { kind: "put_https", shared }).state;
-}

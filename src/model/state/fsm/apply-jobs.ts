@@ -9,7 +9,6 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
 import { runsAtMostOnce } from "../migrations.ts";
 import type { Task } from "../task.ts";
-import { alertsMinVersion, clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
 export function triggerJob(
@@ -39,9 +38,7 @@ export function triggerJob(
   const number = Math.max(0, ...runs.map((run) => run.number)) + 1;
   const { revision } = service;
   const run = { number, trigger: "manual", revision, startedAtMs: nowMs, state: "active" } as const;
-  const next = applyServiceRunChanges(state, service, [
-    { kind: "start", run: { ...run, message: "" } },
-  ]);
+  const next = applyServiceRunChanges(service, [{ kind: "start", run: { ...run, message: "" } }]);
   if (next === undefined)
     return rejected(
       state,
@@ -60,15 +57,14 @@ export function deleteRun(
   const next =
     service?.spec.schedule &&
     service.runs?.some((run) => run.number === number && !run.isDeleted) &&
-    applyServiceRunChanges(state, { ...service, version: state.index }, [
+    applyServiceRunChanges({ ...service, version: state.index }, [
       { kind: "end", number, state: "replaced", atMs: nowMs, message: "The run was deleted." },
       { kind: "delete", number },
     ]);
   if (!next)
     return rejected(state, "not_found", `Run ${number} of ${key} not found. See: skein ps`);
-  const dismisses = clusterVersionOf(state) >= alertsMinVersion;
   const runs = (next.runs ?? []).map((run) =>
-    dismisses && run.number === number ? { ...run, isDismissed: true as const } : run,
+    run.number === number ? { ...run, isDismissed: true as const } : run,
   );
   return accepted({ ...state, services: withEntry(state.services, key, { ...next, runs }) });
 }
@@ -185,9 +181,8 @@ function clampToLastRun(service: Service | undefined, nowMs: number): number {
  * The time up to which a schedule's due times have been handled. A mark that was set by a clock far
  * ahead is disregarded, or the schedule would stop until that date.
  */
-export function handledUntilMs(state: ClusterState, service: Service, nowMs: number): number {
+export function handledUntilMs(service: Service, nowMs: number): number {
   const { updatedAtMs, dueAfterMs = updatedAtMs, runs = [] } = service;
-  if (clusterVersionOf(state) < storageMinVersion) return dueAfterMs;
   // A due time that has run early does not run again when its time comes.
   const ran = runs.flatMap(({ dueAtMs }) => dueAtMs ?? []).filter((atMs) => atMs <= nowMs);
   if (!isFarAhead(dueAfterMs, nowMs)) return Math.max(dueAfterMs, ...ran);
@@ -199,7 +194,6 @@ export function handledUntilMs(state: ClusterState, service: Service, nowMs: num
  * leader or for the same due time.
  */
 function applyServiceRunChanges(
-  state: ClusterState,
   service: Service,
   changes: readonly RunChange[],
 ): Service | undefined {
@@ -212,11 +206,8 @@ function applyServiceRunChanges(
     runs = next;
     if (change.kind !== "start" || change.run.dueAtMs === undefined) continue;
     const { dueAtMs, startedAtMs } = change.run;
-    if (dueAfterMs !== undefined && dueAtMs <= dueAfterMs) {
-      const mayRewind =
-        clusterVersionOf(state) >= storageMinVersion && isFarAhead(dueAfterMs, startedAtMs);
-      if (!mayRewind) return undefined;
-    }
+    if (dueAfterMs !== undefined && dueAtMs <= dueAfterMs && !isFarAhead(dueAfterMs, startedAtMs))
+      return undefined;
     dueAfterMs = dueAtMs;
   }
   return { ...service, runs, ...(dueAfterMs === undefined ? {} : { dueAfterMs }) };
@@ -224,7 +215,6 @@ function applyServiceRunChanges(
 
 /** Applies all run changes of a plan to `services`. Returns false if one is stale. */
 export function applyRunChanges(
-  state: ClusterState,
   services: MapDraft<ServiceKey, Service>,
   changes: readonly { readonly service: ServiceKey; readonly change: RunChange }[],
 ): boolean {
@@ -232,7 +222,6 @@ export function applyRunChanges(
     const service = services.get(key);
     if (service === undefined) continue;
     const next = applyServiceRunChanges(
-      state,
       service,
       group.map(({ change }) => change),
     );

@@ -2,10 +2,6 @@
 
 import type { NodeId } from "../../../lib/index.ts";
 import { editMap, withEntry } from "../../../lib/persistent-map.ts";
-import {
-  listRestrictedNamespaces,
-  withRestrictedNamespaces,
-} from "../admission/restricted-namespaces.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { findNodeHook } from "../automation/added-nodes.ts";
 import {
@@ -19,26 +15,16 @@ import {
   type Token,
 } from "../cluster-state.ts";
 import { recordCompletedSlots } from "../finished-work.ts";
-import { hasPrivatePorts } from "../network/private-ports.ts";
 import { withGroup, withLeaseExtension } from "../replication/group-changes.ts";
 import { groupsOf } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
-import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
-import { releaseUnboundVolumes, withoutStorageOn } from "../volumes/storage-changes.ts";
+import { withoutStorageOn } from "../volumes/storage-changes.ts";
 import { recordEligibility, recordJoin, recordRelease } from "./apply-added-nodes.ts";
 import { putExchangedToken } from "./apply-exchanged-tokens.ts";
-import { recordPlainHosts } from "./apply-https.ts";
 import { countInterruptions } from "./apply-jobs.ts";
 import { withoutKeyHolders } from "./apply-keys.ts";
-import {
-  boundReplicaMinVersion,
-  clusterVersionOf,
-  groupLeaseExtensionMinVersion,
-  httpsMinVersion,
-  requiredGatewayMinVersion,
-} from "./cluster-version.ts";
-import { keepPortsOpen } from "./keep-ports-open.ts";
-import { keepRoutesServed } from "./keep-routes-served.ts";
+import { clusterVersionOf } from "./cluster-version.ts";
+import { isOperable, minClusterVersion } from "./upgrade-path.ts";
 
 export function bootstrap(
   state: ClusterState,
@@ -53,6 +39,8 @@ export function bootstrap(
     nodes: withEntry(state.nodes, node.id, node),
     ...(maxVoters === undefined ? {} : { maxVoters }),
     ...(rules === undefined ? {} : { rules }),
+    storage: new Map(),
+    owners: new Map(),
   });
 }
 
@@ -60,21 +48,15 @@ export function raiseClusterVersion(
   state: ClusterState,
   { rules }: CommandOf<"raise_rules">,
 ): ApplyResult {
-  const enablesHttps = clusterVersionOf(state) < httpsMinVersion && rules >= httpsMinVersion;
-  let raised: ClusterState = { ...(enablesHttps ? recordPlainHosts(state) : state), rules };
-  if (clusterVersionOf(state) < requiredGatewayMinVersion && rules >= requiredGatewayMinVersion)
-    raised = keepRoutesServed(raised);
-  if (clusterVersionOf(state) < boundReplicaMinVersion && rules >= boundReplicaMinVersion)
-    raised = releaseUnboundVolumes(raised);
-  // Last, because the routes that stay served decide which ports would be private.
-  if (!hasPrivatePorts(state) && hasPrivatePorts(raised)) raised = keepPortsOpen(raised);
-  return rules > clusterVersionOf(state)
-    ? accepted(withRestrictedNamespaces(raised, listRestrictedNamespaces(state)))
-    : rejected(
-        state,
-        "conflict",
-        `The cluster is already at cluster version ${clusterVersionOf(state)}.`,
-      );
+  const version = clusterVersionOf(state);
+  if (rules <= version)
+    return rejected(state, "conflict", `The cluster is already at cluster version ${version}.`);
+  // Only the frozen rules convert the state of an earlier release.
+  if (!isOperable(state)) {
+    const message = `The cluster is at cluster version ${version}, and must reach ${minClusterVersion} first.`;
+    return rejected(state, "conflict", message);
+  }
+  return accepted({ ...state, rules });
 }
 
 export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): ApplyResult {
@@ -280,7 +262,6 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
 /** A node that is removed during an upgrade may still run its tasks under the longer lease. */
 function passLeaseExtensionToGroups(state: ClusterState, node: ClusterNode): ClusterState {
   if (node.leaseExtension === undefined) return state;
-  if (clusterVersionOf(state) < groupLeaseExtensionMinVersion) return state;
   let next = state;
   for (const group of groupsOf(state).values()) {
     if (group.primary !== node.id || group.fence === undefined) continue;
@@ -304,7 +285,6 @@ function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterS
     for (const { id } of tasksOnNode(state, node)) tasks.delete(id);
   }
   const removedNodes = new Set([...removed].slice(-maxRemovedNodes));
-  const volumeHomes = removeLegacyLocations(state.volumeHomes, nodeIds);
   const gone = [...new Set(nodeIds)].flatMap((node) => tasksOnNode(state, node));
   const services = recordCompletedSlots({ services: countInterruptions(state, gone) }, gone);
   return withoutStorageOn(
@@ -314,7 +294,6 @@ function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterS
       nodes: nodes.finish(),
       tasks: tasks.finish(),
       removedNodes,
-      volumeHomes,
     },
     nodeIds,
   );

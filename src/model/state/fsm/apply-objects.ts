@@ -6,7 +6,6 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import { fingerprintObject } from "../automation/source-fingerprints.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { withObject, withoutObject, withSameVersion } from "../objects/edit-objects.ts";
-import { findExceededLimit, sizeOf } from "../objects/object-limits.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
 import {
   describeObject,
@@ -19,7 +18,6 @@ import { canHaveClasses, withClassNames } from "../routes/route-classes.ts";
 import { sameValue } from "../same-value.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { putServices } from "./apply-services.ts";
-import { clusterVersionOf, limitsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { collectGarbage, deleteInForeground, markDeleted } from "./delete-objects.ts";
 
@@ -49,8 +47,8 @@ export function putObject(state: ClusterState, command: CommandOf<"put_object">)
     ...(record && { record }),
     ...(spec && { service: serviceKeyOf(spec) }),
   };
-  let result = checkLimits(withObject(state, object), object, previous);
-  if (spec && result.outcome.kind === "accepted")
+  let result = accepted(withObject(state, object));
+  if (spec)
     result = putServices(result.state, { kind: "put_services", specs: [spec], nowMs }, object);
   if (record && hasRecord(object, record.type) && result.outcome.kind === "accepted") {
     const replaced = hasRecord(previous, record.type) ? previous : undefined;
@@ -111,14 +109,6 @@ function checkNamespaceOpen(state: ClusterState, { object, basedOn }: CommandOf<
     return undefined;
   const message = `Cannot create ${describeObject(object)}: its namespace is being deleted. Wait until it is gone, and create it again.`;
   return rejected(state, "forbidden", message);
-}
-
-function checkLimits(state: ClusterState, object: StoredObject, previous?: StoredObject) {
-  if (clusterVersionOf(state) >= limitsMinVersion) return accepted(state);
-  const limit = findExceededLimit(state, object.namespace);
-  if (limit === undefined || sizeOf(object) <= sizeOf(previous)) return accepted(state);
-  const message = `Cannot store ${describeObject(object)}: ${limit}. Delete unused ones.`;
-  return rejected(state, "quota_exceeded", message);
 }
 
 /**

@@ -27,21 +27,17 @@ import { type ClusterState, compareText, serviceKeyOf } from "../cluster-state.t
 import { recordsOf } from "../objects/stored-object.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import { withRestoredRevocations } from "./apply-revocations.ts";
-import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 /** Beyond this, the oldest records of unused resources that hold no data are dropped. */
 export const maxOwners = 50_000;
 
+const noOwners: Owners = new Map();
+
 export function setOwners(state: ClusterState, command: CommandOf<"set_owners">): ApplyResult {
-  if (state.owners === undefined)
-    return rejected(
-      state,
-      "invalid",
-      "Recording owners requires cluster version 7. Upgrade all nodes first.",
-    );
-  const owners = withOwners(state.owners, command.owners);
-  if (owners.size > Math.max(maxOwners, state.owners.size)) {
+  const { owners: recorded = noOwners } = state;
+  const owners = withOwners(recorded, command.owners);
+  if (owners.size > Math.max(maxOwners, recorded.size)) {
     const message = `The cluster records at most ${maxOwners} owners. Release some. See: skein owner ls`;
     return rejected(state, "invalid", message);
   }
@@ -59,7 +55,7 @@ export function releaseOwner(
   { resource }: CommandOf<"release_owner">,
 ): ApplyResult {
   const key = resourceKey(resource);
-  if (state.owners === undefined || !ownersOf(state).has(key)) {
+  if (!ownersOf(state).has(key)) {
     return rejected(state, "not_found", `The ${key} has no owner. See: skein owner ls`);
   }
   const [user] = usersOf(state).get(key) ?? [];
@@ -77,7 +73,7 @@ export function releaseOwner(
       `The ${key} keeps its owner while it exists. Remove it, or have an admin assign it to another namespace.`,
     );
   }
-  const owners = withoutKey(state.owners, key);
+  const owners = withoutKey(state.owners ?? noOwners, key);
   const volumes = resource.kind === "volume" ? [[resource.name, undefined] as const] : [];
   return accepted(withRecords({ ...state, owners }, volumes));
 }
@@ -89,13 +85,12 @@ export function reconcileOwners(
   applied: ApplyResult,
 ): ApplyResult {
   const { state, outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(state) < storageMinVersion) return applied;
-  const isFirst = state.owners === undefined;
-  const changed = isFirst ? specsOf(state) : changedSpecs(before, state);
+  if (outcome.kind === "rejected") return applied;
+  const changed = changedSpecs(before, state);
   const deleted = deletedData(before, command, state);
   const users = changedUsers(before, changed, state);
-  if (!isFirst && users.length === 0 && deleted.length === 0) return applied;
-  const draft = editMap(state.owners ?? new Map<string, Ownership>());
+  if (users.length === 0 && deleted.length === 0) return applied;
+  const draft = editMap(state.owners ?? noOwners);
   const released = [...deleted, ...movedAddresses(before, users, state)];
   for (const key of released) draft.delete(key);
   const kept = draft.finish();

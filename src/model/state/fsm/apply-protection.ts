@@ -20,7 +20,6 @@ import {
   declarationsOf,
   isOneOff,
   protectedRecords,
-  protectedStorage,
   undeclaredProtection,
 } from "../volumes/declared-protection.ts";
 import {
@@ -36,7 +35,6 @@ import {
   serviceStorageMounts,
 } from "../volumes/storage-mounts.ts";
 import { usesOfVolume } from "../volumes/volume-uses.ts";
-import { clusterVersionOf, recordedProtectionMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 /**
@@ -55,13 +53,10 @@ export function reconcileProtection(
   command: Command,
   applied: ApplyResult,
 ): ApplyResult {
-  if (applied.outcome.kind === "rejected" || !recordsProtection(applied.state)) return applied;
-  const isUpgrade = !recordsProtection(before);
+  if (applied.outcome.kind === "rejected") return applied;
   const isDeploy = command.kind === "put_services" && !isProjectRollback(command);
   let state = isDeploy ? applied.state : followRollbacks(before, applied.state);
-  const touched = isUpgrade
-    ? [...protectedStorage(state).keys()]
-    : [...findNewRecords(before, state), ...findDeclaredMounts(before, state)];
+  const touched = [...findNewRecords(before, state), ...findDeclaredMounts(before, state)];
   state = applyEdits(state, [
     ...touched.map((name) => ({ name })),
     ...(isDeploy
@@ -74,7 +69,7 @@ export function reconcileProtection(
       from: state.storage?.get(name)?.protection,
     })),
   ]);
-  if (isUpgrade || command.kind === "restore_storage") state = adoptGroupPolicies(state);
+  if (command.kind === "restore_storage") state = adoptGroupPolicies(state);
   if (state === applied.state) return applied;
   return { ...applied, state: pruneStoredValues(applied.state, state) };
 }
@@ -101,10 +96,6 @@ export function unprotectStorage(
     ? `A service still declares the protection of ${name}. Remove \`x-copies\`, \`x-snapshots\` or \`x-backup\` from its file, and deploy that.`
     : `A PersistentVolume still declares the protection of ${name}. Remove its \`skein/\` annotations.`;
   return rejected(state, "conflict", message);
-}
-
-function recordsProtection(state: ClusterState): boolean {
-  return clusterVersionOf(state) >= recordedProtectionMinVersion;
 }
 
 function applyEdits(state: ClusterState, edits: readonly Edit[]): ClusterState {
@@ -286,7 +277,7 @@ function findForgottenMounts(previous: ClusterState, state: ClusterState) {
   });
 }
 
-/** Up to cluster version 7, only its group remembered the copies of a volume without a service. */
+/** In a backup of release 0.3, only its group has the copies of a volume without a service. */
 function adoptGroupPolicies(state: ClusterState): ClusterState {
   const edits = [...groupsOf(state).values()]
     .filter((group) => group.policy.copies.count > 1 && !recordedPolicy(state, group))

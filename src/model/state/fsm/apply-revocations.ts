@@ -20,7 +20,6 @@ import {
 } from "../routes/revocation.ts";
 import { readIngressList } from "../routes/users-secrets.ts";
 import { sameValue } from "../same-value.ts";
-import { clusterVersionOf, revocationsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 export const maxRemovedPerList = 1_000;
@@ -44,8 +43,7 @@ export function reconcileRevocations(
   applied: ApplyResult,
 ): ApplyResult {
   const { state, outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(state) < revocationsMinVersion)
-    return applied;
+  if (outcome.kind === "rejected") return applied;
   if (command.kind === "remove_namespace") {
     const others = state.revocations?.filter(({ namespace }) => namespace !== command.namespace);
     return others ? { outcome, state: withRecords(state, others) } : applied;

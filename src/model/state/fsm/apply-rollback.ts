@@ -16,11 +16,6 @@ import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
-import {
-  clusterVersionOf,
-  firstNeverRanMinVersion,
-  neverRanMinVersion,
-} from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 /** Number of newest templates to keep, and also the number of rollback targets to keep. */
@@ -111,7 +106,7 @@ export function addRevision(
 export function markOutgoingRevision(state: ClusterState, service: Service): Service {
   const { spec, templates, revisions = [] } = service;
   const last = revisions.at(-1);
-  if (clusterVersionOf(state) < neverRanMinVersion || last === undefined) return service;
+  if (last === undefined) return service;
   // As in Kubernetes, a workload can return to any revision of its history.
   if (spec.update.pods !== undefined) return service;
   // A rollback restored this job without running it, so the revision must remain a rollback
@@ -121,17 +116,11 @@ export function markOutgoingRevision(state: ClusterState, service: Service): Ser
   if (isJobMode(spec.mode)) {
     const isUnscheduled = spec.schedule === undefined;
     const run = service.runs?.findLast(({ revision }) => revision === service.revision);
-    if (isUnscheduled && run === undefined && clusterVersionOf(state) >= firstNeverRanMinVersion)
-      return neverRan;
+    if (isUnscheduled && run === undefined) return neverRan;
     return setRevisionFailed(service, isUnscheduled && run?.state === "failed");
   }
   const tasks = tasksOf(state, serviceKeyOf(spec));
-  if (
-    tasks.length === 0 &&
-    clusterVersionOf(state) >= firstNeverRanMinVersion &&
-    hasWaitedSinceCreation(service)
-  )
-    return neverRan;
+  if (tasks.length === 0 && hasWaitedSinceCreation(service)) return neverRan;
   const taskRevisions = new Set(tasks.map(({ revision }) => revision));
   const hasRun = [...taskRevisions].some((revision) =>
     sameValue(templates.get(revision), spec.template),

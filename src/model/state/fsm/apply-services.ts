@@ -14,7 +14,6 @@ import {
 import { markFinished } from "../backups/finished-services.ts";
 import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
-import { findHooks } from "../migrations.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
 import { noteReplacedTargets } from "../network/port-targets.ts";
 import {
@@ -38,13 +37,6 @@ import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
-import {
-  clusterVersionOf,
-  podSourceMinVersion,
-  portTargetsMinVersion,
-  releasesMinVersion,
-  stopOrderMinVersion,
-} from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 export function putServices(
@@ -60,7 +52,7 @@ export function putServices(
     const message = `Service ${existing} already exists. Choose another name, or remove it: skein rm ${existing}`;
     return rejected(state, "conflict", message);
   }
-  const hasReleases = clusterVersionOf(state) >= releasesMinVersion && owner === undefined;
+  const hasReleases = owner === undefined;
   const migration = hasReleases ? findInterruptedMigration(state, command) : undefined;
   if (migration !== undefined) {
     const message = `This deploy would stop the migration ${migration}, which is running. Deploy again when it has ended, or cancel it: skein rm ${migration}`;
@@ -93,7 +85,7 @@ export function putServices(
     draft.set(key, next);
   }
   const put = markFinished(state, draft.finish(), command.finished ?? []);
-  const services = (hasReleases ? addRedeploys : rerunHooks)(state, put, command);
+  const services = hasReleases ? addRedeploys(state, put, command) : put;
   const unavailable = checkPortsAllocated(allocated) ?? checkFrontendPorts(state, allocated);
   if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
@@ -103,35 +95,6 @@ export function putServices(
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...removal.state, services });
-}
-
-/**
- * Below cluster version 10, a deploy that replaces the containers of a service gives its hooks a new
- * revision, which starts a new run.
- */
-function rerunHooks(
-  before: ClusterState,
-  after: ClusterState["services"],
-  { specs, nowMs }: Pick<CommandOf<"put_services">, "specs" | "nowMs">,
-): ClusterState["services"] {
-  const isUpdated = (spec: ServiceSpec) => {
-    const old = before.services.get(serviceKeyOf(spec));
-    return old !== undefined && old.revision !== after.get(serviceKeyOf(spec))?.revision;
-  };
-  const services = editMap(after);
-  const record = { index: before.index, atMs: nowMs, cause: "submitted" } as const;
-  for (const spec of specs.filter(isUpdated)) {
-    const hooks = findHooks(after, spec);
-    // A new revision would interrupt the running hook. The service waits for it anyway.
-    if (hooks.some(({ runs }) => runs?.at(-1)?.state === "active")) continue;
-    for (const hook of hooks) {
-      const hasRun = hook.runs?.some(({ revision }) => revision === hook.revision);
-      if (!hasRun) continue;
-      const next = addRevision(markOutgoingRevision(before, hook), hook.spec.template, record);
-      services.set(serviceKeyOf(hook.spec), { ...next, updatedAtMs: nowMs });
-    }
-  }
-  return services.finish();
 }
 
 /** A service that an API object owns is replaced only through that object, and no other is. */
@@ -186,8 +149,7 @@ export function applySpec(
   if (sameValue(before.spec.template, spec.template) && !needsNewRun(before, spec)) {
     return holdTraffic(before, changed);
   }
-  const targets =
-    clusterVersionOf(state) >= portTargetsMinVersion && noteReplacedTargets(before.spec, spec);
+  const targets = noteReplacedTargets(before.spec, spec);
   const record = { index, atMs: nowMs, cause: "submitted", ...targets } as const;
   const { revisions } = markOutgoingRevision(state, before);
   const withHistory = { ...changed, ...(revisions && { revisions }) };
@@ -260,20 +222,18 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
   );
   // Every release stores this wording here, which differs from the scheduler's.
   const stop = {
-    ...recordStop(state, { code: "service_removed" }),
+    ...recordStop({ code: "service_removed" }),
     reason: "the service was removed",
   };
   for (const task of orphans) {
     const stoppedTask = markStopped(task, state.index, stop);
-    const storage = state.storage === undefined ? [] : writtenStorage(state, task);
+    const storage = writtenStorage(state, task);
     const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
     const pod = podIdentity(state, task);
     const podSource = findPodSource(state, task);
     const orphan = { ...stoppedTask, held, ...(pod && { pod }), ...(podSource && { podSource }) };
-    const stopsBefore =
-      clusterVersionOf(state) >= stopOrderMinVersion ? recordStopOrder(state, task) : undefined;
-    const ordered = { ...orphan, ...(stopsBefore && { stopsBefore }) };
-    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : ordered);
+    const stopsBefore = recordStopOrder(state, task);
+    tasks.set(task.id, { ...orphan, ...(stopsBefore && { stopsBefore }) });
   }
   return { ...state, services: services.finish(), tasks: tasks.finish() };
 }
@@ -283,7 +243,7 @@ const maxPodSourcesLength = 2 ** 20;
 
 /** The document that a terminating pod goes on showing. */
 function findPodSource(state: ClusterState, task: Task): string | undefined {
-  if (clusterVersionOf(state) < podSourceMinVersion || task.held !== undefined) return undefined;
+  if (task.held !== undefined) return undefined;
   const source = templateOf(state, task)?.sandbox?.source;
   const copies = tasksOf(state, task.service).length;
   return source && source.length * copies <= maxPodSourcesLength ? source : undefined;

@@ -59,7 +59,7 @@ function requestStop(
   if (owner && template.sandbox?.naming.kind === "fixed")
     return collectGarbage(markDeleted(state, { ...owner, namespace }, nowMs));
   const leavesVolumes = state.storage?.has(task.service) === true;
-  const stop = recordStop(state, { code: ready ? "evicted" : "deleted" }, { leavesVolumes });
+  const stop = recordStop({ code: ready ? "evicted" : "deleted" }, { leavesVolumes });
   const countsAttempts =
     service.spec.batch !== undefined || runsAtMostOnce(service.spec, { state });
   const counted =

@@ -27,7 +27,6 @@ import {
   storageOf,
 } from "../volumes/storage.ts";
 import {
-  migrateToStorageRecords,
   nextGeneration,
   relocate,
   withRecords,
@@ -44,22 +43,9 @@ import {
 import type { StorageClaim, StorageLocation, StorageRecord } from "../volumes/storage-record.ts";
 import { changeCoverage } from "./apply-cluster-backup.ts";
 import { unprotectStorage } from "./apply-protection.ts";
-import {
-  clusterVersionOf,
-  perNodeAdoptionMinVersion,
-  recordedProtectionMinVersion,
-  storageMinVersion,
-} from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 
 export function applyStorage(state: ClusterState, command: StorageCommand): ApplyResult {
-  if (state.storage === undefined) {
-    return rejected(
-      state,
-      "invalid",
-      "Storage records require cluster version 7. Upgrade all nodes first.",
-    );
-  }
   switch (command.kind) {
     case "claim_storage":
       return claimStorage(state, command);
@@ -82,13 +68,11 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
   }
 }
 
-/** After an accepted command: migrates to records once, and updates those of changed services. */
+/** After an accepted command: updates the records of changed services. */
 export function reconcileStorage(command: Command, applied: ApplyResult): ApplyResult {
-  if (applied.outcome.kind === "rejected" || clusterVersionOf(applied.state) < storageMinVersion)
-    return applied;
-  const state = applied.state.storage ? applied.state : migrateToStorageRecords(applied.state);
+  if (applied.outcome.kind === "rejected") return applied;
   const keys = changedServices(command);
-  return { ...applied, state: completeUpdates(withServiceStorage(state, keys), keys) };
+  return { ...applied, state: completeUpdates(withServiceStorage(applied.state, keys), keys) };
 }
 
 function changedServices(command: Command): readonly ServiceKey[] {
@@ -270,7 +254,6 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
 
 /** Whether only global services mount the storage, so that no replica's slot could use a location. */
 function isOnlyPerNode(state: ClusterState, name: string): boolean {
-  if (clusterVersionOf(state) < perNodeAdoptionMinVersion) return false;
   const mounts = allStorageMounts(state).filter((mount) => mount.name === name);
   return mounts.length > 0 && mounts.every(({ slot, binding }) => slot === perNodeSlot && !binding);
 }
@@ -298,11 +281,9 @@ function restoreStorage(
   state: ClusterState,
   { records }: CommandOf<"restore_storage">,
 ): ApplyResult {
-  const recordsProtection = clusterVersionOf(state) >= recordedProtectionMinVersion;
   // The data of a global service is awaited only by a member that can load it from a backup.
   const isAwaited = ({ slot, nodeId, backup }: StorageLocation) =>
-    slot !== perNodeSlot ||
-    (recordsProtection && state.nodes.has(nodeId) && backup?.success !== undefined);
+    slot !== perNodeSlot || (state.nodes.has(nodeId) && backup?.success !== undefined);
   const restored = records.flatMap(({ name, protection, ...record }) => {
     const known = storageOf(state).get(name);
     if (known !== undefined && known.locations.length > 0) return [];
@@ -312,8 +293,7 @@ function restoreStorage(
         (each): StorageLocation =>
           each.shareId === networkShareId ? each : { ...each, lost: "restored" },
       );
-    const settings = recordsProtection && protection && { protection };
-    return [[name, { ...record, ...settings, ...known, locations }] as const];
+    return [[name, { ...record, ...(protection && { protection }), ...known, locations }] as const];
   });
   return accepted(withRecords(state, restored));
 }
@@ -338,10 +318,7 @@ function stopUsers(state: ClusterState, name: string, nodes: readonly NodeId[]) 
   for (const task of nodes.flatMap((node) => tasksOnNode(state, node))) {
     if (task.result !== undefined) continue;
     if (storageOfTask(state, task).some((mount) => mount.name === name)) {
-      tasks.set(
-        task.id,
-        markStopped(task, state.index, recordStop(state, { code: "data_elsewhere" })),
-      );
+      tasks.set(task.id, markStopped(task, state.index, recordStop({ code: "data_elsewhere" })));
     }
   }
   return { ...state, tasks: tasks.finish() };

@@ -1,6 +1,6 @@
 // Applies the commands that store and remove secrets, configs and registry credentials.
 
-import { deriveFromMap, groupIndex } from "../../../lib/map-index.ts";
+import { groupIndex } from "../../../lib/map-index.ts";
 import { editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
@@ -23,31 +23,12 @@ import {
   type ValueVersion,
 } from "../secrets/stored-values.ts";
 import { applySpec } from "./apply-services.ts";
-import { clusterVersionOf, finishedWorkMinVersion, limitsMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-
-/** The fixed limits below cluster version 8. From then on, see `../limits/`. */
-const maxValues = 10_000;
-const maxSealedBytes = 16 * 2 ** 20;
 
 const servicesByMountedValue = groupIndex(
   ({ spec }: Service) => valueMountsOf(spec.template).map(storedValueKey),
   (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
 );
-
-const totalSealedBytes = deriveFromMap<string, StoredValue, number>(0, (previous, changes) =>
-  changes.reduce(
-    (sum, { before, after }) => sum - sealedBytes(before) + sealedBytes(after),
-    previous,
-  ),
-);
-
-function sealedBytes(value: StoredValue | undefined): number {
-  return (value?.versions ?? []).reduce(
-    (sum, { body }) => sum + (body?.kind === "sealed" ? body.box.length : 0),
-    0,
-  );
-}
 
 export function putValue(state: ClusterState, command: CommandOf<"put_value">): ApplyResult {
   const { value: name, version, body, isTemplate, isStaged, goesWithUsers, nowMs } = command;
@@ -70,12 +51,6 @@ export function putValue(state: ClusterState, command: CommandOf<"put_value">): 
     versions: all.map((each) => withFingerprint(each, command)),
     ...(goesWithUsers && (before ?? command).goesWithUsers && { goesWithUsers }),
   });
-  const hasFixedLimits = clusterVersionOf(state) < limitsMinVersion;
-  const excess = added && hasFixedLimits ? findExceededLimit(stored) : undefined;
-  if (excess !== undefined) {
-    const message = `Cannot store ${storedValueKey(name)}: the cluster would hold more than ${excess}. Remove unused ones: skein secret ls, skein config-file ls`;
-    return rejected(state, "invalid", message);
-  }
   return accepted(isStaged ? stored : setCurrentVersion(stored, { ...name, version }, { nowMs }));
 }
 
@@ -95,15 +70,6 @@ function isValidVersion(state: ClusterState, command: CommandOf<"put_value">): b
   if (!isStaged && version < (findStoredValue(state, value)?.current ?? 0)) return false;
   const known = findValueVersion(state, { ...value, version });
   return body === undefined ? known?.body !== undefined : known === undefined;
-}
-
-function findExceededLimit({
-  values = new Map<string, StoredValue>(),
-}: ClusterState): string | undefined {
-  if (values.size > maxValues) return `${maxValues} configs, secrets and registry credentials`;
-  return totalSealedBytes(values) > maxSealedBytes
-    ? `${maxSealedBytes / 2 ** 20} MiB of secrets and registry credentials`
-    : undefined;
 }
 
 export function removeValue(
@@ -196,9 +162,7 @@ function setCurrentVersion(
     const spec = mapValueMounts(service.spec, (use) =>
       storedValueKey(use) === storedValueKey(target) ? { ...use, version } : use,
     );
-    const isFinished =
-      clusterVersionOf(state) >= finishedWorkMinVersion && hasFinished(state, service);
-    if (!isFinished) services.set(key, applySpec(service, spec, { state, nowMs }));
+    if (!hasFinished(state, service)) services.set(key, applySpec(service, spec, { state, nowMs }));
     else if (!sameValue(spec, service.spec)) services.set(key, amendFinished(service, spec));
   }
   return withValue({ ...state, services: services.finish() }, { ...value, current: version });

@@ -16,28 +16,20 @@ import { applyReleaseProgress } from "../releases/apply-progress.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { findUndecidedMove } from "../scheduling/moves.ts";
 import { isVacating } from "../scheduling/shutdown.ts";
-import { stopCodeOf, storesReasonCodes } from "../stored-reasons.ts";
+import { stopCodeOf } from "../stored-reasons.ts";
 import type { Task, TaskStop } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { hasOutdatedLease, storageLeaseOf } from "../task-lease.ts";
-import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { findLocation } from "../volumes/storage.ts";
 import { storageOfTask } from "../volumes/storage-mounts.ts";
 import { pathsOfTask, volumesOfTask } from "../volumes/volume-uses.ts";
 import { applyRunChanges, countInterruptions, withAttemptCounted } from "./apply-jobs.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
-import {
-  clusterVersionOf,
-  discoveryMinVersion,
-  finishedWorkMinVersion,
-  storageMinVersion,
-} from "./cluster-version.ts";
 import { pruneTemplates } from "./prune-templates.ts";
 
 /** Applies a scheduler plan atomically, or rejects it as stale. */
-export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">): ApplyResult {
-  const command = storesReasonCodes(state) ? plan : withoutReasonCodes(plan);
+export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): ApplyResult {
   for (const [key, version] of Object.entries(command.basedOn)) {
     const current = state.services.get(key as ServiceKey)?.version ?? 0;
     if (current !== version) {
@@ -82,7 +74,6 @@ export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">
     tasks.set(task.id, completeNewTask(state, task));
     others.push(task);
   }
-  const volumeHomes = updateLegacyLocations(state, command.create);
   for (const change of command.rollouts) {
     const service = services.get(change.service);
     if (service === undefined) continue;
@@ -94,31 +85,16 @@ export function updateTasks(state: ClusterState, plan: CommandOf<"update_tasks">
     const before = service.traffic?.revisions ?? [];
     services.set(key, { ...service, traffic: { revisions: [revision], before, sinceMs: atMs } });
   }
-  if (!applyRunChanges(state, services, command.runs ?? [])) {
+  if (!applyRunChanges(services, command.runs ?? [])) {
     return rejected(state, "stale", "The job run has already been started.");
   }
-  const planned = { ...state, tasks: tasks.finish(), services: services.finish(), volumeHomes };
+  const planned = { ...state, tasks: tasks.finish(), services: services.finish() };
   const released = command.releases ? applyReleaseProgress(planned, command.releases) : planned;
   if (released === undefined) return rejected(state, "stale", "The release has already ended.");
   const after = pruneTemplates(released);
   const ended = (command.remove ?? []).filter((key) => services.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });
-}
-
-/** The plan as the nodes of 0.4 decode it, which must reach the same state. */
-function withoutReasonCodes(plan: CommandOf<"update_tasks">): CommandOf<"update_tasks"> {
-  const stop = plan.stop.map(({ id, reason }) => ({ id, reason }));
-  const results = (plan.results ?? []).map(({ id, result }) => {
-    const { failure: _, ...uncoded } = result;
-    return { id, result: uncoded };
-  });
-  const runs = (plan.runs ?? []).map(({ service, change }) => {
-    if (change.kind !== "end") return { service, change };
-    const { failure: _, ...uncoded } = change;
-    return { service, change: uncoded };
-  });
-  return { ...plan, stop, results, runs };
 }
 
 /** Whether a stop ends an attempt that may already have done some of its work. */
@@ -153,16 +129,6 @@ export function recordLease(
   const { claimLeaseMs: _outdated, ...rest } = task;
   const changed = { ...rest, ...(leaseMs && { claimLeaseMs: leaseMs }) };
   return accepted({ ...state, tasks: withEntry(state.tasks, taskId, changed) });
-}
-
-function updateLegacyLocations(
-  state: ClusterState,
-  created: readonly Task[],
-): ClusterState["volumeHomes"] {
-  if (clusterVersionOf(state) >= storageMinVersion) return state.volumeHomes;
-  return addLegacyTaskLocations(state, created, {
-    expandsNames: clusterVersionOf(state) >= discoveryMinVersion,
-  });
 }
 
 /** Returns a function that gives a task's slot, which for a global service is its node. */
@@ -211,7 +177,7 @@ function checkNewTask(
 
 /** A completed replica gets a successor in an update, or if it has to move. */
 function mayFollowCompleted(state: ClusterState, task: Task, completed: Task): boolean {
-  if (task.run !== undefined || clusterVersionOf(state) < finishedWorkMinVersion) return false;
+  if (task.run !== undefined) return false;
   return task.revision !== completed.revision || !isFinishedReplica(state, completed);
 }
 
@@ -220,7 +186,6 @@ function mayFollowCompleted(state: ClusterState, task: Task, completed: Task): b
  * files.
  */
 function checkVolumeLocks(task: Task, state: ClusterState): string | undefined {
-  if (clusterVersionOf(state) < storageMinVersion) return undefined;
   const lock = state.volumeLocks?.find(
     ({ nodes, volumes }) =>
       nodes.includes(task.nodeId) &&

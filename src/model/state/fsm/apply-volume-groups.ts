@@ -20,8 +20,7 @@ export function createVolumeGroup(
   state: ClusterState,
   { namespace, volumes, policy, primary }: CommandOf<"create_volume_group">,
 ): ApplyResult {
-  if (state.storage === undefined || volumes.length === 0)
-    return rejected(state, "invalid", "A volume group needs a volume, and cluster version 7.");
+  if (volumes.length === 0) return rejected(state, "invalid", "A volume group needs a volume.");
   const group: VolumeGroup = {
     id: `${state.clusterId.replace(/[^a-zA-Z0-9]/g, "").slice(0, 8) || "0"}-${state.index}`,
     namespace,

@@ -7,7 +7,7 @@ import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { sameValue } from "../same-value.ts";
 import { engineVolumesOf, recordNameOf } from "../volumes/engine-volumes.ts";
-import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-locations.ts";
+import { storageOf } from "../volumes/storage.ts";
 import { nextGeneration, relocate, withRecords } from "../volumes/storage-changes.ts";
 import { perNodeSlot } from "../volumes/storage-mounts.ts";
 import type { StorageLocation, StorageRecord, VolumeLock } from "../volumes/storage-record.ts";
@@ -57,12 +57,6 @@ export function unlockVolumes(
   );
   const node = home && state.nodes.get(home);
   if (node === undefined) return accepted(unlocked);
-  if (state.storage === undefined) {
-    return accepted({
-      ...unlocked,
-      volumeHomes: moveLegacyLocations(state.volumeHomes, lock, node.id),
-    });
-  }
   const changes = lock.volumes
     .filter((name) => recordNameOf(state, name) === name)
     .filter((name) => definitionsOfVolume(state, name).every(pinsToNode))
@@ -131,13 +125,7 @@ export function forgetVolume(
   state: ClusterState,
   { volume, nodeId }: CommandOf<"forget_volume">,
 ): ApplyResult {
-  if (state.storage === undefined) {
-    return accepted({
-      ...state,
-      volumeHomes: removeLegacyLocations(state.volumeHomes, [nodeId], volume),
-    });
-  }
-  const changes = [...state.storage].flatMap(([name, record]) => {
+  const changes = [...storageOf(state)].flatMap(([name, record]) => {
     const locations = record.locations.flatMap((each) =>
       afterDeletion(name, each, { volume, nodeId }),
     );

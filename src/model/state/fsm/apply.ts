@@ -47,7 +47,6 @@ import { putValue, removeValue } from "./apply-stored-values.ts";
 import { recordLease, updateTasks } from "./apply-tasks.ts";
 import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
-import { clusterVersionOf, reservedPortsMinVersion, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { reconcile } from "./reconcile-passes.ts";
 
@@ -56,11 +55,12 @@ import { reconcile } from "./reconcile-passes.ts";
  * state, so it reads no clock, uses no randomness and never throws for bad input. A rejected
  * command changes only the index. Rejection messages are not part of the state, and may differ
  * between releases.
+ *
+ * These are the rules of this release's cluster version, whatever the state has. To find out what a
+ * command would do in a cluster, call `preview`.
  */
 export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
-  const portRefusal =
-    clusterVersionOf(before) >= reservedPortsMinVersion &&
-    checkReservedPorts(command, { state: before });
+  const portRefusal = checkReservedPorts(command, { state: before });
   if (portRefusal) return { state: { ...before, index }, outcome: portRefusal };
   if (usesRetiredKey(before, command)) {
     const message = "The cluster key was rotated while this change was on its way. Try again.";
@@ -211,13 +211,9 @@ export function applyAuthorized(
   command: Command,
 ): ApplyResult {
   const refusal =
-    authority === undefined || clusterVersionOf(before) < 2
-      ? undefined
-      : checkTokenValidity(before.tokens.get(authority.tokenId), authority.nowMs);
+    authority && checkTokenValidity(before.tokens.get(authority.tokenId), authority.nowMs);
   if (refusal === undefined) {
-    const denial =
-      clusterVersionOf(before) >= storageMinVersion &&
-      admitToken(authority?.tokenId, command, { state: before });
+    const denial = admitToken(authority?.tokenId, command, { state: before });
     if (denial) return rejected({ ...before, index }, denial.code, denial.message);
     const isRestricted = authority && before.tokens.get(authority.tokenId)?.role === "deploy";
     return isRestricted ? applyRestricted(before, index, command) : apply(before, index, command);

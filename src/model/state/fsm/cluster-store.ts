@@ -2,21 +2,15 @@
 
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { finishSteps, type Steps } from "../../../lib/steps.ts";
-import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
-import { applyUnreadable } from "./apply.ts";
-import { applyEntry } from "./apply-entry.ts";
+import { type ClusterState, stateBeforeBootstrap } from "../cluster-state.ts";
+import { chooseRules } from "./choose-rules.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
-import {
-  decodeEntry,
-  describeUndecodable,
-  type EntryMetadata,
-  encodeCommand,
-  validateProposal,
-} from "./command-codec.ts";
+import { type EntryMetadata, encodeCommand, validateProposal } from "./command-codec.ts";
 import { inferOutcome } from "./infer-outcome.ts";
 import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
 import { isRenewal } from "./renewals.ts";
+import { currentRules, type Rules } from "./rules.ts";
 import { decodeState, encodeStateChunks, encodeStateInSteps } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
@@ -55,12 +49,15 @@ export const unknownOutcome =
  * and `submit` is the only way to change it.
  */
 export class ClusterStore implements StateMachine {
-  readonly #state = new Cell<ClusterState>(emptyClusterState);
+  readonly #state = new Cell<ClusterState>(stateBeforeBootstrap);
   readonly #outcomes = new Map<number, Outcome>();
   readonly #digests = new DigestChain();
   readonly #skipped = new Cell<SkippedEntry | undefined>(undefined);
   #observers: readonly StoreObserver[] = [];
   #proposedAtMs: number | undefined;
+  /** The rules of the last entry. Frozen ones stay loaded for as long as they are held here. */
+  #rules: Rules = currentRules;
+  #wantsSnapshot = false;
 
   /** A renewal is a quiet change. */
   get state(): ReadableCell<ClusterState> {
@@ -97,16 +94,18 @@ export class ClusterStore implements StateMachine {
   apply({ index, term, data }: Parameters<StateMachine["apply"]>[0]): void {
     const before = this.#state.get();
     assert(index > before.index, `entry ${index} comes after the applied ${before.index}`);
-    const entry = decodeEntry(data);
+    const entry = this.#decode(before, data);
     const { state, outcome } =
       entry === undefined
-        ? applyUnreadable(before, index)
-        : applyEntry(before, { index, term }, entry);
+        ? this.#rules.applyUnreadable(before, index)
+        : this.#rules.applyEntry(before, { index, term }, entry);
     if (clusterVersionOf(state) > maxClusterVersion) {
       throw new Error(
         `The cluster is now at cluster version ${clusterVersionOf(state)}, but this daemon supports only up to ${maxClusterVersion}. Upgrade it.`,
       );
     }
+    const isRaise = entry?.command.kind === "raise_rules" && outcome.kind === "accepted";
+    if (isRaise && this.#rules === currentRules) this.#wantsSnapshot = true;
     this.#outcomes.set(index, outcome);
     if (this.#outcomes.size > maxCachedOutcomes) {
       const oldest = this.#outcomes.keys().next();
@@ -118,10 +117,22 @@ export class ClusterStore implements StateMachine {
     else this.#state.set(state);
     if (entry === undefined) {
       const count = (this.#skipped.get()?.count ?? 0) + 1;
-      this.#skipped.set({ index, problem: describeUndecodable(data), count });
+      this.#skipped.set({ index, problem: this.#rules.describeUndecodable(data), count });
     } else if (outcome.kind === "accepted") {
       for (const each of this.#observers) each.applied({ before, after: state, ...entry });
     }
+  }
+
+  /** Selects the rules of an entry, and decodes it as their release does. */
+  #decode(state: ClusterState, data: Uint8Array): ReturnType<Rules["decodeEntry"]> {
+    const entry = currentRules.decodeEntry(data);
+    this.#rules = chooseRules(state, entry?.command);
+    return this.#rules === currentRules ? entry : this.#rules.decodeEntry(data);
+  }
+
+  /** True after the raise to this release's version, so that the next start loads no frozen rules. */
+  get wantsSnapshot(): boolean {
+    return this.#wantsSnapshot;
   }
 
   snapshot(): Uint8Array {
@@ -131,6 +142,7 @@ export class ClusterStore implements StateMachine {
   /** Encodes the state as of the first step. Entries may be applied between steps. */
   *snapshotInSteps(): Steps<readonly Uint8Array[]> {
     const state = this.#state.get();
+    this.#wantsSnapshot = false;
     for (const each of this.#observers) each.snapshotTaken(state.index);
     const digest = yield* this.#digests.store();
     return yield* encodeStateInSteps(state, digest);
@@ -143,6 +155,7 @@ export class ClusterStore implements StateMachine {
   restore(snapshot: Uint8Array, index: number): void {
     this.#outcomes.clear();
     const { state, digest } = decodeState(snapshot);
+    this.#rules = chooseRules(state, undefined);
     this.#digests.restore(digest);
     this.#proposedAtMs = undefined;
     this.#skipped.set(undefined);

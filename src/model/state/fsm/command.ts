@@ -50,7 +50,7 @@ export type Command =
   | {
       readonly kind: "raise_rules";
       readonly rules: number;
-      /** Used only if this raise enables service addresses. */
+      /** Only the frozen rules read it, if the raise gives a cluster of 0.1 service addresses. */
       readonly addressRange?: string;
     }
   | { readonly kind: "set_max_voters"; readonly maxVoters: number }

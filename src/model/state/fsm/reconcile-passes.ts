@@ -20,7 +20,6 @@ import { reconcileRestores } from "./apply-restores.ts";
 import { reconcileRevocations } from "./apply-revocations.ts";
 import { reconcileStorage } from "./apply-storage.ts";
 import { reconcileStoredValues } from "./apply-stored-values.ts";
-import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { pruneTemplates } from "./prune-templates.ts";
 
@@ -34,7 +33,7 @@ type Change = {
 /** A pass may reject the command. Later passes then get the rejection, with the state unchanged. */
 type Pass = (applied: ApplyResult, change: Change) => ApplyResult;
 
-/** The order is part of the log's meaning: changing it needs a new cluster version. */
+/** Each pass gets the result of those before it. */
 const passes: readonly Pass[] = [
   // First, because it reacts only to the command's own changes of storage records and nodes.
   (applied, { before, command }) => reconcileGroups(before, command, applied),
@@ -85,10 +84,9 @@ export function reconcile(
   return result;
 }
 
-/** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */
 function reconcileTemplates(applied: ApplyResult): ApplyResult {
   const { state, outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(state) < storageMinVersion) return applied;
+  if (outcome.kind === "rejected") return applied;
   return { outcome, state: pruneTemplates(state) };
 }
 

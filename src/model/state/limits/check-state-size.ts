@@ -5,7 +5,6 @@ import { formatBytes } from "../../../lib/units.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { CommandOf } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { clusterVersionOf, limitsMinVersion } from "../fsm/cluster-version.ts";
 import type { Command, Outcome } from "../fsm/command.ts";
 import { partitionObjects } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
@@ -29,7 +28,7 @@ export function checkStateSize(
   after: ClusterState,
   command: Command,
 ): Outcome | undefined {
-  if (!isWrite(command) || clusterVersionOf(before) < limitsMinVersion) return undefined;
+  if (!isWrite(command)) return undefined;
   const previousBytes = measureCluster(before);
   const growth = measureCluster(after) - previousBytes;
   const limits = isMaintenance(before, command, growth) ? withReserve(before) : limitsOf(before);

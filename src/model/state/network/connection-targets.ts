@@ -3,7 +3,6 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import type { ClusterView } from "../cluster-view.ts";
 import { listCandidateFrontends } from "../frontends/select-pods.ts";
-import { clusterVersionOf, selectiveAcksMinVersion } from "../fsm/cluster-version.ts";
 import { type Observations, statusOf } from "../observations.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -15,7 +14,7 @@ import { tasksOf } from "../task-indexes.ts";
  */
 export function takesConnections({ state, observations }: ClusterView, key: ServiceKey): boolean {
   const spec = state.services.get(key)?.spec;
-  if (spec === undefined || clusterVersionOf(state) < selectiveAcksMinVersion) return true;
+  if (spec === undefined) return true;
   return (
     spec.ports.length > 0 ||
     spec.ingress.length > 0 ||

@@ -1,5 +1,4 @@
-// Relates routes to the container ports that they lead to. `apply` reads this, so a change of the
-// rules needs a new cluster version.
+// Relates routes to the container ports that they lead to.
 
 import type { PortSpec } from "../../spec/index.ts";
 import { hostRouteName } from "../../spec/network/ingress-patterns.ts";

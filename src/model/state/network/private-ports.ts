@@ -1,5 +1,4 @@
-// Finds the published ports that are not open to everyone, and why. `apply` reads this, so a change
-// of the rules needs a new cluster version.
+// Finds the published ports that are not open to everyone, and why.
 
 import { countIndex } from "../../../lib/map-index.ts";
 import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
@@ -11,7 +10,6 @@ import { namesAddress } from "../../spec/network/public-ports.ts";
 import { limitsClients } from "../../spec/network/restrictions.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
-import { clusterVersionOf, privatePortsMinVersion } from "../fsm/cluster-version.ts";
 import {
   bypasses,
   type Exposure,
@@ -67,7 +65,7 @@ export function listLimitedPorts(
   ports = listOwnPorts(service.spec),
 ): readonly LimitedPort[] {
   const { spec } = service;
-  if (ports.length === 0 || spec.keepsPortsOpen || !hasPrivatePorts(state)) return [];
+  if (ports.length === 0 || spec.keepsPortsOpen) return [];
   // On the host's network, the program chooses its own addresses.
   if (spec.template.networkMode !== undefined) return [];
   const isInternal = hasOnlyInternalNetworks(state, spec);
@@ -91,8 +89,7 @@ export function listLimitedFrontendPorts(
   frontend: Frontend,
 ): readonly LimitedPort[] {
   const { record } = frontend;
-  if (record.isPublic || record.keepsPortsOpen || record.allow || !hasPrivatePorts(state))
-    return [];
+  if (record.isPublic || record.keepsPortsOpen || record.allow) return [];
   if (limitsClients(allowedSourcesOf(state, frontend))) return [];
   const limited: LimitedPort[] = [];
   for (const own of record.ports) {
@@ -119,10 +116,6 @@ export function withFormerRoutes(state: ClusterState, spec: ServiceSpec): Servic
   const formerRoutes = state.services.get(serviceKeyOf(spec))?.formerRoutes;
   const { formerRoutes: _restored, ...rest } = spec;
   return formerRoutes ? { ...rest, formerRoutes: [...formerRoutes] } : rest;
-}
-
-export function hasPrivatePorts(state: ClusterState): boolean {
-  return clusterVersionOf(state) >= privatePortsMinVersion;
 }
 
 /** A number in the middle of a range, as of a media server, is a database's only by chance. */

@@ -7,7 +7,7 @@ import { type Observations, statusOf } from "../observations.ts";
 import { isFinal, type Task, type TaskStatus } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
 import { createClientFinder, listPrivateClients } from "./port-clients.ts";
-import { hasPrivatePorts, type ProxyPorts } from "./private-ports.ts";
+import type { ProxyPorts } from "./private-ports.ts";
 
 type TaskHostPort = Pick<PortSpec, "protocol" | "address"> & {
   readonly published: number;
@@ -42,7 +42,7 @@ function listPortsOf(
   const ports = templateOf(state, task)?.hostPorts;
   if (service === undefined || ports === undefined) {
     // Nothing says any more whether the ports of a removed service were private.
-    if (bound.length === 0 || !hasPrivatePorts(state)) return [];
+    if (bound.length === 0) return [];
     const allow = listPrivateClients(state);
     return bound.map(({ hostPort, protocol }) => ({ protocol, published: hostPort, task, allow }));
   }

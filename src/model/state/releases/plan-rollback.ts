@@ -5,7 +5,6 @@ import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { clusterVersionOf, releasesMinVersion } from "../fsm/cluster-version.ts";
 import { findDeployedRevision, isWithheld } from "../migrations.ts";
 import { withTargetsOf } from "../network/port-targets.ts";
 import { sameValue } from "../same-value.ts";
@@ -46,8 +45,6 @@ export type RollbackPlan =
 
 export function planRollback(state: ClusterState, request: RollbackRequest): RollbackPlan {
   const { namespace, to } = request;
-  const unsupported = checkHasReleases(state);
-  if (unsupported !== undefined) return unsupported;
   const history = releasesOf(state, namespace);
   const newest = history.at(-1);
   if (newest === undefined) {
@@ -68,13 +65,6 @@ export function planRollback(state: ClusterState, request: RollbackRequest): Rol
   const choices = usable.length === 0 ? "" : ` --to accepts ${usable.join(", ")}.`;
   const message = `${problem}${choices} See: skein history -n ${namespace}`;
   return { kind: "refused", code: target ? "conflict" : "not_found", message };
-}
-
-export function checkHasReleases(state: ClusterState): RollbackRefusal | undefined {
-  if (clusterVersionOf(state) >= releasesMinVersion) return undefined;
-  const message =
-    "Projects have no releases yet: the cluster records them once every node runs Skein 0.6 or later. Until then, name a service. See: skein node ls";
-  return { kind: "refused", code: "conflict", message };
 }
 
 /** Plans the return to each release that succeeded and whose templates are retained, newest first. */

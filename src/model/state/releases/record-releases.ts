@@ -10,7 +10,6 @@ import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
 import { templatesBefore } from "../fsm/apply-rollback.ts";
-import { clusterVersionOf, releasesMinVersion } from "../fsm/cluster-version.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
 import { orderMigrations } from "./migration-order.ts";
@@ -64,7 +63,7 @@ export function recordReleases(
   applied: ApplyResult,
 ): ApplyResult {
   const { state: after, outcome } = applied;
-  if (outcome.kind === "rejected" || clusterVersionOf(before) < releasesMinVersion) return applied;
+  if (outcome.kind === "rejected") return applied;
   const isDeploy =
     command.kind === "put_value" || (command.kind === "put_services" && !command.onlyNew);
   const differences = [...diffMaps(before.services, after.services)].filter(

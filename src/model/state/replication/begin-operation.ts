@@ -94,7 +94,7 @@ function beginFailover(state: ClusterState, group: VolumeGroup, operation: Group
     ...endOperation(group, "Its primary failed."),
     operation: { ...operation, phase: hasNoWriter ? "choosing" : "fencing" },
   };
-  const stop = recordStop(state, { code: "volume_locked", purpose: describePurpose(state, next) });
+  const stop = recordStop({ code: "volume_locked", purpose: describePurpose(state, next) });
   const tasks = editMap(state.tasks);
   for (const task of tasksWithVolumes(state, { volumes, nodes: [primary] })) {
     if (task.result === undefined) tasks.set(task.id, markStopped(task, state.index, stop));

@@ -1,5 +1,4 @@
-// Resolves all route records into the rules that are in force: one for each host and path. `apply`
-// reads them, so another result for the same records needs a new cluster version.
+// Resolves all route records into the rules that are in force: one for each host and path.
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
@@ -10,7 +9,6 @@ import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { automationsOf } from "../automation/records.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { frontendKey } from "../frontends/frontend.ts";
-import { clusterVersionOf } from "../fsm/cluster-version.ts";
 import {
   type ObjectName,
   type ObjectWith,
@@ -51,7 +49,6 @@ export function activeRules(state: ClusterState): ActiveRules {
     gateways,
     gateways.size > 0 && recordsOf(state, "namespace"),
     automationsOf(state, "routeClass"),
-    clusterVersionOf(state),
   ];
   const cached = cache.get(routes);
   if (cached?.inputs.every((input, i) => input === inputs[i])) return cached.rules;

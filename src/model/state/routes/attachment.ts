@@ -3,7 +3,6 @@
 import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { clusterVersionOf, requiredGatewayMinVersion } from "../fsm/cluster-version.ts";
 import {
   findObject,
   hasRecord,
@@ -32,10 +31,9 @@ export function attachRoute(
 ): Attachment {
   const gateway = findObject(state, { ...parent, kind: "Gateway" });
   if (!hasRecord(gateway, "gateway")) {
-    const isRequired = clusterVersionOf(state) >= requiredGatewayMinVersion && !parent.isOptional;
-    return isRequired
-      ? { listeners: [], refusal: "no_gateway" }
-      : { listeners: [implicitListener] };
+    return parent.isOptional
+      ? { listeners: [implicitListener] }
+      : { listeners: [], refusal: "no_gateway" };
   }
   const named = gateway.record.listeners.filter(
     ({ name, port }) => name === (parent.listener ?? name) && port === (parent.port ?? port),

@@ -6,7 +6,7 @@ const privateWords = new Set(["ilb", "int", "intern", "lan", "local", "priv", "r
 
 /**
  * Gateways named `internal` and `external` often share the class of their controller, so only the
- * name tells them apart. `apply` reads this: another result needs a new cluster version.
+ * name tells them apart.
  */
 export function isPrivateName(name: string): boolean {
   const words = name.toLowerCase().split(/[^a-z]+/);

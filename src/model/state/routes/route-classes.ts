@@ -4,7 +4,6 @@ import { intersectRanges } from "../../spec/network/allow-list.ts";
 import { findAutomation } from "../automation/records.ts";
 import type { ClassUse } from "../automation/route-class.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
-import { clusterVersionOf, restrictionsMinVersion } from "../fsm/cluster-version.ts";
 import type { ObjectRecord, RecordOf } from "../objects/records.ts";
 import {
   findObject,
@@ -92,7 +91,7 @@ export function withClassNames(
  * then stays closed without the decision or the gateway.
  */
 export function pinClasses(state: ClusterState, record: ObjectRecord): ObjectRecord {
-  if (!canHaveClasses(record) || clusterVersionOf(state) < restrictionsMinVersion) return record;
+  if (!canHaveClasses(record)) return record;
   const pin = (use: ClassUse): ClassUse => ({
     name: use.name,
     ...(allowedByClasses(state, [use]) && { isRestricted: true }),

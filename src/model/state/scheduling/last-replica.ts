@@ -2,14 +2,12 @@
 // if it had `minAvailable: 1`.
 
 import type { ClusterState } from "../cluster-state.ts";
-import { clusterVersionOf, lastReplicaMinVersion } from "../fsm/cluster-version.ts";
 import { desiredReplicas } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 
 /** The replicas of a task's service, of which one must stay ready. Empty if that does not apply. */
 export function guardedReplicas(state: ClusterState, task: Task): readonly Task[] {
-  if (clusterVersionOf(state) < lastReplicaMinVersion) return [];
   const service = state.services.get(task.service);
   if (service === undefined || service.spec.template.sandbox) return [];
   // A single replica would block `kubectl drain` forever.

@@ -38,7 +38,7 @@ const storageCache = new WeakMap<ClusterState, ReadonlyMap<string, Protection>>(
 
 /**
  * The protection of a storage record, whether or not anything mounts it. Before the record exists,
- * and below cluster version 8, it is what services and persistent volumes declare now.
+ * it is what services and persistent volumes declare now.
  */
 export function declaredProtection(state: ClusterState, name: string): Protection {
   const recorded = state.storage?.get(name)?.protection;

@@ -5,7 +5,7 @@ import { networkShareId } from "../../spec/index.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import type { Observations } from "../observations.ts";
 import { groupOfVolume } from "../replication/groups.ts";
-import { findLocation, isSharedWith, reportedProbe } from "./storage.ts";
+import { findLocation, isSharedWith, reportedProbe, storageOf } from "./storage.ts";
 import { allStorageMounts, perNodeSlot } from "./storage-mounts.ts";
 import type { StorageLocation } from "./storage-record.ts";
 
@@ -34,18 +34,17 @@ export function neededVolumesOn(
 
 /**
  * All recorded data that the cluster would lose with these nodes, including that of services which
- * are down. Undefined before cluster version 7.
+ * are down.
  */
 export function storageLeftOn(
   state: ClusterState,
   nodes: readonly NodeId[],
   observations?: Observations,
 ) {
-  if (state.storage === undefined) return undefined;
   const needed = new Map(
     neededVolumesOn(state, nodes, observations).map(({ volume, services }) => [volume, services]),
   );
-  return [...state.storage]
+  return [...storageOf(state)]
     .sort(([a], [b]) => compareText(a, b))
     .flatMap(([name, { kind, locations }]) => {
       const location = locations.find((each) =>

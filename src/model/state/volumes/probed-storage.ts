@@ -15,9 +15,7 @@ import { servicesWithMounts } from "../service-indexes.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findLocation, storageOf } from "./storage.ts";
 import {
-  allStorageMounts,
   expandVolumeName,
-  isExternalVolume,
   isLocalVolume,
   mustExistAlready,
   serviceStorageMounts,
@@ -47,20 +45,9 @@ const probedByState = new WeakMap<ClusterState, ReadonlySet<string>>();
  */
 export function listStorageToProbe(state: ClusterState): ReadonlySet<string> {
   return probedByState.getOrInsertComputed(state, () => {
-    const names = state.storage === undefined ? externalVolumes(state) : namesByUrgency(state);
+    const names = namesByUrgency(state);
     return new Set([...new Set(names)].filter(canBeProbed).slice(0, maxProbes));
   });
-}
-
-/** Before cluster version 7, nodes probe only external volumes. */
-function externalVolumes(state: ClusterState): readonly string[] {
-  return allStorageMounts(state)
-    .flatMap(({ name, service, spec: mount }) => {
-      const spec = state.services.get(service)?.spec;
-      const names = [name, mount?.source ?? name];
-      return spec ? names.filter((each) => isExternalVolume(spec, each)) : [];
-    })
-    .reverse();
 }
 
 function namesByUrgency(state: ClusterState): readonly string[] {
@@ -91,7 +78,7 @@ const wantedByService = new WeakMap<Service, WantedProbes>();
 function findWantedProbes(state: ClusterState, key: ServiceKey, service: Service): WantedProbes {
   const { spec } = service;
   const claims = claimSpecsOf(spec.template).length > 0 && state.objects;
-  const inputs = [tasksOf(state, key), state.storage, state.volumeHomes, state.rules, claims];
+  const inputs = [tasksOf(state, key), state.storage, claims];
   const last = wantedByService.get(service);
   if (last?.inputs.every((input, i) => input === inputs[i])) return last;
   const wanted = {

@@ -4,7 +4,6 @@ import type { NodeId } from "../../../lib/index.ts";
 import { networkShareId, type ServiceSpec, type TaskTemplate } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findUnmetRule } from "../constraints.ts";
-import { clusterVersionOf, writerLeaseMinVersion } from "../fsm/cluster-version.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import type { Task } from "../task.ts";
 import { findLocation } from "./storage.ts";
@@ -20,7 +19,6 @@ export function soleWriterStorage(
   template: TaskTemplate,
   { slot, nodeId }: Pick<Task, "slot" | "nodeId">,
 ): readonly StorageMount[] {
-  if (clusterVersionOf(state) < writerLeaseMinVersion) return [];
   if (template.sandbox || spec.mode.kind !== "replicated" || decidesOverlap(spec)) return [];
   const isShared = (mount: StorageMount) =>
     mount.isShared || findLocation(state, mount)?.shareId === networkShareId;

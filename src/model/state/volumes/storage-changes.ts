@@ -2,14 +2,14 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
-import { keepsAnonymousVolumes, networkShareId } from "../../spec/index.ts";
+import { networkShareId } from "../../spec/index.ts";
 import { volumesWithSource } from "../claims/claims.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { withoutDatabaseUse } from "../databases/database-data.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { currentUsers, storageOf } from "./storage.ts";
+import { currentUsers } from "./storage.ts";
 import {
   allStorageMounts,
   isExternalVolume,
@@ -95,12 +95,6 @@ export function nextGeneration(record: StorageRecord): StorageRecord {
   return { ...record, generation: (record.generation ?? 0) + 1 };
 }
 
-/** The migration to cluster version 7. Nodes then claim the paths and anonymous volumes in use. */
-export function migrateToStorageRecords(state: ClusterState): ClusterState {
-  const migrated = { ...state, storage: storageOf(state), volumeHomes: new Map() };
-  return withServiceStorage(migrated, [...state.services.keys()]);
-}
-
 /** Marks the data of removed nodes as lost. `state` no longer has these nodes. */
 export function withoutStorageOn(state: ClusterState, gone: readonly NodeId[]): ClusterState {
   const isGone = ({ nodeId }: StorageLocation) => gone.includes(nodeId);
@@ -147,21 +141,6 @@ function withOwnedVolumes(state: ClusterState, key: ServiceKey): ClusterState {
     state,
     added.map(({ name, kind }) => [name, { kind, namespace: spec.namespace, locations: [] }]),
   );
-}
-
-/**
- * The migration to cluster version 10. A service that was scaled up before it may have left its
- * recorded anonymous volumes, and must not return to them.
- */
-export function releaseUnboundVolumes(state: ClusterState): ClusterState {
-  const changes: [string, StorageRecord][] = [];
-  for (const [key, { spec }] of state.services) {
-    const record = state.storage?.get(key);
-    if (record === undefined || keepsAnonymousVolumes(spec)) continue;
-    const locations = record.locations.map((each) => ({ ...each, users: [] }));
-    changes.push([key, { ...record, locations }]);
-  }
-  return changes.length === 0 ? state : withRecords(state, changes);
 }
 
 /** Records which slots a scale-down has left, so that a later start from zero fills the same ones. */

@@ -18,7 +18,6 @@ import {
 import { claimMounts, claimSpecsOf, toBoundMount } from "../claims/claim-mounts.ts";
 import type { Claim, PersistentVolume } from "../claims/claims.ts";
 import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
-import { boundReplicaMinVersion, clusterVersionOf } from "../fsm/cluster-version.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -84,7 +83,7 @@ export function namedStorageWithoutClaims(
   });
 }
 
-type StorageState = Pick<ClusterState, "storage" | "rules">;
+type StorageState = Pick<ClusterState, "storage">;
 
 /** A replica's declared storage, plus the anonymous volumes that its image may declare. */
 export function storageWithoutClaims(
@@ -110,7 +109,7 @@ export function listBoundSlots(
 ): readonly number[] {
   const key = serviceKeyOf(spec);
   const record = state.storage?.get(key);
-  if (record === undefined || clusterVersionOf(state) < boundReplicaMinVersion) return [];
+  if (record === undefined) return [];
   if (!inheritsAnonymousVolumes(spec)) return [];
   const covered = listCoveredTargets(template);
   return record.locations

@@ -32,7 +32,7 @@ export type StorageRecord = {
   readonly isFromCompose?: true;
   /** For a host path, the relative mount sources that map to it, such as `./data`. */
   readonly aliases?: readonly { readonly namespace: string; readonly path: string }[];
-  /** The copies, snapshots and backups that were last declared. From cluster version 8. */
+  /** The copies, snapshots and backups that were last declared. */
   readonly protection?: Protection;
   /** Empty before the first use, and for a volume that all nodes share. */
   readonly locations: readonly StorageLocation[];

@@ -5,17 +5,13 @@ import { oneOffOrigin } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findUnmetConstraint } from "../constraints.ts";
 import type { NodeReport, Observations } from "../observations.ts";
-import { recordsFromLegacyLocations } from "./legacy-locations.ts";
 import { perNodeSlot, type StorageMount } from "./storage-mounts.ts";
 import type { StorageLocation, StorageRecord, StorageRecords } from "./storage-record.ts";
 
-const derived = new WeakMap<ClusterState, StorageRecords>();
 const noRecords: StorageRecords = new Map();
 
-/** The storage records. Before cluster version 7 they are derived from `volumeHomes`. */
 export function storageOf(state: ClusterState): StorageRecords {
-  if (state.volumeHomes.size === 0) return state.storage ?? noRecords;
-  return derived.getOrInsertComputed(state, recordsFromLegacyLocations);
+  return state.storage ?? noRecords;
 }
 
 /** The slot under which a record keeps the location for a mount. */

@@ -6,7 +6,6 @@ import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { applyClaim } from "../fsm/apply-storage.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { addLegacyLocations } from "./legacy-locations.ts";
 import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
 import { isLocalVolume, namedStorageWithoutClaims, type StorageMount } from "./storage-mounts.ts";
@@ -22,15 +21,8 @@ export function bindVolume(state: ClusterState, command: CommandOf<"bind_volume"
   const mount = task && findUnboundMount(state, task, command.volume);
   if (task === undefined || mount === undefined) return accepted(state);
   const { name } = mount;
-  if (state.storage !== undefined) {
-    return accepted(
-      withRecords(state, [[name, applyClaim(state, task, mount, { name, hasData: true })]]),
-    );
-  }
-  const volumeHomes = addLegacyLocations(state.volumeHomes, [
-    [`${name}#${task.slot}`, task.nodeId],
-  ]);
-  return accepted({ ...state, volumeHomes });
+  const record = applyClaim(state, task, mount, { name, hasData: true });
+  return accepted(withRecords(state, [[name, record]]));
 }
 
 /**

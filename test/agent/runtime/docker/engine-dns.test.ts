@@ -6,7 +6,7 @@ import t from "tap";
 import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/container-dns.ts";
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
-import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
+import { noObservations } from "../../../../src/model/state/index.ts";
 import { resolveDnsName } from "../../../../src/proxy/discovery/resolve-name.ts";
 import { planRoutes } from "../../../../src/proxy/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
@@ -72,10 +72,7 @@ t.test("external names go to the engine's servers unless the service has its own
     template: template({ engine: { dnsServers: ["192.0.2.9"] } }),
   });
   const state = applyAll(
-    [
-      { kind: "raise_rules", rules: maxClusterVersion },
-      { kind: "put_services", specs: [own, serviceSpec()], nowMs: 0 },
-    ],
+    [{ kind: "put_services", specs: [own, serviceSpec()], nowMs: 0 }],
     clusterOf("n1"),
   );
   const { names } = planRoutes({

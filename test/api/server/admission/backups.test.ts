@@ -74,7 +74,7 @@ t.test("a deploy token may restore only its own volumes, under its own names", a
 const own = { ...deployed, secret: "shop_key" };
 const writeData = { kind: "adopt_storage", name: "shop_data", nodeId: nodeId("n1") } as const;
 const afterDown = (backup: typeof deployed) =>
-  new AdmissionFixture(8).admin(putSecret(backup.secret), db(backup), writeData, down("shop"));
+  new AdmissionFixture().admin(putSecret(backup.secret), db(backup), writeData, down("shop"));
 
 t.test("a deploy token may add, remove and restore x-backup to its own repository", async (t) => {
   const repository = { kind: "repository", name: own.repository } as const;
@@ -82,7 +82,7 @@ t.test("a deploy token may add, remove and restore x-backup to its own repositor
     kind: "set_owners",
     owners: [{ ...repository, namespace }],
   });
-  const cluster = new AdmissionFixture(8).admin(putSecret(own.secret), putSecret("offsite"));
+  const cluster = new AdmissionFixture().admin(putSecret(own.secret), putSecret("offsite"));
   const unapproved = /^forbidden.*new or changed `x-backup`/;
   t.match(cluster.commit(approve("shop")), /^forbidden/);
   t.match(cluster.admin(approve("blog")).commit(db(own)), unapproved);
@@ -116,8 +116,8 @@ t.test("a deploy token may adjust the cluster's backup only for its own data", a
         volumes: { [source]: { coverage: { isOff: true } } },
       }),
     );
-  t.equal(new AdmissionFixture(8).commit(optOut("shop_data")), "");
-  t.match(new AdmissionFixture(8).commit(optOut("blog_data")), /^forbidden/);
+  t.equal(new AdmissionFixture().commit(optOut("shop_data")), "");
+  t.match(new AdmissionFixture().commit(optOut("blog_data")), /^forbidden/);
   for (const route of ["listVolumeBackups", "restoreVolumeBackup"] as const) {
     const request = (volume: string) => arrange().request(route, { params: { volume }, body: {} });
     t.match(await request("blog/db"), /not for "blog"/);

@@ -42,7 +42,7 @@ const deleteObject = (object: Fields): Command => ({
 
 /** The denial after an admin's commands, or nothing. */
 function verdict(grant: Grant, command: Command, before: readonly Command[] = []): string {
-  const { state } = new AdmissionFixture(8).admin(...before);
+  const { state } = new AdmissionFixture().admin(...before);
   return admit(new Tenant(grant, state), command)?.message ?? "";
 }
 
@@ -84,7 +84,7 @@ t.test("a token neither resets a host path nor takes a host without a name", asy
     verdict(anyNamespace, { kind: "reset_storage", name: "/srv", nodes: [n1] }),
     "is a host path",
   );
-  t.notOk(new Tenant(shop, new AdmissionFixture(8).state).owns({ kind: "host", name: anyHost }));
+  t.notOk(new Tenant(shop, new AdmissionFixture().state).owns({ kind: "host", name: anyHost }));
 });
 
 t.test("a token cannot label its namespace, or get rid of its quota", async (t) => {
@@ -128,9 +128,8 @@ t.test("a source or pod that no longer exists does not pass for an admin", async
   const source = formatSourceAuthor({ name: "shop", commit: "a", generation: 1, term: 1 });
   const account = { namespace: "shop", name: "default" };
   const pod = formatPodAuthor({ taskId: taskId("gone"), account, podName: "web" });
-  t.match(admitAuthor(source, down("blog"), new AdmissionFixture(8))?.message, 'not for "blog"');
-  t.match(admitAuthor(pod, down("shop"), new AdmissionFixture(8))?.message, "ended with its pod");
-  t.match(admitAuthor(pod, down("shop"), new AdmissionFixture(7))?.message, "a newer version");
+  t.match(admitAuthor(source, down("blog"), new AdmissionFixture())?.message, 'not for "blog"');
+  t.match(admitAuthor(pod, down("shop"), new AdmissionFixture())?.message, "ended with its pod");
 });
 
 t.test("a token must own every volume of a pool to act on one", async (t) => {

@@ -4,7 +4,7 @@ import { specRules } from "../../../../src/model/spec/confinement.ts";
 import type { AnyRule } from "../../../../src/model/spec/field-rules.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../../../src/model/spec/service-spec.ts";
-import { serviceSpec, template } from "../../../builders.ts";
+import { serviceSpec, template, upgrade } from "../../../builders.ts";
 import { AdmissionFixture, down, handlers, port, put, putSecret, volume } from "./fixture.ts";
 import { createSample, isFreeText, listFields, toJsonSchema } from "./schema-fields.ts";
 
@@ -51,8 +51,8 @@ function createService(names: Names): ServiceSpec {
   });
 }
 
-const running = (clusterVersion = 7) =>
-  new AdmissionFixture(clusterVersion).admin(
+const running = (clusterVersion?: number) =>
+  new AdmissionFixture(["shop"], clusterVersion).admin(
     putSecret(own.secret),
     putSecret(foreign.secret),
     put(createService(own), createService(foreign)),
@@ -60,8 +60,7 @@ const running = (clusterVersion = 7) =>
 const situations = {
   running,
   down: () => running().admin(down(foreign.namespace)),
-  "down since the upgrade": () =>
-    running(6).admin({ kind: "raise_rules", rules: 7 }, down(foreign.namespace)),
+  "down since the upgrade": () => running(6).admin(...upgrade, down(foreign.namespace)),
 };
 
 /** Each probe lists the ways to put a name into one field. */

@@ -7,8 +7,15 @@ import type { MountSpec, PortSpec, ServiceSpec } from "../../../../src/model/spe
 import { ownersOf } from "../../../../src/model/state/admission/owners.ts";
 import { applyAuthorized } from "../../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { type Command, type Grant, noObservations } from "../../../../src/model/state/index.ts";
-import { clusterOf } from "../../../builders.ts";
+import {
+  type ClusterState,
+  type Command,
+  type Grant,
+  maxClusterVersion,
+  noObservations,
+  preview,
+} from "../../../../src/model/state/index.ts";
+import { clusterAtVersion } from "../../../builders.ts";
 import { reportEntry } from "../../../model/state/reports.ts";
 import { declaredHandlers } from "../../handlers.ts";
 
@@ -43,27 +50,23 @@ export const putSecret = (name: string): Command => ({
 
 /** A cluster with a deploy token for `shop`, by default. A verdict is empty if the token is admitted. */
 export class AdmissionFixture {
-  state = clusterOf("n1");
+  state: ClusterState;
   discover: DiscoverOwners | undefined;
   readonly observations = { ...noObservations, reports: new Map([reportEntry("n1")]) };
 
   readonly #grant: Grant;
 
-  constructor(clusterVersion = 7, namespaces: readonly string[] = ["shop"]) {
+  constructor(namespaces: readonly string[] = ["shop"], clusterVersion = maxClusterVersion) {
+    this.state = clusterAtVersion(clusterVersion, "n1");
     this.#grant = { role: "deploy", namespaces };
     const token = { ...this.#grant, id: "ci", secretHash: "", expiresAtMs: 9, createdAtMs: 0 };
-    this.admin({ kind: "raise_rules", rules: clusterVersion }, { kind: "put_token", token });
+    this.admin({ kind: "put_token", token });
   }
 
   /** Applies commands, then restarts from a snapshot. */
   admin(...commands: Command[]): this {
     for (const command of commands) {
-      const { state, outcome } = applyAuthorized(
-        undefined,
-        this.state,
-        this.state.index + 1,
-        command,
-      );
+      const { state, outcome } = preview(this.state, command);
       if (outcome.kind === "rejected") throw new Error(outcome.message);
       this.state = decodeState(encodeState(state)).state;
     }

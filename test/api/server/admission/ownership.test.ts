@@ -1,6 +1,6 @@
 import t from "tap";
 import { foreignOwnerNotices } from "../../../../src/features/services/foreign-owners.ts";
-import { Cell, nodeId, serviceKey } from "../../../../src/lib/index.ts";
+import { serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { toRetiredSpec } from "../../../../src/model/state/admission/admit.ts";
 import {
@@ -12,9 +12,7 @@ import { maxOwnedPerNamespace } from "../../../../src/model/state/admission/poli
 import { type Resource, resourceKey } from "../../../../src/model/state/admission/resource.ts";
 import { normalizeResource } from "../../../../src/model/state/admission/resource-uses.ts";
 import { maxOwners } from "../../../../src/model/state/fsm/apply-owners.ts";
-import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
-import { ClusterStore, type Command, formatAuthor } from "../../../../src/model/state/index.ts";
-import { createSubmit } from "../../../../src/node/consensus/submit.ts";
+import type { Command } from "../../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
 import { podsOf } from "../../../model/state/objects/frontend-builders.ts";
 import { AdmissionFixture, down, port, put, putSecret, volume } from "./fixture.ts";
@@ -156,30 +154,6 @@ t.test("a command that admission does not list is for admins", async (t) => {
   t.match(new AdmissionFixture().commit(assign(host, "shop")), /^forbidden.*set_owners/);
 });
 
-t.test("below version 7 nothing is recorded, and the proposer admits", async (t) => {
-  const fixture = new AdmissionFixture(6).admin(put(site("blog")));
-  const store = new ClusterStore();
-  store.restore(encodeState(fixture.state), fixture.state.index);
-  const log = { propose: () => Promise.reject(new Error("proposed")) } as never;
-  const submit = createSubmit({
-    self: nodeId("n1"),
-    store,
-    log,
-    observations: new Cell(fixture.observations),
-    now: () => 1,
-    tokenNow: () => 1,
-  });
-  const command = put(site("shop", "/a"));
-  t.match(
-    await submit(command, { author: formatAuthor("ci"), signal: new AbortController().signal }),
-    {
-      code: "forbidden",
-    },
-  );
-  t.equal(fixture.commit(command), "", "the state machine agrees with version 0.2");
-  t.equal(fixture.state.owners, undefined);
-});
-
 t.test(
   "an address is free once it is released, dropped from its service, or reassigned",
   async (t) => {
@@ -312,6 +286,5 @@ t.test("below version 8, templates of any size are admitted, as in 0.3", async (
   const entries = Array.from({ length: 40 }, (_, i) => [`K${i}`, "{{.Service.Labels.a}}"]);
   const labels = { a: "x".repeat(500_000) };
   const command = put(web({ environment: Object.fromEntries(entries) }, { labels }));
-  t.equal(new AdmissionFixture(7).commit(command), "");
-  t.match(new AdmissionFixture(8).commit(command), /templates of this request exceeds/);
+  t.match(new AdmissionFixture().commit(command), /templates of this request exceeds/);
 });

@@ -19,7 +19,7 @@ function project(namespace: string, source = `${namespace}_data`): ServiceSpec {
   });
 }
 
-const createCluster = () => new AdmissionFixture(9, [pattern]);
+const createCluster = () => new AdmissionFixture([pattern]);
 
 t.test(
   "it deploys to new namespaces with its prefix, and removes only the named one",

@@ -11,14 +11,13 @@ import {
   noObservations,
 } from "../../../../src/model/state/index.ts";
 import { findObject } from "../../../../src/model/state/objects/stored-object.ts";
-import { serviceSpec, template } from "../../../builders.ts";
+import { serviceSpec, template, upgrade } from "../../../builders.ts";
 import { objectFields } from "../../../model/state/objects/builders.ts";
 import { putFrontend, webPort } from "../../../model/state/objects/frontend-builders.ts";
 import { reportEntry } from "../../../model/state/reports.ts";
 import { AdmissionFixture, down, port, put } from "./fixture.ts";
 
 const web = serviceKey("shop", "web");
-const raise: Command = { kind: "raise_rules", rules: 8 };
 const assign = (name: string, namespace: string | null): Command => ({
   kind: "set_owners",
   owners: [{ kind: "port", name, namespace, isExplicit: true }],
@@ -60,7 +59,7 @@ const requests: Record<string, (published: number, state: ClusterState) => Comma
 for (const [name, request] of Object.entries(requests)) {
   t.test(`${name} gets the SSH port or a reserved one only once it is assigned`, async (t) => {
     for (const number of [22, 30_022]) {
-      const cluster = new AdmissionFixture(8).admin(reserve("30022/tcp"));
+      const cluster = new AdmissionFixture().admin(reserve("30022/tcp"));
       const command = request(number, cluster.state);
       const refusal = new RegExp(
         `cannot publish port ${number}/tcp: .* skein owner set port ${number}/tcp shop$`,
@@ -77,20 +76,20 @@ for (const [name, request] of Object.entries(requests)) {
   });
 
   t.test(`${name} that was published first can still be updated`, async (t) => {
-    const cluster = new AdmissionFixture(7);
-    cluster.admin(request(22, cluster.state), raise);
+    const cluster = new AdmissionFixture(["shop"], 7);
+    cluster.admin(request(22, cluster.state), ...upgrade);
     t.equal(cluster.commit(request(22, cluster.state)), "");
     cluster.admin(request(30_022, cluster.state), reserve("30022/tcp"));
     t.equal(cluster.commit(request(30_022, cluster.state)), "");
   });
 }
 
-t.test("below cluster version 8, SSH ports are refused before the proposal", async (t) => {
+t.test("the SSH ports that nodes report are refused before the proposal", async (t) => {
   const observations = {
     ...noObservations,
     reports: new Map([reportEntry("n1", { sshPorts: [2200] })]),
   };
-  const facts = { state: new AdmissionFixture(7).state, observations };
+  const facts = { state: new AdmissionFixture().state, observations };
   t.match(checkReservedPorts(publish({ published: 22 }), facts), { reason: "port_reserved" });
   t.match(checkReservedPorts(publish({ published: 2200 }), facts), {
     message: /2200\/tcp: it is the SSH port of n1/,
@@ -99,13 +98,13 @@ t.test("below cluster version 8, SSH ports are refused before the proposal", asy
 });
 
 t.test("a port on one address does not entitle to the others", async (t) => {
-  const cluster = new AdmissionFixture(8).admin(assign("[fd00::5]:22/tcp", "shop"));
+  const cluster = new AdmissionFixture().admin(assign("[fd00::5]:22/tcp", "shop"));
   t.equal(cluster.commit(publish({ published: 22, address: "fd00::5" })), "");
   t.match(cluster.commit(publish({ published: 22 })), /reserved for SSH/);
 });
 
 t.test("a rollback does not return to a port that has been reserved since", async (t) => {
-  const cluster = new AdmissionFixture(8).admin(
+  const cluster = new AdmissionFixture().admin(
     put(onHost({ published: 53, protocol: "udp" })),
     put(serviceSpec()),
     reserve("53/udp"),
@@ -117,7 +116,7 @@ t.test("a rollback does not return to a port that has been reserved since", asyn
 });
 
 t.test("automatic ports avoid a reserved range, and an assignment is exempt from it", async (t) => {
-  const cluster = new AdmissionFixture(8).admin(
+  const cluster = new AdmissionFixture().admin(
     reserve("30000-32765/tcp"),
     assign("30080/tcp", "shop"),
   );
@@ -138,7 +137,7 @@ t.test("an assignment outlasts its use, and only an admin releases a reservation
     expiresAtMs: 9,
     createdAtMs: 0,
   } as const;
-  const cluster = new AdmissionFixture(8).admin(assign("22/tcp", "shop"), reserve("9100/tcp"));
+  const cluster = new AdmissionFixture().admin(assign("22/tcp", "shop"), reserve("9100/tcp"));
   cluster.admin(publish({ published: 22 }), put(serviceSpec()));
   t.equal(cluster.ownerOf("port 22/tcp"), "shop");
   cluster.admin({ kind: "revoke_token", tokenId: "ci" }, { kind: "put_token", token });
@@ -148,24 +147,9 @@ t.test("an assignment outlasts its use, and only an admin releases a reservation
 });
 
 t.test("a namespace is restricted from a token's first port until its removal", async (t) => {
-  const cluster = new AdmissionFixture(8).admin(publish({ published: 81 }));
+  const cluster = new AdmissionFixture().admin(publish({ published: 81 }));
   t.notOk(isRestrictedNamespace(cluster.state, "shop"));
   cluster.commit(publish({ published: 81 }));
   t.ok(isRestrictedNamespace(cluster.admin({ kind: "revoke_token", tokenId: "ci" }).state, "shop"));
   t.notOk(isRestrictedNamespace(cluster.admin(down("shop")).state, "shop"));
-});
-
-t.test("an upgrade restricts the namespaces that have a deploy token", async (t) => {
-  const cluster = new AdmissionFixture(7).admin(
-    publish({ published: 81 }),
-    publish({ published: 82 }, "blog"),
-    raise,
-  );
-  t.strictSame(cluster.state.restrictedNamespaces, ["shop"]);
-});
-
-t.test("below version 8, a token's port records no restriction, as in 0.3", async (t) => {
-  const cluster = new AdmissionFixture(7);
-  t.equal(cluster.commit(publish({ published: 81 })), "");
-  t.equal(cluster.state.restrictedNamespaces, undefined);
 });

@@ -24,9 +24,10 @@ import {
   phaseOf,
   type Source,
 } from "../../../../src/model/state/automation/source-phase.ts";
-import { apply, type Command, maxClusterVersion } from "../../../../src/model/state/index.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../../src/model/state/index.ts";
 import { WatchedClock } from "../../../agent/watched-clock.ts";
-import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
+import { clusterOf, serviceSpec, template } from "../../../builders.ts";
 
 export const sourceSpec: SourceSpec = {
   url: "https://git.example.com/shop.git",
@@ -40,9 +41,7 @@ export const sourceSpec: SourceSpec = {
 
 export class SourceWorld implements AsyncDisposable {
   readonly clock = new WatchedClock();
-  readonly state = new Cell(
-    applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf("n1")),
-  );
+  readonly state = new Cell(clusterOf("n1"));
   /**
    * The commit `broken` does not render, and `refused` is rejected after its first service.
    * `removal` is rejected while a migration runs.

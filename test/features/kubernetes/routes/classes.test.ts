@@ -191,10 +191,12 @@ t.test("an upgrade keeps what is served, and records the classes in use", async 
   await restore(kube, await saveWithoutClasses(site("office"), other("old", "internal")));
   await inspectObjects(kube);
   await kube.apply(...application("a"), httpRoute("app", "edge"), httpRoute("kept", "edge"));
-  const served = activeRules(kube.cluster.state);
-  kube.cluster.submit({ kind: "raise_rules", rules: 10 });
+  kube.cluster.upgrade();
   kube.sync();
-  t.strictSame(activeRules(kube.cluster.state), served);
+  t.strictSame(
+    [...activeRules(kube.cluster.state).keys()].filter((key) => /^(app|kept)\./.test(key)),
+    ["app.test/", "kept.test/"],
+  );
   await kube.apply(other("new", "office"));
   t.same(listAudiences(kube), ["everyone"]);
   t.match(causesOf(kube, "class_undecided")["class/default/office"], "admits everyone");

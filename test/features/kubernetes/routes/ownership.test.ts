@@ -1,6 +1,7 @@
 import t, { type Test } from "tap";
 import { admitToken } from "../../../../src/model/state/admission/admit.ts";
-import { apply, type Command } from "../../../../src/model/state/index.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import type { Command } from "../../../../src/model/state/index.ts";
 import { activeRules } from "../../../../src/model/state/routes/active-rules.ts";
 import { serviceSpec } from "../../../builders.ts";
 import { KubeHarness } from "../harness.ts";

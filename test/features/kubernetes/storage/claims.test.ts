@@ -130,7 +130,7 @@ t.test("a claim that was bound without its class stays bound, also unused", asyn
   api.cluster.state = { ...api.cluster.state, rules: 9 };
   api.sync();
   const { volumeName } = (await api.apply(claim("data", longhorn))).spec;
-  api.cluster.submit({ kind: "raise_rules", rules: 10 });
+  api.cluster.upgrade();
   await api.apply(claim("other"), deployment("web", "data"));
   api.run();
   t.match(await api.get(pvc, "data"), { spec: { volumeName }, status: { phase: "Bound" } });

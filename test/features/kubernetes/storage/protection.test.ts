@@ -218,7 +218,7 @@ t.test("a request is reserved when it is made or raised, but not by an upgrade",
     );
   cluster.state = { ...cluster.state, rules: 7 };
   const { spec } = await api.apply(withParameters({ copies: "2" }), request("a", "100Gi"));
-  cluster.submit({ kind: "raise_rules", rules: 8 });
+  cluster.upgrade();
   await annotate(api, spec.volumeName, { team: "shop" });
   await api.apply(request("a", "100Gi"), request("b", "5Gi"));
   t.strictSame(sizes(), [undefined, 5 * 2 ** 30]);

@@ -9,8 +9,8 @@ import { Cell, raceAbort, silentLogger } from "../../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../../src/model/spec/index.ts";
 import type { PolicySpec } from "../../../../src/model/state/automation/policy.ts";
 import { findAutomation } from "../../../../src/model/state/automation/records.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
 import {
-  apply,
   type ClusterState,
   type Command,
   maxClusterVersion,

@@ -5,13 +5,8 @@ import {
   defaultReplication,
   type ReplicationSpec,
 } from "../../../../src/model/spec/storage/protection-spec.ts";
-import {
-  apply,
-  type Command,
-  type Member,
-  maxClusterVersion,
-  type NodeReport,
-} from "../../../../src/model/state/index.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import type { Command, Member, NodeReport } from "../../../../src/model/state/index.ts";
 import {
   type GroupChange,
   updateGroup,
@@ -57,7 +52,7 @@ export function database(copies: Partial<ReplicationSpec["copies"]> = {}, source
 
 /** The real planner and state machine. A test plays the nodes. */
 export class PlannedCluster {
-  state = applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(n1, n2, n3));
+  state = clusterOf(n1, n2, n3);
   voters = 3;
   readonly observations = {
     members: new Map([n1, n2, n3].map((id) => [id, { status: "alive", sinceMs: 0 } as Member])),

@@ -14,12 +14,12 @@ import {
   whenCell,
 } from "../../../../src/lib/index.ts";
 import { defaultReplication } from "../../../../src/model/spec/storage/protection-spec.ts";
-import {
-  apply,
-  type ClusterState,
-  type Command,
-  type Member,
-  type Observations,
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import type {
+  ClusterState,
+  Command,
+  Member,
+  Observations,
 } from "../../../../src/model/state/index.ts";
 import {
   type GroupChange,

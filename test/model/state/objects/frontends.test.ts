@@ -7,17 +7,13 @@ import { Tenant } from "../../../../src/model/state/admission/tenant.ts";
 import { findFrontend, frontendKey } from "../../../../src/model/state/frontends/frontend.ts";
 import { allocateNodePorts } from "../../../../src/model/state/frontends/frontend-ports.ts";
 import type { FrontendPort } from "../../../../src/model/state/frontends/frontend-record.ts";
-import {
-  apply,
-  type Command,
-  noObservations,
-  serviceAddress,
-} from "../../../../src/model/state/index.ts";
-import { applyAll, clusterOf, serviceSpec } from "../../../builders.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import { type Command, noObservations, serviceAddress } from "../../../../src/model/state/index.ts";
+import { clusterOf, serviceSpec } from "../../../builders.ts";
 import { deleteFrontend, podsOf, putFrontend, webPort } from "./frontend-builders.ts";
 
 class Cluster {
-  state = applyAll([{ kind: "raise_rules", rules: 7 }], clusterOf("n1"));
+  state = clusterOf("n1");
 
   submit(command: Command): string {
     const { state, outcome } = apply(this.state, this.state.index + 1, command);

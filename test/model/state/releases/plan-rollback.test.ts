@@ -2,7 +2,7 @@
 
 import t from "tap";
 import { assert, serviceKey } from "../../../../src/lib/index.ts";
-import { apply } from "../../../../src/model/state/index.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
 import {
   planRestorable,
   planRollback,
@@ -118,12 +118,10 @@ t.test("a rollback passes over a failed release, and refuses it as a target", as
   t.equal(shop.images, "web:2 worker:2");
 });
 
-t.test("a rollback is refused without an earlier release, and before the upgrade", async (t) => {
+t.test("a rollback is refused without an earlier release", async (t) => {
   t.match(new Shop().refusal(), /^Project shop has no releases/);
   const shop = new Shop(pair(1));
   t.match(shop.refusal(), /^Nothing to roll back to/);
-  shop.state = { ...shop.state, rules: 9 };
-  t.match(shop.refusal(), /^Projects have no releases yet/);
 });
 
 t.test("a named release takes along a service that stayed on the failed version", async (t) => {

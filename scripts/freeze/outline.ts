@@ -1,23 +1,22 @@
-// Writes the outline of the previous release's schemas, from its sources in the Git history.
+// Generates the outline of a release's schemas, from its sources in the Git history.
 // See docs/contributing/releasing.md#freeze-a-release.
 
-import { execFileSync } from "node:child_process";
-import { symlinkSync, writeFileSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
 import { root } from "../run.ts";
+import { extractRelease } from "./extract-release.ts";
 import { ShapeTable } from "./shape-table.ts";
-
-const commit = "b622c8ec7";
 
 export const outlinePath = join(root, "src/model/state/fsm/previous-outline.json");
 
 /** Returns the file's text, with one shape on each line. */
-export async function generateOutline(): Promise<string> {
+export async function generateOutline(commit: string): Promise<string> {
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-outline-"));
-  extractSources(directory.path);
+  extractRelease(commit, directory.path);
+  symlinkSync(join(root, "node_modules"), join(directory.path, "node_modules"));
   const load = (file: string) => import(join(directory.path, "src", file));
   const { maxClusterVersion } = await load("model/state/fsm/cluster-version.ts");
   const { commandSchema } = await load("model/state/fsm/command-codec.ts");
@@ -35,14 +34,3 @@ export async function generateOutline(): Promise<string> {
   const shapes = table.shapes.map((shape) => JSON.stringify(shape)).join(",\n");
   return `${JSON.stringify(release).slice(0, -1)},"shapes":[\n${shapes}\n]}\n`;
 }
-
-function extractSources(directory: string): void {
-  const archive = execFileSync("git", ["archive", commit, "src", "package.json"], {
-    cwd: root,
-    maxBuffer: 256 << 20,
-  });
-  execFileSync("tar", ["-x", "-C", directory], { input: archive });
-  symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
-}
-
-if (import.meta.main) writeFileSync(outlinePath, await generateOutline());
