@@ -90,7 +90,7 @@ export async function testRecordedNodes(
     checkHelmUpgrade(t, cluster),
   );
 
-  await t.test("a deleted namespace is restored with its data", slowChecks, async (t) => {
+  await t.test("a deleted namespace is restored with its data", inFullTier, async (t) => {
     await cluster.sh(1, `skein restore ${fromClusterBackups} -n attic`);
     await untilRunning(cluster, ["attic/box"]);
     t.equal(
@@ -103,7 +103,7 @@ export async function testRecordedNodes(
     checkStandby(t, cluster),
   );
 
-  await t.test("the snapshot and the volume's backup are restored", slowChecks, (t) =>
+  await t.test("the snapshot and the volume's backup are restored", inFullTier, (t) =>
     checkPoolRestores(t, cluster),
   );
 }

@@ -14,8 +14,15 @@ import { neighbour } from "../e2e/test-hosts.ts";
 import { matchWhole } from "../match-whole.ts";
 import { untilValue } from "../until.ts";
 import type { DockerCluster } from "./docker-cluster.ts";
+import { restoreBackupFile } from "./recorded-checks.ts";
+import {
+  checkRestoredCluster,
+  checkRestoredData,
+  testRecordedNodes,
+} from "./recorded-checks-04.ts";
 import {
   fromClusterBackups,
+  inFullTier,
   installRecordedData,
   readFiles,
   readRecorded,
@@ -23,7 +30,50 @@ import {
 } from "./recorded-cluster.ts";
 import { withSteppedClock } from "./stepped-clock.ts";
 
-export async function checkGenerations(t: Test, cluster: DockerCluster): Promise<void> {
+/** Runs the checks of 0.4 too. See {@link testRecordedNodes} for `slowChecks`. */
+export async function testRecordedNodes05(
+  t: Test,
+  cluster: DockerCluster,
+  slowChecks: typeof inFullTier,
+): Promise<void> {
+  await t.test("the token keeps its prefix", (t) => checkTokenRecord(t, cluster));
+
+  await t.test("services keep their private addresses", (t) => checkPrivateRange(t, cluster));
+
+  await t.test("the cluster's trusted proxy applies", (t) => checkTrustedProxy(t, cluster));
+
+  await testRecordedNodes(t, cluster, slowChecks);
+
+  await t.test("each disk continues from its generation", (t) => checkGenerations(t, cluster));
+
+  await t.test("a pre_start job runs again only for a new version", inFullTier, (t) =>
+    checkMigration(t, cluster),
+  );
+
+  await t.test("backups continue their numbers, and a dump is restored", inFullTier, (t) =>
+    checkNumberedBackups(t, cluster),
+  );
+}
+
+/** Forms a new cluster, and restores the recorded repositories into it. */
+export async function checkRebuild(t: Test, cluster: DockerCluster, flags = ""): Promise<void> {
+  await cluster.form();
+  const output = await cluster.sh(1, `skein restore ${fromClusterBackups} ${flags} 2>&1`);
+  await checkRestoredData(t, cluster);
+  await checkDump(t, cluster, { output, row: "in the second dump" });
+  t.match(output, "skein job run till/db-pre-start-1", "the step does not run again");
+  await checkRestoredCluster(t, cluster);
+  await checkRestoredSettings(t, cluster, output);
+}
+
+/** Forms a new cluster, and restores the recorded backup file into it. */
+export async function checkBackupFile(t: Test, cluster: DockerCluster): Promise<void> {
+  const output = await restoreBackupFile(cluster);
+  await checkRestoredCluster(t, cluster);
+  await checkRestoredSettings(t, cluster, output);
+}
+
+async function checkGenerations(t: Test, cluster: DockerCluster): Promise<void> {
   for (const number of cluster.numbers) {
     const recorded = openGenerationFile(join(cluster.directory, `m${number}`, "skein")).load().own;
     const { runs } = await untilValue(
@@ -48,7 +98,7 @@ export async function checkStaleDisk(t: Test, cluster: DockerCluster): Promise<v
 }
 
 /** The trusted proxy is m2, and `office.test` admits only the neighbour. */
-export async function checkTrustedProxy(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkTrustedProxy(t: Test, cluster: DockerCluster): Promise<void> {
   const { hosts } = cluster;
   const settings = await hosts.skeinJson<readonly SettingView[]>(1, "node", "settings", "show");
   t.strictSame(
@@ -63,7 +113,7 @@ export async function checkTrustedProxy(t: Test, cluster: DockerCluster): Promis
   await t.rejects(forward(1, 2), /403 Forbidden/, "m2 ignores the header of m1");
 }
 
-export async function checkPrivateRange(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkPrivateRange(t: Test, cluster: DockerCluster): Promise<void> {
   const { hosts, watch } = cluster;
   const { addressRange } = await hosts.skeinJson<StatusView>(1, "status");
   t.equal(addressRange, readRecorded(cluster, "status").addressRange);
@@ -85,7 +135,7 @@ function addressesOf(services: readonly ServiceView[]) {
   );
 }
 
-async function untilServed(what: string, request: () => Promise<string>): Promise<void> {
+export async function untilServed(what: string, request: () => Promise<string>): Promise<void> {
   await untilValue(
     what,
     () => request().catch(String),
@@ -94,7 +144,7 @@ async function untilServed(what: string, request: () => Promise<string>): Promis
 }
 
 /** Holds after the token has expired too, until the creation of another token deletes it. */
-export async function checkTokenRecord(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkTokenRecord(t: Test, cluster: DockerCluster): Promise<void> {
   const [{ id, expiresAt }] = readRecorded(cluster, "tokens");
   const tokens = await cluster.hosts.skeinJson<readonly TokenView[]>(1, "token", "ls");
   matchWhole(
@@ -126,7 +176,7 @@ export async function checkTokenAccess(t: Test, cluster: DockerCluster): Promise
 }
 
 /** `till.yaml` has a `pre_start` step that writes the schema, which was edited afterwards. */
-export async function checkMigration(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkMigration(t: Test, cluster: DockerCluster): Promise<void> {
   const listRuns = () =>
     cluster.hosts.skeinJson<readonly RunView[]>(1, "job", "runs", "till/db-pre-start-1");
   const readSchema = () => readFiles(cluster, "till/db", "/sales/schema");
@@ -143,7 +193,7 @@ export async function checkMigration(t: Test, cluster: DockerCluster): Promise<v
 }
 
 /** The command before each backup of `till_sales` copies the row to the dump. */
-export async function checkNumberedBackups(t: Test, cluster: DockerCluster): Promise<void> {
+async function checkNumberedBackups(t: Test, cluster: DockerCluster): Promise<void> {
   const { hosts } = cluster;
   const recorded: readonly BackupView[] = readRecorded(cluster, "dumps").backups;
   await cluster.sh(1, "skein volume backup till_sales");
@@ -169,7 +219,7 @@ export async function checkNumberedBackups(t: Test, cluster: DockerCluster): Pro
 }
 
 /** Checks the `output` of a restore, and the dump that it has brought back. */
-export async function checkDump(
+async function checkDump(
   t: Test,
   cluster: DockerCluster,
   { output, row }: { readonly output: string; readonly row: string },
@@ -180,7 +230,7 @@ export async function checkDump(
 }
 
 /** Checks a cluster with the default range, and the `output` of the restore that has filled it. */
-export async function checkRestoredSettings(
+async function checkRestoredSettings(
   t: Test,
   cluster: DockerCluster,
   output: string,
