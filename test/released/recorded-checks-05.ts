@@ -30,6 +30,9 @@ import {
 } from "./recorded-cluster.ts";
 import { withSteppedClock } from "./stepped-clock.ts";
 
+/** A restore into such a cluster names the private range that the backup has. */
+const withoutPrivateRange = "--address-range=198.18.0.0/15";
+
 /** Runs the checks of 0.4 too. See {@link testRecordedNodes} for `slowChecks`. */
 export async function testRecordedNodes05(
   t: Test,
@@ -57,7 +60,7 @@ export async function testRecordedNodes05(
 
 /** Forms a new cluster, and restores the recorded repositories into it. */
 export async function checkRebuild(t: Test, cluster: DockerCluster, flags = ""): Promise<void> {
-  await cluster.form();
+  await cluster.form(withoutPrivateRange);
   const output = await cluster.sh(1, `skein restore ${fromClusterBackups} ${flags} 2>&1`);
   await checkRestoredData(t, cluster);
   await checkDump(t, cluster, { output, row: "in the second dump" });
@@ -68,7 +71,7 @@ export async function checkRebuild(t: Test, cluster: DockerCluster, flags = ""):
 
 /** Forms a new cluster, and restores the recorded backup file into it. */
 export async function checkBackupFile(t: Test, cluster: DockerCluster): Promise<void> {
-  const output = await restoreBackupFile(cluster);
+  const output = await restoreBackupFile(cluster, withoutPrivateRange);
   await checkRestoredCluster(t, cluster);
   await checkRestoredSettings(t, cluster, output);
 }
@@ -229,7 +232,7 @@ async function checkDump(
   t.equal(await readFiles(cluster, "till/db", "/sales/dump"), row);
 }
 
-/** Checks a cluster with the default range, and the `output` of the restore that has filled it. */
+/** Checks a cluster without a private range, and the `output` of the restore that has filled it. */
 async function checkRestoredSettings(
   t: Test,
   cluster: DockerCluster,

@@ -86,9 +86,12 @@ export async function checkPoolRestores(t: Test, cluster: DockerCluster): Promis
 }
 
 /** Forms a new cluster, and restores the recorded backup file into it. Returns the output. */
-export async function restoreBackupFile(cluster: DockerCluster): Promise<string> {
+export async function restoreBackupFile(
+  cluster: DockerCluster,
+  ...daemonFlags: readonly string[]
+): Promise<string> {
   await cluster.sh(1, "docker load --input image.tar");
-  await cluster.form();
+  await cluster.form(...daemonFlags);
   return await cluster.sh(
     1,
     "skein restore --detach backup.json --passphrase-file passphrase 2>&1",
