@@ -12,12 +12,14 @@ import { parseAndRun } from "../../../src/cli/parse.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
 import { CliError } from "../../../src/cli/session/cli-error.ts";
 import { commandPath, resolveCommand } from "../../../src/cli/session/command-tree.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { serviceView } from "../views.ts";
 
 // No daemon responds here, so suggestions come from the tables unrefined.
 const folder = t.testdir({ "compose.yaml": "services: {web: {image: web}}" });
-process.env["SKEIN_HOST"] = `${folder}/nobody.sock`;
+const socketPath = `${shortDirectory(t)}/nobody.sock`;
+process.env["SKEIN_HOST"] = socketPath;
 process.env["COMPOSE_FILE"] = `${folder}/compose.yaml`;
 
 const flattenCommands = (command: Command): readonly Command[] => [
@@ -290,7 +292,7 @@ t.test("without a Compose file, the suggestion asks for one", async (t) => {
 t.test("a suggestion for another project's service names that project", async (t) => {
   const services = [serviceView({ namespace: "st", name: "api" }), serviceView()];
   const daemon = createServer((_, response) => response.end(`${JSON.stringify(services)}\n`));
-  await once(daemon.listen(`${folder}/nobody.sock`), "listening");
+  await once(daemon.listen(socketPath), "listening");
   t.teardown(() => once(daemon.close(), "close"));
   process.env["COMPOSE_PROJECT_NAME"] = "shop";
   t.teardown(() => void delete process.env["COMPOSE_PROJECT_NAME"]);
