@@ -84,6 +84,8 @@ async function prepare(cluster: DockerCluster): Promise<void> {
   const { hosts, directory, numbers } = cluster;
   mkdirSync(join(directory, "runs"));
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+  for (const name of ["first", "second"])
+    writeFileSync(join(directory, `${name}.txt`), `the ${name} secret value`);
   const addresses = `ip address add ${publicAddress} dev lan; ip route replace 10.98.0.0/24 dev lan src ${publicAddress}`;
   outputOf([addresses], await hosts.execAsync(neighbour.number, ["sh", "-ec", addresses]));
   for (const number of numbers)
@@ -118,12 +120,12 @@ t.test(
 
     await prepare(cluster);
     const source = await serveSource(t, cluster);
-    await run("secret set key users");
+    await run("secret set key first.txt");
     await run(`source add wiki ${source.access} --self-heal`);
     await deployAll();
     await expectStatuses(t, cluster, before);
     const containers = await listContainers();
-    await run("backup before.json --passphrase-file users");
+    await run("backup before.json --passphrase-file first.txt");
 
     await t.test("the upgrade closes no port and replaces no container", async (t) => {
       await cluster.upgrade(...numbers);
@@ -134,7 +136,7 @@ t.test(
     });
 
     await t.test("a backup from before the upgrade conflicts only with real changes", async (t) => {
-      const restore = "restore before.json --passphrase-file users";
+      const restore = "restore before.json --passphrase-file first.txt";
       await run(restore);
       await expectStatuses(t, cluster, upgraded);
       t.strictSame(await listContainers(), containers);
@@ -144,7 +146,7 @@ t.test(
     });
 
     await t.test("services keep their old defaults until they are deployed", async (t) => {
-      await run("secret set key ca.crt");
+      await run("secret set key second.txt");
       await Promise.all([
         expectRestart("seed"),
         expectRestart("limited").then(() => expectRestart("limited")),

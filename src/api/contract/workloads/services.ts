@@ -106,7 +106,7 @@ export const serviceViewSchema = z.object({
       }),
     )
     .optional(),
-  /** Its service address. Absent until all nodes are upgraded. */
+  /** Its service address. Absent if none is allocated. */
   address: z.string().optional(),
   /** The published ports, such as `:8080`, and ingress hosts. */
   endpoints: z.array(z.string()),

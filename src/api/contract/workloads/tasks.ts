@@ -69,7 +69,7 @@ export const taskViewSchema = z.object({
   containerId: z.string().nullable(),
   /** A pod's containers in start order. Empty for a single-container task. */
   containers: z.array(containerViewSchema).default([]),
-  /** The fixed address of its slot. Absent until all nodes are upgraded. */
+  /** The fixed address of its slot. Absent if none is allocated. */
   address: z.string().optional(),
   /** The ports that a running task listens on, such as `53/udp`. */
   listens: z.array(z.string()).optional(),

@@ -20,7 +20,7 @@ import { fetchRecentEvents, formatRecentEvents } from "./recent-events.ts";
 
 type Inspected = {
   readonly service: ServiceView;
-  /** Null until all nodes are upgraded. */
+  /** Null if the service has no address. */
   readonly network: NetworkView | null;
   readonly tasks: readonly TaskView[];
 };
@@ -75,7 +75,7 @@ async function describe(
 
 const maxSlots = 10;
 const maxReasons = 5;
-const noAddress = "none until all nodes are upgraded";
+const noAddress = "none";
 
 function formatService({ service, network, tasks }: Inspected, fetching: DetailRows): string {
   const { owner } = service.spec;
