@@ -245,7 +245,10 @@ const rules = [
   {
     // In a cluster that is being upgraded, only `preview` has the rules that the log will apply.
     name: "current-rules",
-    from: { path: "^src/", pathNot: "^src/model/state/fsm/(rules|apply-entry|apply-as-source)\\.ts$" },
+    from: {
+      path: "^src/",
+      pathNot: "^src/model/state/fsm/(rules|apply-entry|apply-as-source)\\.ts$",
+    },
     to: { path: "^src/model/state/fsm/(apply|apply-entry)\\.ts$" },
   },
   { name: "no-test-in-src", from: { path: "^src/" }, to: { path: "^(test|sim|scripts)/" } },

@@ -264,8 +264,8 @@ const priorities: readonly Bug[] = [
     name: "reuses the capacity of a removed service's running tasks",
     seeds: 300,
     file: "model/state/fsm/apply-services.ts",
-    find: "clusterVersionOf(state) < 2 ? stoppedTask :",
-    replace: "true ? stoppedTask :",
+    find: "tasks.set(task.id, { ...orphan,",
+    replace: "tasks.set(task.id, { ...stoppedTask,",
   },
   {
     name: "preempts tasks of equal priority",

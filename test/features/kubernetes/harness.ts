@@ -1,6 +1,5 @@
 // The real Kubernetes API, state machine and scheduler in one process, with simulated nodes.
 
-import { chooseRules } from "../../../src/model/state/fsm/choose-rules.ts";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -28,7 +27,7 @@ import {
 } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { authorityOf } from "../../../src/model/state/authority.ts";
-import { applyEntry } from "../../../src/model/state/fsm/apply-entry.ts";
+import { chooseRules } from "../../../src/model/state/fsm/choose-rules.ts";
 import {
   decodeCommand,
   encodeCommand,

@@ -1,4 +1,3 @@
-import { endRelease } from "./states.ts";
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import {
@@ -11,7 +10,7 @@ import {
   tasksOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, template, updateTasks } from "../../builders.ts";
-import { describeOutcome, put, putImage, stateAfter, web, webAfter } from "./states.ts";
+import { describeOutcome, endRelease, put, putImage, stateAfter, web, webAfter } from "./states.ts";
 
 const [t1, t2, n2] = [taskId("t1"), taskId("t2"), nodeId("n2")];
 const create = (...tasks: readonly Partial<Task>[]) => updateTasks({ create: tasks.map(task) });

@@ -1,7 +1,17 @@
 // Loads the state machine of an earlier release from its generated file in this folder.
 
-import * as persistentMaps from "../../../../lib/persistent-map.ts";
+import {
+  diffMaps,
+  editMap,
+  lineageOf,
+  pickEntries,
+  withEntry,
+  withoutKey,
+} from "../../../../lib/persistent-map.ts";
 import type { Rules } from "../rules.ts";
+
+/** All that the frozen files get from this release. A function that one of them calls must stay. */
+const persistentMaps = { diffMaps, editMap, lineageOf, pickEntries, withEntry, withoutKey };
 
 /** Release 0.6 has the rules of all versions up to its own. Each later release has one version. */
 const oldestFrozenVersion = 10;
