@@ -291,6 +291,17 @@ t.test("a member that is down does not wait for the update of one that it depend
   t.end();
 });
 
+t.test("a member does not start before the one that it depends on is healthy", (t) => {
+  const dependsOn = [
+    { service: "db1", condition: "healthy", isRequired: true, restart: false } as const,
+  ];
+  const store = new Store(["db1", "db2"], { behaviourOf: () => "hangs" }, (name) => ({
+    spec: name === "db1" ? {} : { dependsOn },
+  }));
+  t.strictSame(store.tasks(keyOf("db2")), []);
+  t.end();
+});
+
 t.test("a member on a lost node holds an update until it is stopped", (t) => {
   const store = new Store();
   const lost = store.taskOf("db3").nodeId;

@@ -123,10 +123,12 @@ t.test("a restore whose node was removed fails, and can still be undone", async 
   ]);
 });
 
-t.test("a restore that has begun to delete the replaced files cannot be undone", async (t) => {
-  const { begin, advance, restore, world } = await arrange(t);
+t.test("a restore that deletes the replaced files is neither undone nor repeated", async (t) => {
+  const { begin, advance, restore, world, restic } = await arrange(t);
   await begin({ replace: true });
   await advance("ending");
   await t.rejects(restore("shop_data", { abort: true }), /can no longer be undone/);
   t.equal(world.state.restores?.[0]?.phase, "ending");
+  await restore("shop_data", { detach: true });
+  t.strictSame([world.state.restores, restic.callsOf("restore")], [undefined, []]);
 });

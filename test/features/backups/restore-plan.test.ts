@@ -69,6 +69,17 @@ volumes: {data: {}}`);
   t.strictSame(keysOf(users), ["shop/web"]);
 });
 
+t.test("the other volumes of an application do not go back with its SQLite file", async (t) => {
+  const { store } = deploy(`name: shop
+services:
+  app: {image: notes, volumes: ["data:/data", "uploads:/uploads"]}
+volumes: {data: {}, uploads: {}}`);
+  t.strictSame(
+    store.members.flatMap(({ main, others }) => [main, ...others]).map(({ name }) => name),
+    ["shop_data"],
+  );
+});
+
 t.test("a copy reads the volume that the source mounts in the same place", async (t) => {
   const project = (name: string, volume: string) =>
     `name: ${name}\nservices: {${db}}}\nvolumes: {data: {name: ${volume}}}`;

@@ -65,6 +65,16 @@ t.test("a late step does not bring back a restore that has ended", async (t) => 
   t.strictSame([world.state.restores, listHalted()], [undefined, []]);
 });
 
+t.test("a restore ends although one of its clients was removed", async (t) => {
+  const { world, record, listHalted } = arrange();
+  const restore = restoreOf("shop");
+  record(restore);
+  record({ ...restore, phase: "replacing" });
+  world.submit({ kind: "remove_services", services: [serviceKey("shop", "web")] });
+  record({ ...restore, phase: "ending" }, { hasEnded: true });
+  t.strictSame([world.state.restores, listHalted()], [undefined, []]);
+});
+
 t.test("at most 100 restores are unfinished, and those can still end", async (t) => {
   const { record } = arrange();
   for (let number = 1; number <= 100; number += 1) record(restoreOf(`shop${number}`));

@@ -7,7 +7,7 @@ import {
   type MemberWait,
   observeMembers,
 } from "../../../src/model/state/volumes/store-turns.ts";
-import { Store } from "../../scheduler/fake-store.ts";
+import { Store, three } from "../../scheduler/fake-store.ts";
 
 type Change = (store: Store) => void;
 
@@ -63,3 +63,12 @@ for (const [condition, reason, ...changes] of cases) {
     t.equal(findAwaitedMember(observeMembers(store), store.taskOf("db1"))?.reason, reason);
   });
 }
+
+t.test("another member's failed update does not prevent a stop for a backup", async (t) => {
+  const store = new Store(three, {
+    behaviourOf: (image) => (image === "db:2" ? "fails" : "serves"),
+  });
+  store.deploy({ image: "db:2" }, ["db2"]);
+  store.run(30_000);
+  t.equal(findAwaitedMember(observeMembers(store), store.taskOf("db1")), undefined);
+});
