@@ -136,6 +136,7 @@ t.test("standbys", { skip, timeout }, async (t) => {
     await databases.whenProtected();
     const load = t.rejects(
       databases.exec(primary, "postgres", "pgbench -n -c4 -R100 -T2000"),
+      /Run was aborted|exited with 137/,
       "the load runs until the stop",
     );
     const fromMs = Date.now();

@@ -56,7 +56,8 @@ t.test("the pause of a backup harms no container", { skip, timeout }, async (t) 
   const status = readFileSync(`/proc/${hosts.daemonPid(1)}/status`, "utf8");
   const pid = /^NSpid:.*\t(\d+)$/m.exec(status)?.[1];
   const kill = `files="${cgroup}"; until ${isFrozen}; do :; done; kill -9 ${pid}`;
-  await Promise.all([sh(kill), t.rejects(backUp(), "the daemon is killed in the pause")]);
+  const isLost = /(?:Lost the connection to|Cannot reach) the daemon/;
+  await Promise.all([sh(kill), t.rejects(backUp(), isLost, "the daemon is killed in the pause")]);
   await watch.until("the container runs again", 30_000, async () => {
     return (await hosts.execAsync(1, ["docker", "exec", id, "sh", "-c", ":"])).status === 0;
   });

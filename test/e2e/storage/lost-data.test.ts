@@ -122,7 +122,7 @@ t.test(
           async () => hosts.docker(2, "volume", "rm", "shop_data").status === 0,
         );
         await t.rejects(skein("up", "-f", file), /shop_data has disappeared from m2/);
-        t.not(hosts.docker(2, "volume", "inspect", "shop_data").status, 0);
+        t.match(hosts.docker(2, "volume", "inspect", "shop_data").stderr, /no such volume/i);
         t.match(await skein("events", "--reason", "VolumeLost"), "shop_data");
         hosts.docker(
           2,

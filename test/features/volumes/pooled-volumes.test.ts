@@ -210,7 +210,7 @@ t.test("a deploy token reaches neither a pool nor another namespace's original",
       );
   };
   t.doesNotThrow(authorize("shop_old", "shop_old_data.before-pool"));
-  t.throws(authorize("shop", "shop_old_data.before-pool"));
+  t.throws(authorize("shop", "shop_old_data.before-pool"), /It has another owner/);
   t.throws(authorize("skein-pool-shop", "skein-pool-shop_1"), /admin role/);
 });
 

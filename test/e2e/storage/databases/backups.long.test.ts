@@ -56,7 +56,6 @@ t.test("databases are safe without a key", optionsFor(chosen[0]?.name ?? ""), as
     });
   async function damageAndRestore(t: Test, db: RunningDatabase, rows: Rows) {
     await db.damage();
-    t.ok(await db.findFault(rows), `${db.volume} is damaged`);
     await host.skein(...db.restore);
     await expectServing(t, db, rows);
   }
@@ -75,7 +74,7 @@ t.test("databases are safe without a key", optionsFor(chosen[0]?.name ?? ""), as
     const rows = await db.readRows();
     await db.copyLive(`live-${db.volume}`);
     const fault = await db.findFaultInCopy(`live-${db.volume}`, rows);
-    t.ok(fault, `${db.volume}: ${fault?.slice(0, 250)}`);
+    t.match(fault, db.database.torn, db.volume);
   });
 
   await stepOfEach("one command brings a damaged database back", async (t, db) => {

@@ -21,6 +21,10 @@ export type TestDatabase = {
   readonly flush: string;
   /** Files that do not fit the others if they are read after a flush. */
   readonly readLate: string;
+  /** What the database or its check says about a copy with such files. */
+  readonly torn: RegExp;
+  /** What the database logs when it starts on files that were overwritten. */
+  readonly overwritten: RegExp;
 };
 
 const schema = `create table if not exists commits (id integer primary key, token integer, padding text);
@@ -69,6 +73,8 @@ function mysqlFamily(name: string, checker: string, root: Record<string, string>
     ...queriesOf(query, `echo "${verdicts}" | tee /dev/stderr | grep -c ' OK$' | grep -qx 2`),
     flush: `MYSQL_PWD=root ${name} -u root shop -e 'flush tables commits for export'`,
     readLate: "shop/commits.ibd",
+    torn: /log sequence number \d+ is in the future|'InnoDB' registration .* failed/,
+    overwritten: /InnoDB.* Plugin initialization aborted/,
   };
 }
 
@@ -88,6 +94,8 @@ export const postgres: TestDatabase = {
   ...queriesOf("psql -U shop -Atc", "pg_amcheck -U shop --install-missing --heapallindexed shop"),
   flush: "psql -U shop -c checkpoint",
   readLate: "global pg_wal pg_xact",
+  torn: /relation "commits" does not exist|It has the rows|lacks matching index tuple/,
+  overwritten: /postgresql\.conf.* contains errors/,
 };
 
 export const databases: readonly TestDatabase[] = [
@@ -121,6 +129,8 @@ print(len(tokens), sum(tokens))`),
     check: mongo("assert client.shop.validate_collection('commits', full=True)['valid']"),
     flush: mongo("client.admin.command('fsync')"),
     readLate: "WiredTiger* journal",
+    torn: /WiredTiger metadata corruption detected/,
+    overwritten: /WT_TRY_SALVAGE|WiredTiger metadata corruption detected/,
   },
   {
     name: "sqlite",
@@ -132,6 +142,8 @@ print(len(tokens), sum(tokens))`),
     ...queriesOf(sqlite, `${sqlite} 'pragma integrity_check' | tee /dev/stderr | grep -qx ok`),
     flush: `${sqlite} 'pragma wal_checkpoint(truncate)'`,
     readLate: "shop.db-wal",
+    torn: /It has the rows|disk image is malformed/,
+    overwritten: /file is not a database/,
   },
 ];
 

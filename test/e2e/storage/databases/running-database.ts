@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupView } from "../../../../src/api/contract/storage/volume-backups.ts";
 import { probeCommand } from "../../../../src/model/state/backups/database-tools/commands.ts";
-import { until } from "../../../until.ts";
+import { until, untilValue } from "../../../until.ts";
 import type { DatabaseHost } from "./database-host.ts";
 import { composeFileOf, type TestDatabase } from "./databases.ts";
 
@@ -69,7 +69,7 @@ export class RunningDatabase {
     });
   }
 
-  /** What is wrong with the running database, if anything. */
+  /** What is wrong with the running database, if anything. A check that cannot run is a fault too. */
   async findFault(rows: Rows, container?: string): Promise<string | undefined> {
     try {
       const id = container ?? (await this.#findContainer());
@@ -134,14 +134,22 @@ export class RunningDatabase {
     await this.#exec(await this.#findContainer(), script);
   }
 
-  /** Overwrites the start of each file of the running database, and makes it read them again. */
+  /** Overwrites the start of each file of the running database, and waits until it reports that. */
   async damage(): Promise<void> {
     const container = await this.#findContainer();
     await this.#host.run("docker", "pause", container);
     const large = ["-type", "f", "-size", "+3k"];
     const shred = ["shred", "--iterations=1", "--size=64K", "{}", "+"];
     await this.#host.run("find", await this.pathOf(this.volume), ...large, "-exec", ...shred);
+    const since = new Date().toISOString();
     await this.#host.run("docker", "kill", container);
+    const { name, overwritten } = this.database;
+    await untilValue(
+      `${this.volume} is found damaged`,
+      () => this.#host.skein("logs", `${name}/db`, `--since=${since}`),
+      (log) => overwritten.test(log),
+      { pollMs: 1_000 },
+    );
   }
 
   pathOf(name: string): Promise<string> {
