@@ -145,7 +145,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
   {
     name: "lets failed override left",
     section: "SWIM §4.2",
-    seeds: 100,
+    seeds: 300,
     file: members,
     find: "  failed: 2,\n  left: 3,",
     replace: "  failed: 3,\n  left: 2,",
