@@ -7,7 +7,7 @@ import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
 import { loadFrozenRules } from "./frozen/load.ts";
 import { currentRules, type Rules } from "./rules.ts";
-import { isOperable, minClusterVersion } from "./upgrade-path.ts";
+import { minClusterVersion } from "./upgrade-path.ts";
 
 /** A command that sets a higher version is the first one of that version. */
 export function chooseRules(state: ClusterState, command: Command | undefined): Rules {
@@ -24,6 +24,6 @@ export function preview(state: ClusterState, command: Command): ApplyResult {
 
 /** The state as the start barrier will leave it, since this release's queries know no older one. */
 export function toOperableState(state: ClusterState): ClusterState {
-  if (isOperable(state)) return state;
+  // The raise is rejected for a state that has this version or a higher one.
   return preview(state, { kind: "raise_rules", rules: minClusterVersion }).state;
 }
