@@ -31,6 +31,7 @@ import { lostCode, wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
 import { failRollout } from "./release.ts";
+import { isExpendable } from "./stop-first.ts";
 import {
   canTakeOver,
   createUpdateMonitor,
@@ -92,6 +93,7 @@ export function reconcileSlots(
     leaving.some(({ cause }) => cause === "revision"),
   );
   let busy = 0;
+  let emptied = 0;
   const stopped = surviving.flatMap(({ leaving }) => leaving);
   const isStopping = requiresStopFirst(draft, service, stopped);
   for (const slotState of surviving) {
@@ -100,10 +102,11 @@ export function reconcileSlots(
     const isMonitored =
       isStopping || slotState.staying.some((task) => hasRestarted(draft, service, task));
     if (advanceSlot(draft, service, slotState, { all: surviving, monitor })) busy += 1;
+    else if (wasEmptiedByUpdate(draft, service, slotState)) emptied += 1;
     else if (isUpdating && isMonitored && !isMonitoringDone(draft, service, slotState, monitor))
       busy += 1;
   }
-  updateNextBatch(draft, service, surviving, busy);
+  updateNextBatch(draft, service, surviving, { busy, emptied });
 }
 
 /**
@@ -127,11 +130,7 @@ function advanceSlot(
         canTakeOver(draft, service, slotState, { task, monitor }),
     );
   }
-  if (leaving.length === 0) {
-    return (
-      fillSlot(draft, service, slotState, all) || wasEmptiedByUpdate(draft, service, slotState)
-    );
-  }
+  if (leaving.length === 0) return fillSlot(draft, service, slotState, all);
   return leaving.some(isDisplaced) && replaceSlotTask(draft, service, slotState, all);
 }
 
@@ -140,7 +139,8 @@ function advanceSlot(
  * failed, `failureAction` applies instead.
  */
 function wasEmptiedByUpdate(draft: PlanDraft, service: Service, slotState: SlotState): boolean {
-  const { service: key, slot, only } = slotState;
+  const { service: key, slot, only, staying, leaving } = slotState;
+  if (staying.length > 0 || leaving.length > 0) return false;
   if (recentFailures(draft, slotState, service.revision).length > 0) return false;
   return draft
     .stoppedTasks(key)
@@ -287,11 +287,15 @@ function isKeptForDebugging(draft: PlanDraft, task: Task): boolean {
   return isKept && draft.view.status(task)?.health === "unhealthy";
 }
 
+/**
+ * Slots that the update has emptied count against its parallelism, except for tasks whose stop loses
+ * nothing. Such a task may hold the only capacity for its own fix.
+ */
 function updateNextBatch(
   draft: PlanDraft,
   service: Service,
   slots: readonly SlotState[],
-  busy: number,
+  { busy, emptied }: { readonly busy: number; readonly emptied: number },
 ): void {
   const due = slots.filter(
     ({ staying, leaving }) =>
@@ -302,10 +306,16 @@ function updateNextBatch(
   const [{ service: key } = { service: undefined }] = slots;
   const quota = key === undefined ? undefined : canaryQuota(draft, key, service);
   const forCanary = quota === undefined ? slots.length : quota - countUpdatedSlots(slots);
-  const budget = Math.min((parallelism === 0 ? slots.length : parallelism) - busy, forCanary);
-  if (budget <= 0 || isWithinDelay(draft, service, slots, delayMs)) return;
+  const free = (parallelism === 0 ? slots.length : parallelism) - busy;
+  const isDispensable = ({ leaving }: SlotState) =>
+    leaving.every(({ task }) => isExpendable(draft, service, task));
+  const isStalled = free <= emptied;
+  const budget = Math.min(isStalled ? free : free - emptied, forCanary);
+  if (budget <= 0) return;
+  const allowed = isStalled ? due.filter(isDispensable) : due;
+  if (allowed.length === 0 || isWithinDelay(draft, service, slots, delayMs)) return;
   // Replace tasks that do not serve first, which costs no availability.
-  const order = due.toSorted(
+  const order = allowed.toSorted(
     (a, b) => Number(isServing(draft, a)) - Number(isServing(draft, b)) || a.slot - b.slot,
   );
   let remaining = budget;

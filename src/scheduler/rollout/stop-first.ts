@@ -82,7 +82,7 @@ export function findStartBlocker(
  * Whether stopping a task loses nothing. One of the working revision may recover, as after a
  * reboot, so it only yields to a successor that can start.
  */
-function isExpendable(draft: PlanDraft, service: Service, task: Task): boolean {
+export function isExpendable(draft: PlanDraft, service: Service, task: Task): boolean {
   if (!hasFailedToServe(draft, service, task)) return false;
   const working = findWorkingRevision(draft, service);
   return ![working, service.completedRevision].some(

@@ -111,6 +111,24 @@ t.test("a failed slot, or a global one on a lost node, does not block an update"
   );
 });
 
+t.test("a slot that an update has emptied holds back only tasks that may serve", async (t) => {
+  // Slot 1 fits on neither node. The third revision is the fix for the second.
+  const service = {
+    ...updatingService(3, { order: "stop-first" }),
+    revision: 3,
+    template: { reservations: { cpuMillis: 800 } },
+  };
+  const report = { capacity: { cpuMillis: 1_000, memoryBytes: 2 ** 30 } };
+  const nodes = { n1: { report }, n2: { report }, n3: draining };
+  const stepsWith = (second: TaskSketch) => {
+    const tasks = { old: emptied, t2: { slot: 2, ...second }, t3: { slot: 3, on: "n2" } };
+    return planSteps(service, tasks, nodes);
+  };
+  t.strictSame(stepsWith({ revision: 2, ...unhealthy }), ["stop t2"]);
+  t.strictSame(stepsWith({ revision: 2 }), []);
+  t.strictSame(stepsWith(unhealthy), [], "a task of the working revision may recover");
+});
+
 t.test("an old task stays for the monitor period, plus ten seconds for a slow proxy", async (t) => {
   const after = (ms: number, routesIndex: number) => {
     const { steps, wakesInMs } = planOnce(
