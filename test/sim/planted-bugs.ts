@@ -1,7 +1,7 @@
 import type { Test } from "tap";
 import { findPlantedBugs } from "../../sim/find-planted-bugs.ts";
-import { findUnpinnedBugs } from "../../sim/pinned-seeds.ts";
-import { defaultThreads } from "../../sim/pool.ts";
+import { findUnpinnedBugs, readPinnedSeeds } from "../../sim/pinned-seeds.ts";
+import { defaultThreads, runJobs } from "../../sim/pool.ts";
 import { findByName, simulations } from "../../sim/simulations.ts";
 import { notFull, notLong } from "../tier.ts";
 
@@ -17,6 +17,18 @@ export function testPlantedBugs(t: Test, name: string): void {
       if (unpinned.includes(bug)) t.fail(`${bug.name}: ${remedy}`);
       else t.pass(bug.name);
     }
+  });
+
+  // A seed that fails anyway would show every bug.
+  t.test("the pinned seeds pass without a bug", { skip: notFull ?? false }, async (t) => {
+    const seeds = new Set(Object.values(readPinnedSeeds()[name] ?? {}));
+    await runJobs(
+      seeds.values().map((first) => ({ simulation: name, first, count: 1 })),
+      {
+        threads,
+        onResult: ({ job, failure }) => t.equal(failure?.why, undefined, `seed ${job.first}`),
+      },
+    );
   });
 
   t.test("a search finds each planted bug", { skip: notLong ?? false }, async (t) => {
