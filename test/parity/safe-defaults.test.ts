@@ -227,12 +227,12 @@ testWays([
     expected: { response: 404, accepted: "False", hasAlert: true },
   },
   {
-    situation: "an older manifest readmits no network",
+    situation: "an older manifest admits the networks that it lists",
     run: async (deploy, kube) => {
       for (const allow of [[office, home], [office], [office, home]]) await deploy(allowing(allow));
       return planNow(kube).hostRoutes[0]?.options?.allow;
     },
-    expected: [office],
+    expected: [office, home],
   },
   {
     situation: "a service without `restart` that exits with 0 stays down",

@@ -8,7 +8,7 @@ import t from "tap";
 import { generateOutline, outlinePath } from "../../scripts/freeze/outline.ts";
 import { minClusterVersion } from "../../src/model/state/fsm/upgrade-path.ts";
 import { compareWithClusterVersion } from "../../src/model/state/fsm/version-gate.ts";
-import { decodeCommand, emptyClusterState } from "../../src/model/state/index.ts";
+import { decodeCommand, emptyClusterState, encodeCommand } from "../../src/model/state/index.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { previousRelease, requireRelease } from "./release.ts";
 
@@ -39,7 +39,8 @@ t.test("the outline allows just the commands that its release reads", async (t) 
   for (const data of readRecordedEntries()) {
     const command = decodeCommand(data);
     if (command === undefined) continue;
-    const isRead = isDeepStrictEqual(codec.decodeCommand(data), command);
+    // The recorded entry may have fields that this release no longer sends.
+    const isRead = isDeepStrictEqual(codec.decodeCommand(encodeCommand(command)), command);
     const isAllowed = compareWithClusterVersion(command, state).unknown.length === 0;
     if (isAllowed !== isRead) wrong.add(command.kind);
   }

@@ -66,7 +66,6 @@ function addUp(program: Command): void {
       .option("--build", "build all images, not only those that are missing")
       .option("--no-build", "do not build images")
       .option("--revert-secrets", "also deploy a secret's value that was rotated away")
-      .option("--readmit", "also admit users and networks that were removed from a route")
       .addOption(
         new Option("--pull <WHEN>", "when to resolve tags against their registry").choices([
           "always",

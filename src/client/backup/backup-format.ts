@@ -15,7 +15,6 @@ import { dataBackupSchema } from "../../model/state/backups/cluster-backup.ts";
 import { finishedServiceSchema } from "../../model/state/backups/finished-service-schema.ts";
 import { limitsSchema } from "../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../model/state/replication/volume-group.ts";
-import { revocationSchema } from "../../model/state/routes/revocation.ts";
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { type SavedObjects, savedObjectsSchema } from "./backup-objects.ts";
@@ -58,7 +57,6 @@ export const contentSchema = savedValuesSchema.extend({
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
   restrictedNamespaces: z.array(z.string()).optional(),
-  revocations: z.array(revocationSchema).optional(),
   privateRange: z.string().optional(),
 });
 
@@ -96,7 +94,6 @@ function selectContent(backup: CompleteBackup) {
     https,
     owners,
     restrictedNamespaces,
-    revocations: backup.revocations,
     storage,
     groups,
     objects,

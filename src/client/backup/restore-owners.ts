@@ -13,9 +13,9 @@ const batchSize = 1_000;
  */
 export async function prepareOwnerRestore(
   context: RestoreContext,
-  content: Pick<BackupContent, "services" | "owners" | "restrictedNamespaces" | "revocations">,
+  content: Pick<BackupContent, "services" | "owners" | "restrictedNamespaces">,
 ) {
-  const { owners: saved = [], restrictedNamespaces, revocations } = content;
+  const { owners: saved = [], restrictedNamespaces } = content;
   const ports = listPortOwners(content);
   const list = async () =>
     saved.length + ports.length === 0 ? new Map<string, Ownership>() : await fetchOwners(context);
@@ -27,7 +27,7 @@ export async function prepareOwnerRestore(
       const current = after.get(resourceKey(owner));
       return current?.namespace !== owner.namespace || current.isExplicit !== owner.isExplicit;
     });
-    await sendOwners(context, missing, { restrictedNamespaces, revocations });
+    await sendOwners(context, missing, restrictedNamespaces);
   };
   /** Runs a step of the restore, and again with the ports' owners if it is refused a reserved port. */
   const withPorts = <Result>(step: () => Promise<Result>) =>
@@ -63,10 +63,7 @@ async function fetchOwners({
 async function sendOwners(
   { client, signal, note }: RestoreContext,
   owners: readonly Ownership[],
-  {
-    restrictedNamespaces,
-    revocations,
-  }: Pick<BackupContent, "restrictedNamespaces" | "revocations"> = {},
+  restrictedNamespaces?: BackupContent["restrictedNamespaces"],
 ): Promise<void> {
   try {
     for (let at = 0; at < owners.length; at += batchSize)
@@ -76,8 +73,6 @@ async function sendOwners(
       });
     if (restrictedNamespaces)
       await client.call("setOwners", { body: { owners: [], restrictedNamespaces }, signal });
-    if (revocations?.length)
-      await client.call("setOwners", { body: { owners: [], revocations }, signal });
   } catch (error) {
     if (codeOf(error) !== "conflict" && codeOf(error) !== "forbidden") throw error;
     note(

@@ -55,7 +55,6 @@ export function selectNamespace(
       (record) => record.kind === "source" && soleNamespaceOf(record) === namespace,
     ),
     https: { plainHosts: content.https?.plainHosts?.filter((host) => hosts.has(host)) ?? [] },
-    revocations: content.revocations?.filter((record) => record.namespace === namespace),
     quotas: quota ? { [namespace]: quota } : {},
     maxVoters: null,
     ...(content.restrictedNamespaces?.includes(namespace) && { restrictedNamespaces: [namespace] }),

@@ -20,8 +20,6 @@ export type DeployOptions = PrepareOptions & {
   readonly queue?: boolean | undefined;
   /** Names of services that get new containers even if they are unchanged. */
   readonly recreate?: readonly string[] | undefined;
-  /** Also admits the users and networks that were removed from the routes. */
-  readonly readmit?: boolean | undefined;
   /** Removes the services of the namespace that the manifest does not define. */
   readonly removeOrphans?: boolean | undefined;
   /** Called with the services before they are submitted. If it rejects, no service changes. */
@@ -49,7 +47,7 @@ export async function deploy(
 ): Promise<DeployResult> {
   const { client, signal, note } = context;
   const { namespace } = manifest;
-  const { isDryRun, files, pull, readmit, removeOrphans, queue = true } = options;
+  const { isDryRun, files, pull, removeOrphans, queue = true } = options;
   using commitLookup = isDryRun ? undefined : new CommitLookup(context, files);
   const { services, takeover } = await prepareDeploy(context, manifest, options);
   await checkWriters(context, services, options);
@@ -71,7 +69,6 @@ export async function deploy(
         services,
         dryRun,
         pull,
-        readmit,
         remove: orNothing(removed),
         restart: orNothing(restart),
       },

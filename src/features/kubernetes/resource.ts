@@ -86,8 +86,6 @@ export type StoredKind<T> = {
   prepare?(object: T, context: WriteContext<T>): void;
   /** Undoes changes back to earlier values, in place. Runs only if the client asks for that. */
   keepNewerValues?(object: T, context: WriteContext<T>): Promise<void>;
-  /** Takes out the clients that were removed from a route, in place, unless they are readmitted. */
-  keepRevocations?(object: T, context: WriteContext<T>): Promise<void>;
   /** Field types and `metadata` are already checked, but required fields may be missing. */
   validate?(object: T, context: WriteContext<T>): void;
   /** Runs for a valid object, unless nothing changed. It may report further findings. */

@@ -1,6 +1,5 @@
 import type { Abortable } from "../../lib/index.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
-import type { Users } from "../../model/state/routes/users-secrets.ts";
 import type { ValueSetRecord } from "../../model/state/secrets/value-set-record.ts";
 import type { ValueSet } from "../../model/state/secrets/value-sets.ts";
 
@@ -36,6 +35,4 @@ export interface ValueSets {
     values: ValueSetContent["values"],
     client: Abortable & { readonly proof?: string | undefined },
   ): Promise<readonly string[]>;
-  /** Returns what a Secret's record may say of each basic auth user whom a proxy would admit. */
-  digestUsers(users: Users, options: Abortable): Promise<ReadonlyMap<Users[number], string>>;
 }

@@ -16,14 +16,10 @@ export type ResolveDeps = FactsSource & {
 export async function resolveSpecs(
   { facts, pinImage: pin, findPlatformImages, isPortTaken }: ResolveDeps,
   submitted: readonly ServiceSpec[],
-  { readmit, ...pinOptions }: SharedPinOptions & { readonly readmit?: boolean | undefined },
+  pinOptions: SharedPinOptions,
   removed: readonly ServiceSpec[] = [],
 ) {
-  let restored = withSecretsRestored(submitted, facts().state);
-  if (!readmit && facts().state.revocations !== undefined) {
-    const { withoutRevokedClients } = await import("./keep-revocations.ts");
-    restored = restored.map((spec) => withoutRevokedClients(facts().state, spec, pinOptions.warn));
-  }
+  const restored = withSecretsRestored(submitted, facts().state);
   const specs = await withAssignedPorts(restored, facts(), isPortTaken, removed);
   const options: SharedPinOptions = { ...pinOptions, pinnedBuilds: new Map() };
   const pinned = await withPinnedImages(specs, facts().state, { pin, ...options });

@@ -18,13 +18,13 @@ import { maxClusterVersion } from "./fsm/cluster-version.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { KeyHolder, Keyring } from "./keys/keyring.ts";
+import type { Revocation } from "./legacy/revocation-schema.ts";
 import type { Limits } from "./limits/limits.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { PodEdits } from "./objects/pod-edits.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
 import type { Releases } from "./releases/release-record.ts";
 import type { VolumeGroups } from "./replication/volume-group.ts";
-import type { Revocation } from "./routes/revocation.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
@@ -277,7 +277,7 @@ export type ClusterState = {
   readonly owners?: Owners;
   /** Read through `isRestrictedNamespace`. Sorted, and absent until the first is recorded. */
   readonly restrictedNamespaces?: readonly string[];
-  /** What was removed from routes. Absent if there is nothing. */
+  /** Only at cluster version 10, whose snapshots must keep them. */
   readonly revocations?: readonly Revocation[];
   /** Objects of the Kubernetes API. Absent until the first is stored. */
   readonly objects?: StoredObjects;

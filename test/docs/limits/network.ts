@@ -7,7 +7,6 @@ import { maxConnections as maxPodApiConnections } from "../../../src/features/po
 import { maxUsers } from "../../../src/features/secrets/route-users.ts";
 import { maxAddressCandidates } from "../../../src/model/state/automation/public-address.ts";
 import { maxOrders, orderWindowMs } from "../../../src/model/state/certificates/schedule.ts";
-import { maxRemovedPerList } from "../../../src/model/state/fsm/apply-revocations.ts";
 import { maxListeningPorts } from "../../../src/model/state/task.ts";
 import {
   apiConnectionsPerSourceMax,
@@ -62,7 +61,6 @@ export const limits: readonly (readonly [what: string, limit: string])[] = [
   ["Pause of a client in reading a response", seconds(slowReaderTimeoutMs)],
   ["Pause between two requests on a connection", seconds(clientIdleTimeoutMs)],
   ["Time for the authenticator of `forward_auth` to respond", seconds(authTimeoutMs)],
-  ["Removed users or networks that a route keeps out", `${count(maxRemovedPerList)} for each list`],
   ["Certificate orders of a cluster", `${maxOrders} in ${orderWindowMs / 3_600_000} hours`],
   [
     "Nodes that can hold the public address",

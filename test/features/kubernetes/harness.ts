@@ -146,7 +146,6 @@ export class KubeHarness implements AsyncDisposable {
         read: async (...args) => (await this.valueSetNode()).sets.read(...args),
         listSupersededKeys: async (...args) =>
           (await this.valueSetNode()).sets.listSupersededKeys(...args),
-        digestUsers: async (...args) => (await this.valueSetNode()).sets.digestUsers(...args),
       },
       readApiAuthority: async () => "the certificate",
       recordAudit: (record) => void this.audit.push(record),

@@ -358,16 +358,6 @@ const script: Script = {
         }),
       ),
     },
-    {
-      inspections: [...recordsOf(state, "values").values()].map(
-        ({ kind, namespace, name, version }) => ({
-          object: { kind, namespace, name },
-          basedOn: version,
-          problems: [],
-          users: [{ key: "a", digests: ["0123456789abcdef"] }],
-        }),
-      ),
-    },
   ],
   mark_volume: (state) =>
     [...recordsOf(state, "volume").values()].map(({ name, uid }) => ({

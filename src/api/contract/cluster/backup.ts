@@ -6,7 +6,6 @@ import { ownershipSchema } from "../../../model/state/admission/owner-commands.t
 import { finishedServiceSchema } from "../../../model/state/backups/finished-service-schema.ts";
 import { limitsSchema } from "../../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
-import { revocationSchema } from "../../../model/state/routes/revocation.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
 import { quotaSchema } from "../common/quota.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -44,7 +43,6 @@ export const backupSchema = z.object({
   /** Where deploy tokens or Git sources have published ports. Absent if nowhere. */
   restrictedNamespaces: z.array(z.string()).optional(),
   /** The users and networks that were removed from routes. Absent if there are none. */
-  revocations: z.array(revocationSchema).optional(),
 });
 
 export type Backup = z.infer<typeof backupSchema>;

@@ -2,7 +2,6 @@
 
 import { z } from "zod";
 import { ownershipSchema, resourceSchema } from "../../../model/state/admission/owner-commands.ts";
-import { revocationSchema } from "../../../model/state/routes/revocation.ts";
 import { committedSchema } from "../common/changes.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -25,8 +24,6 @@ export const routes = {
         .max(1_000),
       /** From a backup: the namespaces in which a deploy token or Git source has published ports. */
       restrictedNamespaces: z.array(namespaceName).max(50_000).optional(),
-      /** From a backup: the users and networks that were removed from routes. */
-      revocations: z.array(revocationSchema).max(20_000).optional(),
     }),
     response: committedSchema,
   },

@@ -204,8 +204,6 @@ export const routes = {
       restart: z.array(serviceParams).max(1_000).optional(),
       /** Those of `services` that had finished in a backup. If they are new, they do not run. */
       finished: z.array(finishedServiceSchema).max(1_000).optional(),
-      /** Also admits the users and networks that were removed from the routes. */
-      readmit: z.boolean().optional(),
       /** Overrides the services' pull policies for this request. */
       pull: z.enum(["always", "missing", "never"]).optional(),
       versions: expectedVersionsSchema,

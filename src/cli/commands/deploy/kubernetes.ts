@@ -28,7 +28,6 @@ type Options = YesFlag & {
   readonly volumes?: boolean;
   readonly ifDeployed?: boolean;
   readonly revertSecrets?: boolean | undefined;
-  readonly readmit?: boolean | undefined;
 };
 
 type Input = {
@@ -108,7 +107,7 @@ async function applyAll(
     session.note(
       `warning: objects in new namespaces are not checked: ${[...missing.keys()].join(", ")}\n`,
     );
-  const older = { keepNewerValues: !options.revertSecrets, readmit: options.readmit === true };
+  const older = { keepNewerValues: !options.revertSecrets };
   const plan = await forEach(items, async (item) => {
     const isNew = item.object.kind === "Namespace" && missing.has(nameOf(item.object));
     const isUnchecked = options.dryRun && missing.has(namespaceOf(item.object));

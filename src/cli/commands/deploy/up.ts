@@ -32,10 +32,7 @@ import { parseScaleArgument } from "./lifecycle.ts";
 
 type UpOptions = ManifestFlags &
   Pick<DeployOptions, "onConflict" | "registryAuth" | "removeOrphans" | "build" | "pull"> &
-  Pick<
-    DeployOptions,
-    "takeOver" | "shareStorage" | "inPlace" | "sync" | "revertSecrets" | "readmit"
-  > &
+  Pick<DeployOptions, "takeOver" | "shareStorage" | "inPlace" | "sync" | "revertSecrets"> &
   YesFlag &
   QueueFlags & {
     /** False: returns when the change is accepted. */
@@ -107,7 +104,6 @@ async function deployFiles(
     build: options.build,
     pull: options.pull,
     revertSecrets: options.revertSecrets,
-    readmit: options.readmit,
     only: names.length === 0 ? undefined : chosen,
     queue: options.queue,
     recreate: options.forceRecreate ? named.map(({ name }) => name) : [],

@@ -64,7 +64,6 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   // Skein's own parameter, which `skein up` sends. kubectl and Helm write what they are told.
   if (operation.query.get("keepNewerValues") === "true")
     await kind.keepNewerValues?.(object, context);
-  if (!readmitsClients(operation)) await kind.keepRevocations?.(object, context);
   kind.validate?.(object, context);
   findings.throwIfInvalid(resource, name);
   checkSupport(resource, object, findings, stored && previous);
@@ -76,12 +75,6 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   await commit(operation, transaction, write, compiled);
   await cleanUpGuard(operation);
   return await readBack(operation, transaction, write);
-}
-
-/** Whether the write is `skein up --readmit`, or an edit of the live object and so no older input. */
-function readmitsClients({ query }: Operation): boolean {
-  const isEdit = ["kubectl-annotate", "kubectl-edit"].includes(query.get("fieldManager") ?? "");
-  return isEdit || query.get("readmit") === "true";
 }
 
 /** An apply renews its manager's time even if the server then drops all that it changed. */

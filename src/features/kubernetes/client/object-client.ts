@@ -80,7 +80,7 @@ export class ObjectClient {
   /** Server-side apply. The file wins over changes made by others, as with a Compose file. */
   async apply(
     { path, object }: Located,
-    { isDryRun = false, manager = "skein", keepNewerValues = false, readmit = false } = {},
+    { isDryRun = false, manager = "skein", keepNewerValues = false } = {},
   ) {
     const {
       uid: _uid,
@@ -92,7 +92,7 @@ export class ObjectClient {
     const keep = keepNewerValues ? "&keepNewerValues=true" : "";
     return await this.#send(
       "PATCH",
-      `${path}?${query}${keep}${readmit ? "&readmit=true" : ""}`,
+      `${path}?${query}${keep}`,
       JSON.stringify({ ...object, metadata }),
     );
   }

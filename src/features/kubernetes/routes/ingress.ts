@@ -14,7 +14,6 @@ import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource, WriteContext } from "../resource.ts";
 import { checkMisrouting } from "./check-misrouting.ts";
-import { checkRevokedUsers } from "./check-revoked-users.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
 import { closeRefusedIngress } from "./close-refused.ts";
 import { withClasses } from "./compile-classes.ts";
@@ -22,7 +21,6 @@ import { compileIngress, compileRules } from "./compile-ingress.ts";
 import { findClassFailure } from "./conditions.ts";
 import { inspectCors } from "./cors-annotations.ts";
 import { keepRestricted } from "./keep-restricted.ts";
-import { keepRevokedRanges } from "./keep-revoked-ranges.ts";
 import { removeObsoletePlaceholders } from "./placeholders.ts";
 import { classAnnotation } from "./read-classes.ts";
 import { checkHost, checkLiteralPath } from "./route-support.ts";
@@ -59,10 +57,6 @@ export const ingresses: Resource<IIngress> = {
       cleanUp: removeObsoletePlaceholders,
     },
     prepare: setDefaultClass,
-    async keepRevocations(ingress, context) {
-      await keepRevokedRanges(ingress, context);
-      checkRevokedUsers(ingress, context);
-    },
     validate(ingress, { findings, previous }) {
       validateIngress(findings, ingress);
       checkMisrouting(ingress, { findings, previous });

@@ -28,7 +28,6 @@ import { createRouteFinder, opensRoute, type Route } from "../../services/review
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import type { GuardContext, ObjectCommand } from "../resource.ts";
-import { checkSuccessor } from "./check-successor.ts";
 import { closePaths } from "./placeholders.ts";
 import { isConfirmedPublic, publicAnnotation } from "./public-annotation.ts";
 import { readClasses } from "./read-classes.ts";
@@ -85,15 +84,11 @@ async function closeOpened(
   const opened: Route[] = [];
   for (const old of restricted) {
     const next = findRoute(old.rule);
-    if (next === undefined) continue;
+    if (next === undefined || !opensRoute(after, old, next)) continue;
     const name = hostRouteName(old.rule);
     const isSameRoute = hostRouteName(next.rule) === name;
-    const isOwn = isServedBy(next, origin);
-    if (opensRoute(after, old, next)) {
-      if (isOwn || isSameRoute) return refuse(context.findings, name);
-      opened.push(old);
-    } else if (isSameRoute && !isOwn && !checkSuccessor(before, origin, next, context.findings))
-      return;
+    if (isSameRoute || isServedBy(next, origin)) return refuse(context.findings, name);
+    opened.push(old);
   }
   const backends = opened.flatMap(({ key, rule: { backendPort: port } }) => {
     const frontend = parseFrontendKey(key);

@@ -7,12 +7,12 @@ import type { ValueSets } from "../../secrets/value-sets.ts";
 import { checkName } from "../names.ts";
 import { type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Column, StoredKind, WriteContext } from "../resource.ts";
-import { digestSecret, usersFileKey } from "./user-digests.ts";
 
 type Texts = Record<string, string>;
 type WithContent = KubeObject & { data?: Texts; binaryData?: Texts; immutable?: boolean };
 
 export const maxBytes = 2 ** 20;
+const usersFileKey = "auth";
 const dataFields = ["data", "binaryData"] as const;
 
 export const dataColumn: Column<WithContent> = {
@@ -85,16 +85,12 @@ export function storeContent<T extends WithContent>(
       const replaces = previous && hasRecord(stored, "values") ? stored : undefined;
       const options = { signal, proof, isDryRun, replaces };
       const record = await valueSets.write(name, { values, ...rest }, options);
-      if (object.kind !== "Secret") return { document, record };
-      if (parseUsers(values, usersFileKey).length > maxUsers)
+      if (object.kind === "Secret" && parseUsers(values, usersFileKey).length > maxUsers)
         findings.warn(
           `data[${usersFileKey}]`,
           `an Ingress admits only the first ${maxUsers} users. For more, use auth-url`,
         );
-      // A Secret that loses its last user must still record that removal.
-      const users =
-        (await digestSecret(valueSets, values, options)) ?? (replaces?.record.users && []);
-      return { document, record: { ...record, ...(users && { users }) } };
+      return { document, record };
     },
     async load(object, stored, caller) {
       if (!hasRecord(stored, "values")) return object;

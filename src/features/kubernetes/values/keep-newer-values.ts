@@ -1,10 +1,12 @@
 // Keeps `skein up` from putting back a value of a Secret that has been rotated away.
 
 import type { ISecret } from "kubernetes-models/v1/Secret";
+import type { ClusterState } from "../../../model/state/index.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
+import { listUsersSecrets } from "../../../model/state/routes/users-secrets.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
+import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
-import { findUsersKeys } from "./keep-revoked-users.ts";
 
 /** Gives each key with an earlier value its deployed one, in place, and says so. */
 export async function keepNewerValues(
@@ -31,4 +33,12 @@ export async function keepNewerValues(
       "keeps the deployed value, because the manifest holds one that was replaced. Get the new value; or, to go back to the old one, add --revert-secrets to up",
     );
   }
+}
+
+/** Returns the keys from which a route reads its users. */
+function findUsersKeys(state: ClusterState, secret: ISecret): ReadonlySet<string> {
+  const uses = listUsersSecrets(state).filter(
+    ({ namespace, name }) => namespace === namespaceOf(secret) && name === nameOf(secret),
+  );
+  return new Set(uses.flatMap(({ key }) => key ?? Object.keys(secret.data ?? {})));
 }

@@ -5,7 +5,6 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import type { Resource } from "../resource.ts";
 import { dataColumn, storeContent, validateContent } from "./content.ts";
-import { keepRevokedUsers } from "./keep-revoked-users.ts";
 
 const requiredKeys = new Map([
   ["kubernetes.io/tls", ["tls.crt", "tls.key"]],
@@ -41,7 +40,6 @@ export function createSecretResource(valueSets: ValueSets): Resource<ISecret> {
         const { keepNewerValues } = await import("./keep-newer-values.ts");
         await keepNewerValues(valueSets, secret, context);
       },
-      keepRevocations: (secret, context) => keepRevokedUsers(valueSets, secret, context),
       validate(secret, context) {
         const { findings, previous = secret } = context;
         if (secret.type !== previous.type)

@@ -1,7 +1,6 @@
 // Schemas of the commands that assign and release resource ownership.
 
 import { z } from "zod";
-import { revocationSchema } from "../routes/revocation.ts";
 import { resourceKinds } from "./resource.ts";
 
 export const resourceSchema = z.object({ kind: z.enum(resourceKinds), name: z.string().min(1) });
@@ -16,7 +15,6 @@ export const ownerCommandSchemas = [
     owners: z.array(ownershipSchema),
     /** From a backup. They are added to the recorded ones. */
     restrictedNamespaces: z.array(z.string()).optional(),
-    revocations: z.array(revocationSchema).optional(),
   }),
   z.object({ kind: z.literal("release_owner"), resource: resourceSchema }),
 ] as const;

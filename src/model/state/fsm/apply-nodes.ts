@@ -15,6 +15,7 @@ import {
   type Token,
 } from "../cluster-state.ts";
 import { recordCompletedSlots } from "../finished-work.ts";
+import { dropRevocations } from "../legacy/revocations.ts";
 import { withGroup, withLeaseExtension } from "../replication/group-changes.ts";
 import { groupsOf } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
@@ -56,7 +57,7 @@ export function raiseClusterVersion(
     const message = `The cluster is at cluster version ${version}, and must reach ${minClusterVersion} first.`;
     return rejected(state, "conflict", message);
   }
-  return accepted({ ...state, rules });
+  return accepted({ ...dropRevocations(state), rules });
 }
 
 export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): ApplyResult {

@@ -80,13 +80,12 @@ export function recordInspections(
   { inspections }: CommandOf<"record_inspections">,
 ): ApplyResult {
   let next = state;
-  for (const { object: name, basedOn, problems, classes, users } of inspections) {
+  for (const { object: name, basedOn, problems, classes } of inspections) {
     const stored = findObject(next, name);
     if (stored?.version !== basedOn) continue;
     const { problems: _outdated, ...object } = stored;
-    const record = hasRecord(stored, "values")
-      ? users && { ...stored.record, users }
-      : classes && canHaveClasses(stored.record) && withClassNames(stored.record, classes);
+    const record =
+      classes && canHaveClasses(stored.record) && withClassNames(stored.record, classes);
     next = withSameVersion(next, {
       ...object,
       ...(record && { record }),

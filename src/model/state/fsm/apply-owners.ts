@@ -26,7 +26,6 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import { type ClusterState, compareText, serviceKeyOf } from "../cluster-state.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
-import { withRestoredRevocations } from "./apply-revocations.ts";
 import type { Command } from "./command.ts";
 
 /** Beyond this, the oldest records of unused resources that hold no data are dropped. */
@@ -45,8 +44,7 @@ export function setOwners(state: ClusterState, command: CommandOf<"set_owners">)
     const record = kind === "volume" && state.storage?.get(name);
     return record && namespace !== null ? [[name, { ...record, namespace }] as const] : [];
   });
-  const restored = withRestoredRevocations(state, command.revocations ?? []);
-  const next = withRecords({ ...restored, owners }, volumes);
+  const next = withRecords({ ...state, owners }, volumes);
   return accepted(withRestrictedNamespaces(next, command.restrictedNamespaces ?? []));
 }
 

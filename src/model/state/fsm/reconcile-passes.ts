@@ -17,7 +17,6 @@ import { reconcileOwners } from "./apply-owners.ts";
 import { reconcilePodEdits } from "./apply-pod-edits.ts";
 import { reconcileProtection } from "./apply-protection.ts";
 import { reconcileRestores } from "./apply-restores.ts";
-import { reconcileRevocations } from "./apply-revocations.ts";
 import { reconcileStorage } from "./apply-storage.ts";
 import { reconcileStoredValues } from "./apply-stored-values.ts";
 import type { Command } from "./command.ts";
@@ -61,8 +60,6 @@ const passes: readonly Pass[] = [
   (applied, { before, cause }) => reconcileProtection(before, cause, applied),
   // After stored values and protection: a secret that either has pruned loses its owner.
   (applied, { before, cause }) => reconcileOwners(before, cause, applied),
-  // After objects, which may remove services. No other pass reads the records.
-  (applied, { before, command }) => reconcileRevocations(before, command, applied),
   // After the passes that change templates and objects. No other pass reads the routes.
   (applied, { before }) => reconcileFormerRoutes(before, applied),
   // After the passes that add to the state, because limits count what they add, such as claims.

@@ -3,7 +3,6 @@
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
-import { valueSetRecordSchema } from "../secrets/value-set-record.ts";
 import { objectRecordSchema, overlaySchema } from "./records.ts";
 
 const text = z.string();
@@ -49,8 +48,6 @@ export const objectCommandSchemas = [
         problems: z.array(text),
         /** Set if its record has other classes, as one that release 0.3 compiled. */
         classes: z.array(text).optional(),
-        /** Set for a Secret whose record lacks them, as one that release 0.5 stored. */
-        users: valueSetRecordSchema.shape.users,
       }),
     ),
   }),

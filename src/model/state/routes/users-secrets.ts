@@ -3,11 +3,8 @@
 import { filterIndex } from "../../../lib/map-index.ts";
 import type { ProxyOptions } from "../../spec/network/ingress-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import type { ObjectName, ObjectWith } from "../objects/stored-object.ts";
-import { findValueSet } from "../secrets/value-sets.ts";
+import type { ObjectName } from "../objects/stored-object.ts";
 import { type ActiveRule, activeRules } from "./active-rules.ts";
-import { type Revocation, readIngressOptions } from "./revocation.ts";
-import type { RouteRule } from "./route-record.ts";
 
 export type UsersSecret = ObjectName & { readonly id: string; readonly key: string | undefined };
 export type Users = NonNullable<ProxyOptions["users"]>;
@@ -33,30 +30,4 @@ export function listUsersSecrets(state: ClusterState): readonly UsersSecret[] {
     (rule) => usersSecretOf(rule) ?? [],
   );
   return [...new Map(all.map((secret) => [secret.id, secret])).values()];
-}
-
-/**
- * Returns the digests of an Ingress's users, which stand for them in its list of revocations.
- * Undefined if it has no Secret of users, or if that is missing or has no digests.
- */
-export function readUserDigests(
-  state: ClusterState,
-  namespace: string,
-  secret: RouteRule["usersSecret"],
-): string[] | undefined {
-  if (secret === undefined) return undefined;
-  const users = findValueSet(state, { kind: "Secret", namespace, name: secret.name })?.record.users;
-  return users
-    ?.filter(({ key }) => secret.key === undefined || key === secret.key)
-    .flatMap(({ digests }) => digests);
-}
-
-/** Returns the networks of an Ingress, or the digests of its users. */
-export function readIngressList(
-  state: ClusterState,
-  { namespace, record }: ObjectWith<"route">,
-  key: Revocation["key"],
-): string[] | undefined {
-  if (key === "allow") return readIngressOptions(record)?.allow;
-  return readUserDigests(state, namespace, record.rules[0]?.usersSecret);
 }

@@ -11,8 +11,6 @@ export const valueSetRecordSchema = z.object({
   sealedKey: z.string().max(256).optional(),
   /** The keys of a Secret with values that an earlier cluster key could read in an earlier record. */
   exposedKeys: z.array(z.string()).optional(),
-  /** The digests of a Secret's basic auth users, by key, from which `apply` learns of removals. */
-  users: z.array(z.object({ key: z.string(), digests: z.array(z.string()) })).optional(),
 });
 
 export type ValueSetRecord = z.infer<typeof valueSetRecordSchema>;
