@@ -19,7 +19,7 @@ export async function isNamespaceChosen(
 }
 
 /** The namespace of the files under other variables. Undefined if an env file is then invalid. */
-export async function readNamespaceWith(
+async function readNamespaceWith(
   session: Session,
   file: VariableFlags["file"],
   files: ParseManifestOptions,

@@ -8,7 +8,7 @@ import { DeploymentHistory } from "./deployment-history.ts";
 export async function suggestDeployedName(session: Session): Promise<string | undefined> {
   const { client, signal, environment, workingDirectory: folder } = session;
   const { clusterId } = await client.call("status", { signal });
-  const deployed = new DeploymentHistory(environment).namespacesFrom("here", { folder, clusterId });
+  const deployed = new DeploymentHistory(environment, clusterId, folder).listNamespaces();
   if (deployed.length === 0) return undefined;
   const project = await session.project?.();
   if (project === undefined) return undefined;

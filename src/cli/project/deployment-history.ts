@@ -1,73 +1,32 @@
-// Remembers which folder this user last deployed to which cluster and namespace.
+// Remembers under which names this user has deployed a folder.
 
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { UserState } from "../../client/deploy/user-state.ts";
+import type { Session } from "../session/session.ts";
 
-export type Deployment = {
-  readonly folder: string;
-  readonly namespace: string;
-  readonly clusterId: string;
-};
-
-/** Where a namespace was deployed from: this folder, one that no longer exists, or another. */
-export type Origin = "here" | "gone" | "elsewhere";
-
-export type ServiceImage = { readonly name: string; readonly image: string };
-
+/**
+ * The namespaces of one cluster that were deployed from one folder. The folder is known by its
+ * inode, so a renamed folder keeps its history, and a copy or a fresh checkout has none.
+ */
 export class DeploymentHistory {
   readonly #state: UserState;
+  readonly #key: string;
 
-  constructor(environment: NodeJS.ProcessEnv) {
+  constructor(environment: Session["environment"], clusterId: string, folder: string) {
     this.#state = new UserState(environment, "deployments");
+    const stats = statSync(folder, { bigint: true, throwIfNoEntry: false });
+    // File systems reuse the inode numbers of deleted folders.
+    this.#key = `${clusterId} ${stats ? `${stats.ino} ${stats.birthtimeNs}` : folder}`;
   }
 
-  /** Returns the folder that the namespace was last deployed from. */
-  lastFolder({ clusterId, namespace }: Deployment): string | undefined {
-    return this.#state.read(clusterId, namespace);
-  }
-
-  /** Returns the cluster that the project was last deployed to. */
-  lastCluster({
-    folder,
-    namespace,
-  }: Deployment): { readonly id: string; readonly text: string } | undefined {
-    const [id, text] = this.#state.read(folder, namespace)?.split("\n") ?? [];
-    return id && text ? { id, text } : undefined;
-  }
-
-  /** Undefined if this user has not deployed the namespace to the cluster. */
-  originOf(deployment: Deployment): Origin | undefined {
-    const last = this.lastFolder(deployment);
-    if (last === undefined) return undefined;
-    const wasDeployedHere = this.lastCluster(deployment)?.id === deployment.clusterId;
-    if (last === deployment.folder || wasDeployedHere) return "here";
-    return existsSync(last) ? "elsewhere" : "gone";
-  }
-
-  /** Returns the cluster's namespaces that have this origin, as seen from the folder. */
-  namespacesFrom(origin: Origin, place: Omit<Deployment, "namespace">): readonly string[] {
+  /** Returns all namespaces, or those that were last deployed from these Compose files. */
+  listNamespaces(files?: readonly string[]): readonly string[] {
     return this.#state
-      .listNames(place.clusterId)
-      .filter((namespace) => this.originOf({ ...place, namespace }) === origin);
+      .listNames(this.#key)
+      .filter((name) => files === undefined || this.#state.read(this.#key, name) === files.join());
   }
 
-  /** Returns the services of the namespace's last deploy, which the cluster forgets after `down`. */
-  lastServices({ clusterId, namespace }: Deployment): readonly ServiceImage[] {
-    const lines = this.#state.read(`${clusterId}/services`, namespace)?.split("\n") ?? [];
-    return lines.map((line) => {
-      const [name = "", image = ""] = line.split(" ");
-      return { name, image };
-    });
-  }
-
-  remember(
-    { folder, namespace, clusterId }: Deployment,
-    clusterText: string,
-    services: readonly ServiceImage[] = [],
-  ): void {
-    const lines = services.map(({ name, image }) => `${name} ${image}`);
-    this.#state.write(`${clusterId}/services`, namespace, lines.join("\n"));
-    this.#state.write(clusterId, namespace, folder);
-    this.#state.write(folder, namespace, `${clusterId}\n${clusterText}`);
+  remember(namespace: string, files: readonly string[]): void {
+    this.#state.write(this.#key, namespace, files.join());
   }
 }

@@ -13,8 +13,6 @@ export function warnOfOrphans(
   options: ParseManifestOptions,
   /** Qualified names, such as `shop/old`. */
   others: readonly string[],
-  /** Set if the namespace was last deployed from another folder, which may own the services. */
-  otherFolder?: string,
 ): void {
   if (others.length === 0 || isSwitchOn(options.environment, "COMPOSE_IGNORE_ORPHANS")) return;
   const whole = parseManifest({ ...options, profiles: ["*"] });
@@ -26,10 +24,7 @@ export function warnOfOrphans(
   if (names.length === 0) return;
   const shown = names.slice(0, maxNames);
   const more = names.length > shown.length ? `, and ${names.length - shown.length} more` : "";
-  const next =
-    otherFolder === undefined
-      ? `If they are no longer needed: skein rm ${shown.join(" ")}`
-      : `It was last deployed from ${otherFolder}, so they may belong to that project.`;
+  const next = `If they are no longer needed: skein rm ${shown.join(" ")}`;
   // Only `plan` gets here with this variable, and its preview does not show the removal.
   const removal = isSwitchOn(options.environment, "COMPOSE_REMOVE_ORPHANS")
     ? "COMPOSE_REMOVE_ORPHANS is true, so a deploy removes them."

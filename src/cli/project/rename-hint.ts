@@ -1,10 +1,8 @@
-import { resolve } from "node:path";
 import { hasReason } from "../../api/contract/problem.ts";
 import { findOrphans } from "../../client/deploy/orphans.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import { CodedError } from "../../lib/index.ts";
 import type { Session } from "../session/session.ts";
-import { DeploymentHistory } from "./deployment-history.ts";
 
 /** Explains an address conflict that a renamed service or project has with its former name. */
 export async function withRenameHint(
@@ -19,7 +17,7 @@ export async function withRenameHint(
   if (stack !== undefined && ownerName === service?.split("/")[1]) {
     // This is probably the same service, so do not suggest removing it.
     const hint =
-      session.namespace === undefined && !(await isFromOtherFolder(session, stack, files))
+      session.namespace === undefined
         ? ` If this file was deployed as ${stack} and you mean to update that, add -n ${stack} to this command.`
         : "";
     return new CodedError("port_taken", `${summary}. ${remedy} for this one.${hint}`, {
@@ -34,20 +32,4 @@ export async function withRenameHint(
   if (holder === undefined) return error;
   const hint = `The file has no ${holder.name}. If it was renamed, add --remove-orphans to this command.`;
   return new CodedError("port_taken", `${message}\n${hint}`, { cause: error });
-}
-
-/** Whether this user deployed the namespace from another folder that still exists. */
-async function isFromOtherFolder(
-  { client, signal, environment, workingDirectory }: Session,
-  namespace: string,
-  { projectPath = "." }: ParseManifestOptions,
-): Promise<boolean> {
-  const status = await client.call("status", { signal }).catch(() => undefined);
-  if (status === undefined) return false;
-  const here = {
-    folder: resolve(workingDirectory, projectPath),
-    namespace,
-    clusterId: status.clusterId,
-  };
-  return new DeploymentHistory(environment).originOf(here) === "elsewhere";
 }

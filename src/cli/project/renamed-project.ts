@@ -1,14 +1,14 @@
-// Keeps a project whose name has changed from starting again, on empty volumes, beside its data.
+// Keeps a project that is named after its folder from starting on empty volumes beside its data,
+// as after the folder was renamed. Only this computer knows that it is the same folder.
 
-import { resolve } from "node:path";
-import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
-import type { Manifest } from "../../model/spec/index.ts";
+import { relative, resolve } from "node:path";
+import type { VolumeView } from "../../api/contract/index.ts";
+import { type ParseManifestOptions, readManifestOutline } from "../../compose/parse-manifest.ts";
+import { isLocalMount, type Manifest, mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
+import { mayMatchVolume } from "../../model/state/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { isNamespaceChosen, readNamespaceWith } from "./chosen-namespace.ts";
 import { DeploymentHistory } from "./deployment-history.ts";
-import type { FormerName } from "./former-data.ts";
-import type { VariableFlags } from "./variables.ts";
 
 type Project = {
   readonly files: ParseManifestOptions;
@@ -16,70 +16,84 @@ type Project = {
   readonly clusterId: string;
 };
 
-/** Refuses the first deploy under a name that the user has not chosen, if it leaves data behind. */
-export async function assertNotRenamed(
-  session: Session,
-  flags: VariableFlags,
-  project: Project,
-): Promise<void> {
-  if (session.namespace !== undefined) return;
-  const { manifest } = project;
-  const candidates = await listFormerNames(session, flags, project);
-  if (candidates.length === 0) return;
-  const { findFormerData } = await import("./former-data.ts");
-  const found = await findFormerData(session, manifest, candidates);
-  if (found.length === 0) return;
-  const findings = found.map(({ namespace, gone, volumes }) => {
-    const folder = gone === undefined ? "This folder" : `${gone.folder}, which is gone,`;
-    return `${folder} was deployed as ${namespace}, which has data in ${volumes.join(", ")}.`;
-  });
-  const remedy = found.map(({ namespace }) => `-n ${namespace}`).join(" or ");
-  throw new CliError(
-    "usage",
-    `${findings.join(" ")} As ${manifest.namespace}, the project would start with empty volumes.\nTo keep using the data, add ${remedy} to this command, or give the project that \`name:\`. For a second copy with volumes of its own, deploy once with -n ${manifest.namespace}.`,
-  );
-}
-
-async function listFormerNames(
-  session: Session,
-  flags: VariableFlags,
-  { files, manifest: { namespace }, clusterId }: Project,
-): Promise<readonly FormerName[]> {
-  const { environment, workingDirectory } = session;
-  const history = new DeploymentHistory(environment);
-  const place = { folder: resolve(workingDirectory, files.projectPath ?? ""), clusterId };
-  const origin = history.originOf({ ...place, namespace });
-  // The name is not new, also if the folder is a fresh checkout.
-  if (origin === "here" || origin === "gone") return [];
-  const names = new Map<string, FormerName>();
-  if (!(await isNamespaceChosen(session, flags, { files, namespace }))) {
-    // A CI runner deletes each checkout, so there a folder that is gone was not moved.
-    for (const each of environment["CI"] ? [] : history.namespacesFrom("gone", place)) {
-      const former = { ...place, namespace: each };
-      const gone = { folder: history.lastFolder(former), services: history.lastServices(former) };
-      names.set(each, { namespace: each, gone });
-    }
-    for (const each of history.namespacesFrom("here", place)) names.set(each, { namespace: each });
+/** Refuses the first deploy under the folder's name, if the same files have data under another. */
+export async function assertNotRenamed(session: Session, project: Project): Promise<void> {
+  const { client, signal } = session;
+  const { files, manifest } = project;
+  const { namespace } = manifest;
+  const { history, paths } = openHistory(session, project);
+  if (history.listNamespaces().includes(namespace)) return;
+  const formerNames = history.listNamespaces(paths);
+  if (formerNames.length === 0 || !isNamedAfterFolder(files, namespace)) return;
+  const deployed = await client.call("listServices", { query: { namespace }, signal });
+  if (deployed.length > 0) return;
+  for (const former of formerNames) {
+    const volumes = await listLeftBehind(session, manifest, former);
+    if (volumes.length === 0) continue;
+    throw new CliError(
+      "usage",
+      `This folder was deployed as ${former}, which has data in ${volumes.join(", ")}. As ${namespace}, the project would start with empty volumes.\nTo keep using the data, add -n ${former} to this command, or give the project that \`name:\`. For a second copy with volumes of its own, deploy once with -n ${namespace}.`,
+    );
   }
-  const legacy = await readLegacyNamespace(session, flags, files);
-  if (legacy !== undefined) names.set(legacy, { namespace: legacy });
-  names.delete(namespace);
-  return [...names.values()];
 }
 
-/**
- * The namespace in which a release before 0.5 has deployed the files. It read only the `.env` beside
- * the Compose file, so it could miss the project's name. Undefined if it read the same env files.
- */
-async function readLegacyNamespace(
-  session: Session,
-  flags: VariableFlags,
-  files: ParseManifestOptions,
-): Promise<string | undefined> {
-  const { COMPOSE_ENV_FILES, COMPOSE_DISABLE_ENV_FILE, ...environment } = session.environment;
-  const mayDiffer =
-    COMPOSE_ENV_FILES || COMPOSE_DISABLE_ENV_FILE || files.environment["COMPOSE_FILE"];
-  if (!mayDiffer || flags.envFile !== undefined) return undefined;
-  const file = files.files.map(({ name }) => name);
-  return await readNamespaceWith({ ...session, environment }, file, files);
+export function rememberDeployment(session: Session, project: Project): void {
+  const { history, paths } = openHistory(session, project);
+  history.remember(project.manifest.namespace, paths);
+}
+
+function openHistory({ environment, workingDirectory }: Session, { files, clusterId }: Project) {
+  const folder = resolve(workingDirectory, files.projectPath ?? "");
+  const paths = files.files.map(({ name }) => relative(folder, resolve(workingDirectory, name)));
+  return { history: new DeploymentHistory(environment, clusterId, folder), paths };
+}
+
+/** False if a flag, the context, a variable or the file has chosen the name. */
+function isNamedAfterFolder(files: ParseManifestOptions, namespace: string): boolean {
+  return readManifestOutline({ ...files, directory: `not-${namespace}` })?.namespace !== namespace;
+}
+
+async function listLeftBehind(
+  { client, signal }: Session,
+  manifest: Manifest,
+  former: string,
+): Promise<readonly string[]> {
+  const { volumes, unreachable = [], unanswered } = await client.call("listVolumes", { signal });
+  const names = [...volumes, ...unreachable]
+    .filter((volume) => isLeftBehind(manifest, former, volume))
+    .map(({ name }) => name);
+  // A node that is down lists no volumes, so the deployed services have to tell.
+  if (unanswered.length > 0) {
+    const deployed = await client.call("listServices", { query: { namespace: former }, signal });
+    const mounted = deployed.flatMap(({ spec }) => listWrittenVolumes(spec));
+    names.push(...mounted.filter((name) => hasSuccessor(manifest, former, name)));
+  }
+  return [...new Set(names)];
+}
+
+/** Whether the volume belongs to the former namespace, and the manifest would start a new one. */
+function isLeftBehind(manifest: Manifest, former: string, volume: VolumeView): boolean {
+  const { name, labels, isSynced } = volume;
+  const { services } = manifest;
+  const anonymousOf = labels["skein.service"];
+  if (anonymousOf !== undefined)
+    return services.some((spec) => anonymousOf === `${former}/${spec.name}`);
+  if (!isSynced) return hasSuccessor(manifest, former, name);
+  const mounts = services.flatMap(({ template }) => mountsOf(template));
+  const writesFolder = mounts.some((mount) => isLocalMount(mount) && !mount.readOnly);
+  return labels["skein.namespace"] === former && writesFolder;
+}
+
+/** Whether the manifest has the same volume under its own name, as `store_data` for `shop_data`. */
+function hasSuccessor({ namespace, services }: Manifest, former: string, volume: string): boolean {
+  if (!volume.includes(former)) return false;
+  const successor = volume.replace(former, namespace);
+  return services.flatMap(listWrittenVolumes).some((source) => mayMatchVolume(source, successor));
+}
+
+function listWrittenVolumes({ template }: ServiceSpec): readonly string[] {
+  const sources: string[] = [];
+  for (const { kind, source, readOnly } of mountsOf(template))
+    if (kind === "volume" && source !== undefined && !readOnly) sources.push(source);
+  return sources;
 }

@@ -10,9 +10,7 @@ import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";
-import { rollBack as rollBackService } from "../../../src/cli/commands/deploy/rollback.ts";
 import { rollBackProject } from "../../../src/cli/commands/deploy/rollback-project.ts";
-import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { listReleases } from "../../../src/cli/commands/observe/releases.ts";
 import { selectControllableServices } from "../../../src/cli/project/project-services.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
@@ -119,7 +117,6 @@ async function start(t: Test) {
         .join(" "),
     history: (more?: Partial<Session>) => run((session) => listReleases(session, {}), more),
     run,
-    home: { XDG_STATE_HOME: directory },
     rollBack: (options = {}, more?: Partial<Session>) =>
       run((session) => rollBackProject(session, { detach: true, ...options }), more),
     promote: (name?: string, options = {}, more?: Partial<Session>) =>
@@ -284,35 +281,6 @@ t.test("promote leaves out what only a release that went back had", async (t) =>
   deploy("shop", `${migrated(2, "bad")}, ${image("cache", 2)}`);
   await promote(undefined, { all: true });
   t.equal(imagesIn("prod"), "cache:0 web:1");
-});
-
-t.test("after a deploy that was refused, a script's rollback undoes no earlier one", async (t) => {
-  const { cluster, deploy, run, rollBack, promote, imagesIn, home } = await start(t);
-  const workingDirectory = t.testdir({ "compose.yaml": "services: [" });
-  const here = { environment: home, workingDirectory };
-  const refusal = { message: /failed before it changed anything.*add --to/ };
-  deploy("shop", pair(1));
-  deploy("shop", pair(2));
-  await t.rejects(run((session) => up(session, {}), here));
-  await t.rejects(rollBack({}, here), refusal);
-  await t.rejects(
-    run((session) => rollBackService(session, "web", { detach: true }), here),
-    refusal,
-  );
-  await t.rejects(rollBack({}, { ...here, ask: async () => "n" }), { code: "interrupted" });
-  t.equal(imagesIn("shop"), "web:2 worker:2");
-
-  deploy("staging", pair(3));
-  await promote(undefined, { from: "staging", to: "shop" }, here);
-  await rollBack({}, here);
-  t.equal(imagesIn("shop"), "web:2 worker:2", "an accepted deploy ends that");
-
-  await t.rejects(promote(undefined, { from: "missing", to: "shop" }, here));
-  await t.rejects(rollBack({}, here), refusal, "a promotion counts too");
-  await rollBack({ to: "1" }, here);
-  t.equal(imagesIn("shop"), "web:1 worker:1", "--to goes ahead");
-  const later = { ...here, now: () => cluster.now + 3_600_000 };
-  await t.resolves(rollBack({}, later), "and so does a rollback an hour later");
 });
 
 t.test("a failed release does not succeed when its service is stopped", async (t) => {

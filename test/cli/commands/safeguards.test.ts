@@ -181,9 +181,6 @@ t.test("volume ls and prune show how to save a left-behind volume", async (t) =>
 });
 
 t.test("a port conflict with the same service in another namespace suggests -n", async (t) => {
-  const environment = { XDG_STATE_HOME: join(directory, "ports") };
-  const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
-  new DeploymentHistory(environment).remember(other, "");
   const run = async (holder: string, namespace?: string) => {
     const summary = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it`;
     const remedy = "Publish another port";
@@ -195,14 +192,12 @@ t.test("a port conflict with the same service in another namespace suggests -n",
     };
     const session = sessionWith({
       namespace,
-      environment,
       client: { call } as unknown as Session["client"],
     });
     return await plan(session, {}).then(() => "", messageOf);
   };
   t.match(await run("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
   t.match(await run("prod/web", "shop"), /port for this one\.$/, "not if -n was given");
-  t.match(await run("blog/web"), /port for this one\.$/, "not for the project of another folder");
   t.match(await run("prod/api"), /skein rm prod\/api$/);
 });
 
@@ -338,9 +333,10 @@ t.test(
   async (t) => {
     const environment = { XDG_STATE_HOME: join(directory, "names") };
     const { clusterId } = status;
-    const deployments = new DeploymentHistory(environment);
-    deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
-    deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
+    new DeploymentHistory(environment, clusterId, join(directory, "a/shop")).remember("mon", ["f"]);
+    new DeploymentHistory(environment, clusterId, join(directory, "b/shop")).remember("blog", [
+      "f",
+    ]);
     const run = (...running: readonly string[]) =>
       suggestDeployedName(
         sessionWith(
@@ -356,8 +352,8 @@ t.test(
 
 t.test("removing a preview that is gone does not point to production", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "previews") };
-  const production = { folder: join(directory, "a/shop"), namespace: "prod" };
-  new DeploymentHistory(environment).remember({ ...production, clusterId: status.clusterId }, "");
+  const folder = join(directory, "a/shop");
+  new DeploymentHistory(environment, status.clusterId, folder).remember("prod", ["f"]);
   const notes: string[] = [];
   const sessionFor = (namespace: string | undefined) =>
     sessionWith(
@@ -445,7 +441,7 @@ t.test("a confirmation with a word needs that word, and rejects a script", async
   await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), confirmation));
 });
 
-t.test("up prints its target, and asks if the folder, project or cluster differs", async (t) => {
+t.test("up prints its target, and asks nothing if the folder or cluster differs", async (t) => {
   const environment = { XDG_STATE_HOME: join(directory, "state") };
   const from = async (folder: string, clusterId: string, ask: Session["ask"]) => {
     const session = sessionWith(
@@ -458,19 +454,12 @@ t.test("up prints its target, and asks if the folder, project or cluster differs
     );
     return (session.notes.join("") + end).replaceAll(directory, "");
   };
-  t.match(await from("c", "one", no), /web runs web, not wiki.*\nNothing was changed/);
   t.equal(
     await from("a", "one", no),
     "/a/shop/compose.yaml: namespace shop in cluster one (n1 and 2 more)\ndone",
   );
-  t.match(
-    await from("b", "one", no),
-    /namespace shop, which has web too, was deployed from \/a\/shop.*\nNothing was changed/,
-  );
-  t.match(await from("a", "two", no), /another cluster: cluster one.*\nNothing was changed/);
-  t.match(await from("a", "two", undefined), /more\)\ndone/);
+  t.match(await from("b", "one", no), /more\)\ndone/);
   t.match(await from("a", "two", no), /more\)\ndone/);
-  t.match(await from("b", "two", undefined), /was deployed from \/a\/shop.*\ndone/, "a script");
 });
 
 t.test("a stuck drain explains how to move anonymous volumes and host paths", async (t) => {

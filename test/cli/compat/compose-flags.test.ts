@@ -127,29 +127,6 @@ t.test("the variables for orphans work like the flag, and exclude each other", a
   await t.rejects(run({ ...removes, ...ignores }), { code: "usage", message: /both true/ });
 });
 
-t.test("up refuses a second copy of a project whose env file now names it", async (t) => {
-  const workingDirectory = t.testdir({
-    ".env": "COMPOSE_FILE=deploy/compose.yaml\nCOMPOSE_PROJECT_NAME=shop",
-    deploy: { "compose.yaml": "services: {db: {image: a, volumes: [d:/d]}}\nvolumes: {d: {}}" },
-  });
-  const run = async (deployedIn: readonly string[], flags: { namespace?: string } = {}) => {
-    const { session, answers, done } = cluster({ workingDirectory, ...flags });
-    answers["listServices"] = () =>
-      deployedIn.map((namespace) => serviceView({ namespace, name: "db", image: "a" }));
-    const existing = deployedIn.map((namespace) => volume(`${namespace}_d`));
-    answers["listVolumes"] = () => ({ volumes: existing, unanswered: [] });
-    await up(session, { wait: false });
-    return done;
-  };
-  await t.rejects(run(["deploy"]), {
-    code: "usage",
-    message: /deployed as deploy, which has data in deploy_d. As shop.* add -n deploy/s,
-  });
-  t.strictSame(await run([]), ["apply db"], "a new project is deployed");
-  t.strictSame(await run(["deploy", "shop"]), ["apply db"], "so is an existing copy");
-  t.strictSame(await run(["deploy"], { namespace: "shop" }), ["apply db"], "and a named one");
-});
-
 t.test("up refuses an external volume only if it is known to be missing", async (t) => {
   const withTypo = (unanswered: readonly object[] = []) => {
     const notes: string[] = [];

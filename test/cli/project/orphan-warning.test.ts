@@ -64,14 +64,6 @@ t.test("a plan says that COMPOSE_REMOVE_ORPHANS will remove the orphans", async 
   t.match(notes.join(""), /old\. COMPOSE_REMOVE_ORPHANS is true, so a deploy removes them/);
 });
 
-t.test("services deployed from another folder are not suggested for removal", async (t) => {
-  const notes: string[] = [];
-  const session = quietSession({} as ApiClient, { note: (line) => notes.push(line) });
-  const options = { files: [{ name: "compose.yaml", text: file }], environment: {} };
-  warnOfOrphans(session, options, ["shop/db"], "/srv/shop");
-  t.match(notes.join(""), /: db\. It was last deployed from \/srv\/shop, [^:]*$/);
-});
-
 t.test("services of another profile are not orphans", async (t) => {
   t.strictSame(await collectWarnings(t, ["shop/debug"]), []);
 });

@@ -1,4 +1,4 @@
-import { cpSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
@@ -54,6 +54,7 @@ function openProject(t: Test, text = database) {
     cluster,
     open,
     write: (path: string, content: string) => writeFileSync(join(root, path), content),
+    rename: (from: string, to: string) => renameSync(join(root, from), join(root, to)),
     /** Returns the namespace that was deployed. */
     deploy: async (folder = "shop", overrides: Partial<Session> = {}, flags = {}) => {
       await up(open(folder, overrides), { wait: false, registryAuth: false, ...flags });
@@ -63,86 +64,59 @@ function openProject(t: Test, text = database) {
 }
 
 t.test(
-  "after a change of `name`, every command that deploys refuses until -n chooses",
+  "after a folder is renamed, every command that deploys refuses until -n chooses",
   async (t) => {
-    const { deploy, write, open } = openProject(t);
+    const { deploy, rename, open, cluster } = openProject(t);
     await deploy();
-    write("shop/compose.yaml", `name: store\n${database}`);
-    await t.rejects(deploy(), refusal);
-    await t.rejects(deploy("shop", {}, { dryRun: true }), refusal);
-    await t.rejects(plan(open("shop"), {}), refusal);
-    await t.rejects(once(open("shop"), "db", [], { detach: true }), refusal);
-    t.equal(await deploy("shop", { namespace: "shop" }), "shop");
-    await t.rejects(deploy(), refusal, "choosing the old name does not choose the new one");
-    t.equal(await deploy("shop", { namespace: "store" }), "store");
-    t.equal(await deploy(), "store");
+    rename("shop", "store");
+    await t.rejects(deploy("store"), refusal);
+    await t.rejects(deploy("store", { environment: { CI: "true" } }), refusal);
+    await t.rejects(deploy("store", {}, { dryRun: true }), refusal);
+    await t.rejects(plan(open("store"), {}), refusal);
+    await t.rejects(once(open("store"), "db", [], { detach: true }), refusal);
+    cluster.specs = [];
+    await t.rejects(deploy("store"), refusal, "also after down");
+    t.equal(await deploy("store", { namespace: "shop" }), "shop");
+    await t.rejects(deploy("store"), refusal, "choosing the old name does not choose the new one");
+    t.equal(await deploy("store", { namespace: "store" }), "store");
+    cluster.specs = [];
+    t.equal(await deploy("store"), "store");
   },
 );
 
-t.test("a new name in .env, and a forgotten -n, are refused too", async (t) => {
-  const { deploy, write } = openProject(t, `name: app\n${database}`);
-  await deploy("shop", { namespace: "shop" });
-  await t.rejects(deploy(), refusal);
-  write("shop/.env", "COMPOSE_PROJECT_NAME=store");
-  await t.rejects(deploy(), refusal);
+t.test(
+  "a file that loses its name is refused, and another file of the folder is not",
+  async (t) => {
+    const { deploy, rename, write } = openProject(t, `name: shop\n${database}`);
+    rename("shop", "store");
+    await deploy("store");
+    write("store/compose.yaml", database);
+    await t.rejects(deploy("store"), refusal);
+    write("store/other.yaml", database);
+    t.equal(await deploy("store", {}, { file: ["other.yaml"] }), "store");
+  },
+);
+
+t.test("a name from a flag, a variable or the file is a choice", async (t) => {
+  const { deploy, write, rename } = openProject(t);
+  await deploy();
+  rename("shop", "store");
+  t.equal(await deploy("store", { namespace: "a" }), "a");
+  t.equal(await deploy("store", { environment: { COMPOSE_PROJECT_NAME: "b" } }), "b");
+  for (const name of ["c", "store"]) {
+    write("store/compose.yaml", `name: ${name}\n${database}`);
+    t.equal(await deploy("store"), name);
+  }
+  write("store/.env", "COMPOSE_PROJECT_NAME=d");
+  t.equal(await deploy("store"), "d");
 });
 
-t.test("a folder that was moved is refused, and a copy is not", async (t) => {
-  const { deploy, root, cluster } = openProject(t);
+t.test("a copy or a fresh checkout is a project of its own", async (t) => {
+  const { deploy, root } = openProject(t);
   await deploy();
-  renameSync(join(root, "shop"), join(root, "store"));
-  await t.rejects(deploy("store"), { message: /shop, which is gone, was deployed as shop/ });
-  const specs = cluster.specs.splice(0);
-  await t.rejects(deploy("store"), refusal, "also after down");
-  cluster.specs.push(...specs);
-  cpSync(join(root, "store"), join(root, "shop"), { recursive: true });
+  cpSync(join(root, "shop"), join(root, "store"), { recursive: true });
+  rmSync(join(root, "shop"), { recursive: true });
   t.equal(await deploy("store"), "store");
-});
-
-t.test("a project that was taken down and deleted does not hold up unrelated ones", async (t) => {
-  const { deploy, root, write, cluster } = openProject(t);
-  await deploy();
-  cluster.specs = [];
-  renameSync(join(root, "shop"), join(root, "wiki"));
-  write("wiki/compose.yaml", database.replace("db:1", "other:1"));
-  t.equal(await deploy("wiki"), "wiki", "although both have a service db with a volume data");
-});
-
-t.test("a cache's anonymous volume holds up a moved project, and no other", async (t) => {
-  const file = (app: string) => `services: {${app}: {image: '${app}:1'}, cache: {image: redis}}`;
-  const { deploy, root, write, cluster } = openProject(t, file("web"));
-  await deploy();
-  cluster.volumes = [{ name: "4f1c", labels: { "skein.service": "shop/cache" } }];
-  renameSync(join(root, "shop"), join(root, "wiki"));
-  await t.rejects(deploy("wiki"), { message: /has data in 4f1c/ });
-  write("wiki/compose.yaml", file("wiki"));
-  t.equal(await deploy("wiki"), "wiki");
-});
-
-t.test("a fresh checkout deploys its own project, and on a CI runner any other", async (t) => {
-  const { deploy, root, write } = openProject(t, `name: shop\n${database}`);
-  await deploy();
-  renameSync(join(root, "shop"), join(root, "job-2"));
-  t.equal(await deploy("job-2"), "shop");
-  renameSync(join(root, "job-2"), join(root, "job-3"));
-  write("job-3/compose.yaml", `name: wiki\n${database.replace("db:1", "other:1")}`);
-  t.equal(await deploy("job-3"), "wiki", "another image is another project");
-  renameSync(join(root, "job-3"), join(root, "job-4"));
-  write("job-4/compose.yaml", `name: blog\n${database}`);
-  t.equal(await deploy("job-4", { environment: { CI: "true" } }), "blog");
-});
-
-t.test("a flag or a variable deploys a second copy from the same folder", async (t) => {
-  const { deploy, write } = openProject(t, `name: \${STAGE:-shop}\n${database}`);
-  await deploy();
-  write("shop/c.env", "COMPOSE_PROJECT_NAME=c");
-  write("shop/d.env", "STAGE=d");
-  t.equal(await deploy("shop", { namespace: "a" }), "a");
-  t.equal(await deploy("shop", { environment: { COMPOSE_PROJECT_NAME: "b" } }), "b");
-  t.equal(await deploy("shop", {}, { envFile: ["c.env"] }), "c");
-  t.equal(await deploy("shop", {}, { envFile: ["d.env"] }), "d");
-  t.equal(await deploy("shop", { environment: { STAGE: "e" } }), "e");
-  t.equal(await deploy(), "shop");
 });
 
 t.test("a rename that leaves no data behind is deployed", async (t) => {
@@ -152,33 +126,25 @@ t.test("a rename that leaves no data behind is deployed", async (t) => {
   ];
   for (const text of texts) {
     await t.test(text, async (t) => {
-      const { deploy, write, cluster } = openProject(t, text);
+      const { deploy, rename, cluster } = openProject(t, text);
       await deploy();
       cluster.specs = [];
-      write("shop/compose.yaml", `name: store\n${text}`);
-      t.equal(await deploy(), "store");
+      rename("shop", "store");
+      t.equal(await deploy("store"), "store");
     });
   }
 });
 
 t.test("anonymous volumes, synced folders and volumes on a node that is down count", async (t) => {
-  const { deploy, write, cluster } = openProject(t);
+  const { deploy, write, rename, cluster } = openProject(t);
   await deploy();
-  write("shop/compose.yaml", `name: store\n${database.replace("']", "', './files:/files']")}`);
+  rename("shop", "store");
+  write("store/compose.yaml", database.replace("']", "', './files:/files']"));
   cluster.volumes = [{ name: "4f1c", labels: { "skein.service": "shop/db" } }];
-  await t.rejects(deploy(), { message: /has data in 4f1c/ });
+  await t.rejects(deploy("store"), { message: /has data in 4f1c/ });
   cluster.volumes = [{ name: "shop_files", isSynced: true, labels: { "skein.namespace": "shop" } }];
-  await t.rejects(deploy(), { message: /has data in shop_files/ });
+  await t.rejects(deploy("store"), { message: /has data in shop_files/ });
   cluster.volumes = [];
   cluster.unanswered = [{ node: "n2" }];
-  await t.rejects(deploy(), refusal);
-});
-
-t.test("after down, a fresh checkout deploys a name that it has had before", async (t) => {
-  const { deploy, root, cluster } = openProject(t, `name: shop\n${database}`);
-  await deploy();
-  await deploy("shop", { namespace: "staging" });
-  cluster.specs = [];
-  renameSync(join(root, "shop"), join(root, "job-2"));
-  t.equal(await deploy("job-2"), "shop");
+  await t.rejects(deploy("store"), refusal);
 });

@@ -72,8 +72,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       };
       const migrate = { ...shell("echo done"), deploy: { mode: "replicated-job" } };
       const whole = file("whole", { web, migrate }, { name: "kinds3", volumes: { [volume]: {} } });
-      // The folder has data under another name.
-      await up(whole, "-n", "kinds3");
+      await up(whole);
       const own = ["--filter", "name=^kinds3-"];
       const ids = (await docker("ps", "-aq", ...own)).split("\n");
       t.equal(ids.length, 3, "the job's container still exists");

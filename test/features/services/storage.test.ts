@@ -7,8 +7,7 @@ import {
 } from "../../../src/automation/cluster-backup/storage-backup.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { controlServices, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
-import { DeploymentHistory } from "../../../src/cli/project/deployment-history.ts";
-import { checkSharedFolders } from "../../../src/cli/project/shared-folders.ts";
+import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { checkWriters } from "../../../src/client/deploy/check-writers.ts";
 import { planSyncMounts, withSyncMounts } from "../../../src/client/deploy/file-sync/sync-plan.ts";
@@ -532,43 +531,8 @@ t.test("a directory that two projects sync gets a warning", async (t) => {
   const services = { a: using("../downloads"), b: using("./data") };
   up(services);
   for (const project of ["shop", "player"])
-    await checkSharedFolders(session, {}, compile(services, project).specs);
+    await warnOfSharedFolders(session, compile(services, project).specs);
   matchWhole(t, notes, [/^warning: \.\.\/downloads is split: project shop/]);
-});
-
-t.test("a new mount of a folder with another project's data is refused", async (t) => {
-  const { up, compile, session, notes, routes, world } = setUp(t);
-  const services = { a: using("../downloads") };
-  up(services);
-  const shop = { folder: session.workingDirectory, namespace: "shop", clusterId: "c1" };
-  new DeploymentHistory(session.environment).remember(shop, "a");
-  const { specs } = compile(services, "player");
-  const check = (projectPath: string) => checkSharedFolders(session, { projectPath }, specs);
-  routes["listVolumes"] = () => ({ volumes: [] });
-  await t.rejects(check("../player"), /downloads would be split: project shop.*absolute path/);
-
-  await t.resolves(check("."), "a second instance of the same folder");
-  routes["listVolumes"] = () => ({ volumes: [{ name: specs[0]?.template.mounts[0]?.source }] });
-  await t.resolves(check("../player"), "a project that has kept its copy");
-  routes["listVolumes"] = () => ({ volumes: [] });
-  world.submit({ kind: "put_services", specs, nowMs: world.now });
-  await t.resolves(check("../player"), "a project that mounts it already");
-  matchWhole(t, notes, [/is split/, /is split/, /is split/]);
-});
-
-t.test("so is one that starts with files, unless both projects only read it", async (t) => {
-  for (const source of ["../shop/site", "../shop/state.json"]) {
-    const { up, compile, session, routes } = setUp(t);
-    const shop = { folder: session.workingDirectory, namespace: "shop", clusterId: "c1" };
-    new DeploymentHistory(session.environment).remember(shop, "a");
-    routes["listVolumes"] = () => ({ volumes: [] });
-    const check = (a: object) =>
-      checkSharedFolders(session, { projectPath: "../player" }, compile({ a }, "player").specs);
-    const reader = { image: "db:1", volumes: [`${source}:/x:ro`] };
-    up({ a: reader });
-    await t.rejects(check(using(source)), /would be split: project shop.*:ro/);
-    await t.resolves(check(reader));
-  }
 });
 
 t.test("a restored service waits for its data, and restore lists the remedies", async (t) => {

@@ -177,7 +177,7 @@ async function findFileTargets(
 ): Promise<RemovalTargets> {
   const manifest = readManifest(session, options, files);
   const specs = selectServices(manifest, names);
-  const { otherFolder } = await announceDeployTarget(session, files, manifest);
+  await announceDeployTarget(session, files, manifest);
   const query = { namespace: manifest.namespace };
   const all = await session.client.call("listServices", { query, signal: session.signal });
   const removeOrphans = removesOrphans(options, files.environment);
@@ -192,7 +192,7 @@ async function findFileTargets(
     const others = all
       .filter(({ spec }) => !spec.isStopped && isManifestService(spec))
       .map(({ namespace, name }) => `${namespace}/${name}`);
-    warnOfOrphans(session, files, others, otherFolder);
+    warnOfOrphans(session, files, others);
   }
   const described = all.filter(
     ({ name, spec }) => !spec.owner && specs.some((each) => each.name === name),

@@ -10,7 +10,6 @@ import { isRouteObject, orderRoutes } from "../../../features/kubernetes/client/
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { createSecretReader } from "../../deploy/secret-reader.ts";
-import type { DeployAttempt } from "../../project/refused-deploys.ts";
 import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -33,7 +32,6 @@ type Options = YesFlag & {
 type Input = {
   readonly files: Parameters<typeof readObjects>[0];
   readonly names: readonly string[];
-  readonly attempt?: DeployAttempt;
 };
 type Item = Located & ManifestObject;
 type LiveItem = Item & { readonly live: KubeObject };
@@ -66,7 +64,7 @@ export async function upKubernetes(
 ): Promise<void> {
   const items = await locateAll(session, options, input);
   const sinceMs = Date.now();
-  const { plan, warnings } = await applyAll(session, options, items, input.attempt);
+  const { plan, warnings } = await applyAll(session, options, items);
   if (!options.dryRun) await startStopped(session, items);
   if (options.exitCode && plan.some(({ action }) => action !== "none"))
     session.setExitCode(exitCode.changes);
@@ -92,12 +90,7 @@ export async function upKubernetes(
   });
 }
 
-async function applyAll(
-  session: Session,
-  options: Options,
-  items: readonly Item[],
-  attempt: DeployAttempt = {},
-) {
+async function applyAll(session: Session, options: Options, items: readonly Item[]) {
   await using reader = await createSecretReader(session, secretNamespacesOf(items));
   const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const missing = await findMissingNamespaces(api, items);
@@ -115,7 +108,6 @@ async function applyAll(
     const action = isNew ? "create" : (checked?.action ?? "create");
     return { ...item, action, warnings: checked?.warnings ?? [] };
   });
-  attempt.isAccepted = true;
   const apply = stopAtRefusedRoute((item) => api.apply(item, older));
   const printed = await forEach(plan, async ({ action, ...item }) => {
     // The dry run did not see the objects before this one, so its warnings may no longer apply.

@@ -18,7 +18,7 @@ import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { checkProjectCluster } from "../../project/project.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
 import { assertNotRenamed } from "../../project/renamed-project.ts";
-import { checkSharedFolders } from "../../project/shared-folders.ts";
+import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
@@ -101,7 +101,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     warnOfOrphans(session, files, view.others);
     await checkWriters(session, services, { files, onlyWarns: true });
     await checkExternalVolumes(session, services, { onlyWarns: true });
-    await checkSharedFolders(session, files, services);
+    await warnOfSharedFolders(session, services);
   }
   if (view.stopsFirst) session.note(`notice: ${view.stopsFirst}\n`);
   for (const notice of view.protection ?? []) session.note(`notice: ${notice}\n`);
@@ -119,7 +119,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
 async function readProject(session: Session, options: PlanOptions, files: ParseManifestOptions) {
   const manifest = readManifest(session, options, files);
   const { clusterId } = await session.client.call("status", { signal: session.signal });
-  await assertNotRenamed(session, options, { files, manifest, clusterId });
+  await assertNotRenamed(session, { files, manifest, clusterId });
   return manifest;
 }
 

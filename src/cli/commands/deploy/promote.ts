@@ -3,7 +3,6 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { shortImage } from "../../output/table.ts";
 import { listProjectServices } from "../../project/project-services.ts";
-import { type DeployAttempt, trackDeploy } from "../../project/refused-deploys.ts";
 import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
@@ -22,21 +21,11 @@ type Promoted = RouteResponse<"promoteProject">;
 type Source = { readonly namespace: string; readonly name?: string };
 
 /** `skein promote [NAME] --from NS --to NS`: deploys exact images in another namespace. */
-export function promote(
-  session: Session,
-  text: string | undefined,
-  options: PromoteOptions,
-): Promise<void> {
-  return trackDeploy(session, options, (attempt) => copyImages(session, text, options, attempt));
-}
-
-async function copyImages(
+export async function promote(
   session: Session,
   text: string | undefined,
   { from, to, all = false, yes = false, dryRun = false, detach = false }: PromoteOptions,
-  attempt: DeployAttempt,
 ): Promise<void> {
-  attempt.namespace = to;
   if (to === undefined) {
     throw new CliError(
       "usage",
@@ -66,7 +55,6 @@ async function copyImages(
   const refusal = "To skip the confirmation, add --yes.";
   await confirm(session, { yes, question: `Run this in "${to}"?`, refusal });
   const applied = await request({ dryRun: false, version: preview.version });
-  attempt.isAccepted = true;
   if (detach) return show(session, applied, () => "");
   const names = new Set(applied.changes.map((each) => each.name));
   await followDeploy(session, { namespace: to, names, applied, warnings: preview.notices ?? [] });

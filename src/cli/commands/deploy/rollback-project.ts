@@ -4,7 +4,6 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { describeKeptDatabase, listRollbackWarnings } from "../../../lib/rollback-warnings.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { listProjectServices } from "../../project/project-services.ts";
-import { confirmAfterRefusedDeploy } from "../../project/refused-deploys.ts";
 import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
@@ -30,8 +29,6 @@ export async function rollBackProject(
   const { namespace } = await listProjectServices(session, "roll back");
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a release. See: skein history -n ${namespace}`);
-  if (to === undefined && !dryRun)
-    await confirmAfterRefusedDeploy(session, namespace, `skein history -n ${namespace}`);
   const body = { to: to === undefined ? undefined : Number(to), dryRun };
   const applied = await client.call("rollBackProject", { params: { namespace }, body, signal });
   const { changes, target, undone } = applied;

@@ -3,7 +3,6 @@ import { hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { awaitedJobsOf } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
-import { confirmAfterRefusedDeploy } from "../../project/refused-deploys.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
@@ -37,7 +36,6 @@ export async function rollBack(
     throw new CliError("usage", `"${to}" is not a revision. See: skein history ${key}`);
   const params = { namespace, name };
   if (to === undefined && rollout === "rolled_back") return await noteUndone(session, params);
-  if (to === undefined) await confirmAfterRefusedDeploy(session, namespace, `skein history ${key}`);
   // The cluster refuses to roll back a hook.
   if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
   const { signal } = session;

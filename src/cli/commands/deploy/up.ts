@@ -13,11 +13,10 @@ import {
   readManifest,
 } from "../../project/manifest-files.ts";
 import { warnOfOrphans } from "../../project/orphan-warning.ts";
-import { type DeployAttempt, trackDeploy } from "../../project/refused-deploys.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
-import { assertNotRenamed } from "../../project/renamed-project.ts";
+import { assertNotRenamed, rememberDeployment } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
-import { checkSharedFolders } from "../../project/shared-folders.ts";
+import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { removesOrphans } from "../../project/variables.ts";
 import { warnOfNetwork } from "../../rollout/closing-report.ts";
 import { fetchRelease, followDeploy } from "../../rollout/follow-deploy.ts";
@@ -46,19 +45,10 @@ type UpOptions = ManifestFlags &
   };
 
 /** Reads and submits the manifest, prints the changes and waits for the rollout. */
-export function up(
+export async function up(
   session: Session,
   options: UpOptions,
   names: readonly string[] = [],
-): Promise<void> {
-  return trackDeploy(session, options, (attempt) => deployFiles(session, options, names, attempt));
-}
-
-async function deployFiles(
-  session: Session,
-  options: UpOptions,
-  names: readonly string[],
-  attempt: DeployAttempt,
 ): Promise<void> {
   const files = {
     ...(await loadManifestFiles(session, expandDirectories(session, options))),
@@ -68,25 +58,16 @@ async function deployFiles(
     return await (await import("./kubernetes.ts")).upKubernetes(session, options, {
       ...files,
       names,
-      attempt,
     });
   const declared = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
   const { namespace } = declared;
-  attempt.namespace = namespace;
   const named = selectServices(declared, names);
   const skipsDependencies = options.deps === false && names.length > 0;
   const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
   const manifest = skipsDependencies ? await skipDependencies(session, declared, named) : declared;
   const removeOrphans = removesOrphans(options, files.environment);
-  const { clusterId, needsConfirmation, otherFolder, remember } = await announceDeployTarget(
-    session,
-    files,
-    manifest,
-  );
-  attempt.clusterId = clusterId;
-  await assertNotRenamed(session, options, { files, manifest, clusterId });
-  if (needsConfirmation && !options.dryRun)
-    await confirm(session, { yes: options.yes, question: "Deploy anyway?" });
+  const clusterId = await announceDeployTarget(session, files, manifest);
+  await assertNotRenamed(session, { files, manifest, clusterId });
   const hasBackups = chosen.some(({ volumes = {} }) =>
     Object.values(volumes).some(({ backup }) => backup),
   );
@@ -119,22 +100,21 @@ async function deployFiles(
       await confirm(session, { preview, question: "Stop them and take over their data?" });
       return true;
     },
-    checkServices: (services) => checkSharedFolders(session, files, services),
+    checkServices: (services) => warnOfSharedFolders(session, services),
     confirmRemoval: (orphans) =>
       confirmDestructive(session, options, "removes", () => orphans.map(describeAffectedService)),
   }).catch(async (error: unknown) => {
     throw await withRenameHint(session, error, { namespace, files });
   });
-  attempt.isAccepted = true;
   if (!options.dryRun) {
     await warnOfUnreachableNodes(session, removed);
-    remember();
+    rememberDeployment(session, { files, manifest, clusterId });
   }
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
   if (removed.length > 0 && !options.removeOrphans)
     session.note("notice: orphans are removed because COMPOSE_REMOVE_ORPHANS is true\n");
-  if (!removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
+  if (!removeOrphans) warnOfOrphans(session, files, applied.others);
   if (applied.stopsFirst) session.note(`notice: ${applied.stopsFirst}\n`);
   for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);

@@ -34,7 +34,7 @@ import { assertNotRenamed } from "../../project/renamed-project.ts";
 import { selectServices } from "../../project/select-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { confirm, type YesFlag } from "../../session/confirm.ts";
+import type { YesFlag } from "../../session/confirm.ts";
 import { parseEnvFlags } from "../../session/env-flags.ts";
 import type { Session } from "../../session/session.ts";
 
@@ -81,9 +81,8 @@ export async function once(
   const [target] = selectServices(manifest, [text]);
   if (target === undefined)
     throw new CliError("failed", "There is nothing to run. Name a service of the Compose file.");
-  const { clusterId, needsConfirmation } = await announceDeployTarget(session, files, manifest);
-  await assertNotRenamed(session, options, { files, manifest, clusterId });
-  if (needsConfirmation) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
+  const clusterId = await announceDeployTarget(session, files, manifest);
+  await assertNotRenamed(session, { files, manifest, clusterId });
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   const needs = resolveDependencies(
