@@ -3,21 +3,13 @@
 
 import { findAutomation } from "../../src/model/state/automation/records.ts";
 import type { ClassUse } from "../../src/model/state/automation/route-class.ts";
-import {
-  type Frontend,
-  findFrontend,
-  frontendKey,
-  publishedByFrontends,
-} from "../../src/model/state/frontends/frontend.ts";
-import { listCandidateServices } from "../../src/model/state/frontends/select-pods.ts";
+import { frontendKey } from "../../src/model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   type Command,
   sameValue,
   templateOf,
 } from "../../src/model/state/index.ts";
-import { listPortRoutes } from "../../src/model/state/network/port-routes.ts";
-import { listLimitedFrontendPorts } from "../../src/model/state/network/private-ports.ts";
 import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import { byAge } from "../../src/model/state/routes/active-rules.ts";
 import type { IndexedTable } from "../../src/proxy/table/indexed-table.ts";
@@ -29,8 +21,7 @@ const routeClass = { kind: "routeClass", name: "internal" } as const;
 
 export const routeArea: ObjectArea = {
   draw: (view) => [drawRoute(view), drawPolicy(view), drawClass(view)],
-  *checkEntry({ before, after }) {
-    yield* checkPrivatePorts(before, after);
+  *checkEntry({ after }) {
     for (const [key, { namespace, record }] of recordsOf(after, "route")) {
       for (const { host } of record.rules)
         if (after.owners?.get(`host ${host}`)?.namespace !== namespace)
@@ -44,26 +35,6 @@ export const routeArea: ObjectArea = {
       ),
     ),
 };
-
-/** A port that was private because of a route opens only with it, unless it named a missing port. */
-function* checkPrivatePorts(before: ClusterState, after: ClusterState): Iterable<string> {
-  for (const { key, frontend, port } of publishedByFrontends(after)) {
-    const old = findFrontend(before, key);
-    if (old === undefined) continue;
-    const findLimit = (state: ClusterState, of: Frontend) =>
-      listLimitedFrontendPorts(state, of).find((each) => each.port.published === port.published)
-        ?.limit;
-    const limit = findLimit(before, old);
-    if (limit?.kind !== "route" || findLimit(after, frontend) !== undefined) continue;
-    const listNamesakes = (state: ClusterState, of: Frontend) =>
-      listCandidateServices(state, of)
-        .flatMap((each) => listPortRoutes(state, each))
-        .filter(({ name }) => name === limit.route);
-    const wasGuessed = listNamesakes(before, old).some((each) => each.port === undefined);
-    if (!wasGuessed && listNamesakes(after, frontend).every(({ isRestricted }) => isRestricted))
-      yield `port ${port.published} of ${key} is no longer private, without ${limit.route}`;
-  }
-}
 
 function drawRoute(view: UserView): Command {
   const name = { kind: "Ingress", name: pick(view, ["x", "y", "z"]) };

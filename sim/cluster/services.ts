@@ -103,7 +103,6 @@ export class SpecGenerator {
     const exposure = this.#random.next();
     const hasPort = exposure < 0.8;
     // Of those without a route, half are workers, whose changes the proxies get in batches.
-    // An update drops the host port, so that the cluster records a former route.
     const hostPorts: PortSpec[] =
       exposure < 0.3 ? [{ target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" }] : [];
     const template =

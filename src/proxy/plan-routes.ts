@@ -27,7 +27,7 @@ import {
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
-import { createClientFinder } from "../model/state/network/port-clients.ts";
+import { createClientFinder, createTaskClientFinder } from "../model/state/network/port-clients.ts";
 import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
 import { isDownStatus } from "../model/state/observations.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
@@ -214,7 +214,7 @@ export function planHostModeHttpPorts(inputs: RoutingInputs): readonly PortRoute
             .map(({ endpoint }) => endpoint)
             .filter(({ target }) => target === port.target);
           const service = state.services.get(task.service);
-          const allow = service && createClientFinder(inputs, service, [port])(port);
+          const allow = service && createTaskClientFinder(inputs, service, [port])(port);
           return {
             ...planPortRoute(port, { service: task.service, endpoints }, allow),
             isNarrow: true,

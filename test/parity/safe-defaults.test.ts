@@ -111,19 +111,27 @@ testWays([
     expected: [local],
   },
   {
-    situation: "that port stays private when its route is removed",
+    situation: "a file that keeps that port without its route is refused",
+    format: "file",
     run: async (deploy, kube, t) => {
+      await deploy(allowing([office], { isPublished: true }));
+      await t.rejects(deploy(withService({ ports: ["9000:8080"] })), /would open it to everyone/);
+      return listAdmitted(kube, 9000);
+    },
+    expected: [local],
+  },
+  {
+    situation: "that port is public once its Ingress is deleted",
+    format: "objects",
+    run: async (deploy, kube) => {
       const project = allowing([office], { isPublished: true });
       await deploy(project);
-      const others = (project.objects ?? []).filter(({ kind }) => kind !== "Ingress");
-      await deploy({ ...withService({ ports: ["9000:8080"] }), objects: others }).catch((error) =>
-        t.match(error.message, "would open it to everyone"),
-      );
+      await deploy({ objects: (project.objects ?? []).filter(({ kind }) => kind !== "Ingress") });
       // kubectl does not prune.
       await kube.request("DELETE", kube.pathOf(ingress("shop/web", {})));
       return listAdmitted(kube, 9000);
     },
-    expected: [local],
+    expected: [local, outsider],
   },
   {
     situation: "that port stays private through a rollback",

@@ -7,6 +7,7 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
+import { withoutPublicPorts } from "../../model/spec/network/public-ports.ts";
 import { withProtectionOf } from "../../model/spec/storage/protection.ts";
 import type { Service } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
@@ -70,9 +71,20 @@ function keepTargetPorts(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const exposedPorts = [...new Set([...spec.template.exposedPorts, ...kept])].sort((a, b) => a - b);
   const addsHostPorts = hostPorts.length > 0 && spec.template.hostPorts.length === 0;
   const { update, rollback } = addsHostPorts && spec.update.order === "start-first" ? target : spec;
-  const { rollback: _rollback, ...rest } = spec;
+  const { rollback: _rollback, ...rest } = withoutPublicPorts(spec);
   const template = { ...spec.template, hostPorts, exposedPorts };
-  return { ...rest, template, ports, ingress, update, ...(rollback && { rollback }) };
+  const { publicPorts, keepsPortsOpen, formerRoutes } = target;
+  return {
+    ...rest,
+    template,
+    ports,
+    ingress,
+    update,
+    ...(rollback && { rollback }),
+    ...(publicPorts && { publicPorts }),
+    ...(keepsPortsOpen && { keepsPortsOpen }),
+    ...(formerRoutes && { formerRoutes }),
+  };
 }
 
 /** A container of a pod that the source does not have keeps its image. */

@@ -12,7 +12,7 @@ import { ownersOf } from "../../model/state/admission/owners.ts";
 import { allAutomations } from "../../model/state/automation/records.ts";
 import { listFinishedServices } from "../../model/state/backups/finished-services.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";
-import { withFormerRoutes } from "../../model/state/network/private-ports.ts";
+import { withFormerRoutes } from "../../model/state/network/legacy-former-routes.ts";
 import { listSpecsToSave } from "../../model/state/releases/saved-specs.ts";
 import { withUndeclaredProtection } from "../../model/state/volumes/recorded-settings.ts";
 import type { NodeContext } from "../../node/context.ts";

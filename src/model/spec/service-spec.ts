@@ -491,7 +491,7 @@ export const serviceSpecSchema = z.strictObject({
   publicPorts: optionalTexts,
   /** An upgrade has left its ports open to everyone, until the next deploy replaces the spec. */
   keepsPortsOpen: optionalTrue,
-  /** Set only by a backup: the `formerRoutes` of the service. */
+  /** Deleted routes that kept its ports private in release 0.6, and do until its next deploy. */
   formerRoutes: z.array(formerRouteSpec).optional(),
   ingress: z.array(ingressRuleSpec),
   /** Absent if no network option is set. */

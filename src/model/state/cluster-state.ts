@@ -175,7 +175,7 @@ export type Service = {
    * removal of their node or a restore. Read it with `listCompletedSlots`.
    */
   readonly completedSlots?: readonly number[];
-  /** Restricted routes that no longer lead to its published ports, and still keep them private. */
+  /** Only at cluster version 10. The raise moves them to the spec. */
   readonly formerRoutes?: readonly FormerRoute[];
   /** A job's active and most recently finished runs, ordered by number. */
   readonly runs?: readonly JobRun[];

@@ -41,6 +41,15 @@ t.test("promotion copies the platforms with the image", async (t) => {
 const deployWeb = (services: object) =>
   webAfter(put(parseValid(JSON.stringify({ name: "shop", services })).services[0]));
 
+t.test("promotion keeps the privacy of the target's ports", async (t) => {
+  const [open, closed] = ["0.0.0.0:5432:5432", "5432:5432"].map((port) =>
+    deployWeb({ web: { image: "web", ports: [port] } }),
+  );
+  const options = { namespace: "live", isWhole: true };
+  t.equal(open && buildPromotedSpec(open, closed, options).publicPorts, undefined);
+  t.same(closed && buildPromotedSpec(closed, open, options).publicPorts, ["5432/tcp"]);
+});
+
 t.test("promotion keeps the target's autoscaling settings", async (t) => {
   const scaled = (min: number) =>
     deployWeb({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });

@@ -24,7 +24,7 @@ function compile(services: object, data: object = {}): readonly ServiceSpec[] {
 function connect(specs: readonly ServiceSpec[], objects: readonly object[] = []) {
   const responses: Record<string, unknown> = {
     listServices: specs.map((spec) => ({ spec })),
-    backup: { hasObjects: objects.length > 0 },
+    backup: { services: specs, hasObjects: objects.length > 0 },
     backupObjects: { objects },
   };
   const call = async (route: string) => responses[route] ?? [];
@@ -70,6 +70,25 @@ t.test("each default lists the services that it affects, and no others", async (
     spec.name === "db" ? { ...spec, keepsPortsOpen: true as const } : spec,
   );
   t.strictSame(await listAffected(marked, /private networks/), ["shop/db"]);
+});
+
+t.test("an upgrade lists the ports that a deleted route keeps private", async (t) => {
+  const formerRoutes = [{ name: "a.test/", published: 9000, target: 80 }];
+  const specs = compile({ web: { image: "app:1" }, other: { image: "app:1" } }).map((spec) =>
+    spec.name === "web" ? { ...spec, formerRoutes } : spec,
+  );
+  const name = (kind: string, name: string) => ({ object: { kind, namespace: "shop", name } });
+  const { session } = connect(specs, [
+    { ...name("Service", "lb"), record: { type: "frontend", formerRoutes } },
+    { ...name("Service", "other"), record: { type: "frontend" } },
+    { ...name("Deployment", "app"), spec: { formerRoutes } },
+  ]);
+  const found = await reportChangedDefaults(session, to07);
+  t.strictSame(found.find(({ message }) => message.includes("deleted route"))?.affected, [
+    "Deployment shop/app",
+    "Service shop/lb",
+    "shop/web",
+  ]);
 });
 
 t.test("only the deploy that gives a service a new default says so", async (t) => {

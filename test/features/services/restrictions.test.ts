@@ -1,10 +1,9 @@
-import assert from "node:assert/strict";
 import t from "tap";
+import { nodeId } from "../../../src/lib/index.ts";
 import { serviceKeyOf } from "../../../src/model/state/index.ts";
-import {
-  listLimitedPorts,
-  withFormerRoutes,
-} from "../../../src/model/state/network/private-ports.ts";
+import { withFormerRoutes } from "../../../src/model/state/network/legacy-former-routes.ts";
+import { listLimitedPorts } from "../../../src/model/state/network/private-ports.ts";
+import { listTaskHostPorts } from "../../../src/model/state/network/task-host-ports.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
 
@@ -91,54 +90,80 @@ t.test(
   },
 );
 
-t.test(
-  "a port stays private if a rollback changes its target, and each deploy says so",
-  async (t) => {
-    await using api = await KubeHarness.start();
-    api.cluster.submit(put([restricted], ["9000:8000"]));
-    const rollback = { ...put([restricted], ["9000:8001"]), release: { source: 1 } };
-    t.match((await preview(api, rollback)).warnings.join(), /^Port 9000\/tcp .* stays private/);
-    api.cluster.submit(rollback);
-    t.match((await preview(api, put([], ["9001:8000"]))).warnings.join(), "stays private");
-    t.match((await preview(api, put([], ["9000:8000", "22"]))).warnings.join(), "stays private");
-    for (const ports of [["0.0.0.0:9000:8000"], []]) {
-      t.same((await preview(api, put([], ports))).warnings, []);
-      api.cluster.submit(put([], ports));
-      t.match((await preview(api, put([], ["9000:8000"]))).warnings.join(), "stays private");
-    }
-  },
-);
+t.test("a port has no memory of a route that is gone", async (t) => {
+  await using api = await KubeHarness.start();
+  api.cluster.submit(put([restricted], ["9000:8000"]));
+  const rollback = { ...put([], ["9000:8000"]), release: { source: 1 } };
+  t.match(
+    (await preview(api, rollback)).warnings.join(),
+    /^Port 9000\/tcp .* is no longer private/,
+  );
+  api.cluster.submit(put([]));
+  t.strictSame(await preview(api, put([], ["9000:8000"])), { warnings: [], protection: [] });
+  api.cluster.submit(put([], ["9000:8000"]));
+  t.same(listLimited(api), []);
+});
 
-t.test(
-  "a host port that left with its route stays private in a rollback and a restore",
-  async (t) => {
-    const ports = [{ target: 8000, published: 9000, mode: "host" }];
-    const first = put([restricted], ports);
-    const [spec] = first.specs;
-    assert.ok(spec);
-    const key = serviceKeyOf(spec);
-    const isPrivate = ({ cluster: { state } }: KubeHarness) => {
-      const service = state.services.get(key);
-      return service && listLimitedPorts(state, service, spec.template.hostPorts).length > 0;
-    };
-    await using api = await KubeHarness.start();
+t.test("the host port of an outgoing task does not open when its route leaves", async (t) => {
+  const hostPort = (target: number, published = 9000) => ({ target, published, mode: "host" });
+  const cases = {
+    "with the port": [put([restricted], [hostPort(8000)]), put([]), "private"],
+    "for another container port": [
+      put([restricted], [hostPort(8000)]),
+      put([{ ...restricted, port: 8001 }], [hostPort(8001)]),
+      "private",
+    ],
+    "with the proxy's port": [put([restricted], [hostPort(8000, 80)]), put([]), "closed"],
+    "a public port stays public": [put([], [hostPort(8000)]), put([], [hostPort(8001)]), "public"],
+  } as const;
+  for (const [name, [first, second, expected]] of Object.entries(cases)) {
+    await using api = await KubeHarness.start({ nodes: ["n1"] });
     api.cluster.submit(first);
     api.run();
-    api.cluster.submit(put([]));
-    t.ok(isPrivate(api), "while the old task runs");
-    api.run();
-    api.cluster.submit({ kind: "roll_back_service", service: key, nowMs: api.cluster.now });
-    const rolledBack = api.cluster.state.services.get(key)?.spec ?? spec;
-    t.strictSame([rolledBack.ingress, rolledBack.template.hostPorts.length], [[], 1]);
-    t.ok(isPrivate(api));
+    api.cluster.submit(second);
+    const { state, observations } = api.cluster;
+    const found = listTaskHostPorts({ state, observations, self: nodeId("n1") }).map(
+      ({ allow }) => {
+        if (allow === undefined) return "public";
+        return allow.length > 0 ? "private" : "closed";
+      },
+    );
+    t.strictSame(found, [expected], name);
+  }
+});
 
-    await using restored = await KubeHarness.start();
-    restored.cluster.submit({ ...first, specs: [withFormerRoutes(api.cluster.state, rolledBack)] });
-    t.ok(isPrivate(restored));
-    restored.cluster.submit(put([], ports));
-    t.ok(isPrivate(restored), "until the port names an address");
-  },
-);
+t.test("a port that 0.6 kept private for a deleted route opens only with a deploy", async (t) => {
+  await using api = await KubeHarness.start();
+  const { cluster } = api;
+  cluster.state = { ...cluster.state, rules: 10 };
+  const withoutRoute = put([], ["9000:8000"]);
+  cluster.submit(put([restricted], ["9000:8000"]));
+  t.match((await preview(api, withoutRoute)).refusal?.message, "is private because of");
+  cluster.submit(withoutRoute);
+  api.run();
+  t.same(listLimited(api), ["9000:8000"], "during the upgrade");
+  const saved = [...cluster.state.services.values()].map(({ spec }) =>
+    withFormerRoutes(cluster.state, spec),
+  );
+  const tasks = [...cluster.state.tasks.keys()];
+  cluster.upgrade();
+  api.run();
+  t.same([listLimited(api), [...cluster.state.tasks.keys()]], [["9000:8000"], tasks]);
+  for (const service of cluster.state.services.keys())
+    cluster.submit({ kind: "scale_service", service, replicas: 5, nowMs: 0 });
+  t.same(listLimited(api), ["9000:8000"], "after scaling");
+
+  await using restored = await KubeHarness.start();
+  restored.cluster.submit({ ...withoutRoute, specs: saved });
+  for (const each of [api, restored]) {
+    t.same(listLimited(each), ["9000:8000"]);
+    const { refusal, warnings } = await preview(each, withoutRoute);
+    t.same([refusal, warnings.length], [undefined, 1]);
+    t.match(warnings.join(), "is no longer private");
+    each.cluster.submit(withoutRoute);
+    t.same(listLimited(each), []);
+  }
+});
 
 t.test(
   "a renamed service takes over a private port only with its route or an address",
@@ -157,19 +182,11 @@ t.test(
   },
 );
 
-t.test("a port stays private while its two numbers change in turn", async (t) => {
-  await using api = await KubeHarness.start();
-  api.cluster.submit(put([restricted], ["9000:8000", "2222:22"]));
-  for (const port of ["9001:8000", "9001:8001", "9002:8001", "9000:8000"]) {
-    api.cluster.submit(put([], [port, "2222:22"]));
-    t.same(listLimited(api), [port]);
-  }
-});
-
 t.test("the closed HTTPS port does not limit another port with its target", async (t) => {
   await using api = await KubeHarness.start();
   api.cluster.submit(put([restricted], ["443:8443", "9443:8443"]));
   t.same(listLimited(api), ["443:8443"]);
+  t.equal((await preview(api, put([restricted], ["9443:8443"]))).refusal, undefined);
 });
 
 t.test("a route that is confirmed as public has nothing to bypass", async (t) => {

@@ -82,6 +82,7 @@ export async function compileService(
     checkPodRanges(pod);
   }
   const forcedImage = owner.metadata?.annotations?.[forceImageAnnotation];
+  const formerRoutes = keepsTemplate && current.spec.formerRoutes;
   const base: ServiceSpec = {
     namespace,
     name: current?.spec.name ?? chooseServiceName(view.state, owner),
@@ -90,6 +91,7 @@ export async function compileService(
     template: known ?? compilePod(pod, { source: JSON.stringify(source), naming }),
     ports: [],
     ...(keepsTemplate && current.spec.keepsPortsOpen && { keepsPortsOpen: true }),
+    ...(formerRoutes && { formerRoutes }),
     ingress: [],
     placement: { constraints: [] },
     ...withoutUndefined(settings),

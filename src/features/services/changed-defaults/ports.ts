@@ -17,6 +17,14 @@ export const portDefaults: readonly ChangedDefault[] = [
   },
   {
     when: "deploy",
+    change: "A port that is private only because of a deleted route answers everyone.",
+    remedy:
+      "stop publishing it, name a private address in its entry, or give its Service `loadBalancerSourceRanges`",
+    listAffected: listOwnersOfFormerRoutes,
+    hasOldDefault: ({ formerRoutes }) => formerRoutes !== undefined,
+  },
+  {
+    when: "deploy",
     change: "A service whose networks are all `internal` publishes no port.",
     remedy: "add a network that is not internal",
     listAffected: ({ specs }) =>
@@ -42,4 +50,17 @@ async function listOwnersOfPrivatePorts(cluster: PreviousCluster): Promise<reado
     ({ record }) => record?.type === "frontend" && record.keepsPortsOpen,
   );
   return [...specs.map(serviceKeyOf), ...frontends.map(({ object }) => describeObject(object))];
+}
+
+/** Only the backup of a cluster of 0.6 shows them. */
+async function listOwnersOfFormerRoutes(cluster: PreviousCluster): Promise<readonly string[]> {
+  const { client, signal } = cluster;
+  const { services } = await client.call("backup", { signal });
+  const objects = (await readObjects(cluster)).filter(
+    ({ record, spec }) => (record?.type === "frontend" ? record : spec)?.formerRoutes,
+  );
+  return [
+    ...services.filter(({ formerRoutes }) => formerRoutes).map(serviceKeyOf),
+    ...objects.map(({ object }) => describeObject(object)),
+  ];
 }

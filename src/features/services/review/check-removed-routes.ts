@@ -1,9 +1,10 @@
-// Refuses a file that keeps a private port without its route. The port would be public after `down`,
-// or at once if its service is renamed.
+// Refuses a file that keeps a private port and drops the restricted route that makes it private.
 
 import type { PortSpec } from "../../../model/spec/index.ts";
+import { coversTarget, portsConflict } from "../../../model/spec/network/port-claims.ts";
 import { formatPublicEntry, namesAddress } from "../../../model/spec/network/public-ports.ts";
-import { serviceKeyOf } from "../../../model/state/index.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
+import { bypasses, listPortRoutes } from "../../../model/state/network/port-routes.ts";
 import { listLimitedPorts, listOwnPorts } from "../../../model/state/network/private-ports.ts";
 import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { Finding } from "./finding.ts";
@@ -11,38 +12,60 @@ import { listClientSpecs, type ProposedChange } from "./proposed-change.ts";
 
 export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
   const { before, after, commands } = change;
-  const keys = commands.some(isProjectRollback) ? [] : listClientSpecs(change).map(serviceKeyOf);
+  if (commands.some(isProjectRollback)) return [];
+  const keys = listClientSpecs(change).map(serviceKeyOf);
   const removed = commands.flatMap((each) => (each.kind === "put_services" && each.remove) || []);
-  const identify = (port: PortSpec) => `${port.published} ${port.target} ${port.protocol}`;
-  const earlier = new Map<string, { readonly key: string; readonly route: string }>();
-  for (const key of [...keys, ...removed]) {
-    const old = before.services.get(key);
-    for (const { port, limit } of old ? listLimitedPorts(before, old) : [])
-      if (limit.kind === "route" && port.published)
-        earlier.set(identify(port), { key, route: limit.route });
-  }
-  return keys.flatMap((key) => {
+  const earlier = [...keys, ...removed].flatMap((key) => before.services.get(key) ?? []);
+  const findings: Finding[] = [];
+  for (const key of keys) {
     const service = after.services.get(key);
-    if (service === undefined) return [];
-    const limits = new Map(
-      listLimitedPorts(after, service).map(({ port, limit }) => [port, limit]),
-    );
-    const known = (before.services.get(key) ?? service).formerRoutes ?? [];
-    const findLostRoute = (port: PortSpec) => {
-      const limit = limits.get(port);
-      const holder = earlier.get(identify(port));
-      const hasMovedHere = holder !== undefined && holder.key !== key;
-      if (limit === undefined) return hasMovedHere ? holder.route : undefined;
-      if (limit.kind !== "route" || !limit.isFormer) return undefined;
-      const wasRemovedEarlier = known.some(({ name }) => name === limit.route);
-      return wasRemovedEarlier ? undefined : limit.route;
-    };
-    const { spec } = service;
-    return listOwnPorts(spec).flatMap((port): Finding | [] => {
-      const route = namesAddress(spec, port) ? undefined : findLostRoute(port);
-      if (route === undefined) return [];
-      const message = `Port ${port.published ?? port.target}/${port.protocol} of ${key} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(spec, port)}\`.`;
-      return { kind: "error", code: "conflict", message };
-    });
-  });
+    if (service === undefined) continue;
+    for (const port of listPublicByDefault(after, service)) {
+      const route = findEarlierRoute(before, earlier, service, port);
+      if (route === undefined) continue;
+      // The route itself is now open, which needs a confirmation of its own.
+      const routes = listPortRoutes(after, service);
+      if (routes.some((each) => each.name === route && bypasses(port, each))) continue;
+      const message = `Port ${port.published ?? port.target}/${port.protocol} of ${key} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(service.spec, port)}\`.`;
+      findings.push({ kind: "error", code: "conflict", message });
+    }
+  }
+  return findings;
+}
+
+function listPublicByDefault(state: ClusterState, service: Service): readonly PortSpec[] {
+  const { spec } = service;
+  if (spec.keepsPortsOpen) return [];
+  const limited = listLimitedPorts(state, service)
+    .filter(({ limit }) => !("isFormer" in limit))
+    .map(({ port }) => port);
+  return listOwnPorts(spec).filter(
+    (port) => port.protocol === "tcp" && !limited.includes(port) && !namesAddress(spec, port),
+  );
+}
+
+/**
+ * Finds the route that kept a port private. Within a service, one of the port's two numbers may have
+ * changed. A port that passes to another service, as in a rename, has kept both.
+ */
+function findEarlierRoute(
+  state: ClusterState,
+  services: readonly Service[],
+  { spec }: Service,
+  port: PortSpec,
+): string | undefined {
+  for (const service of services) {
+    const isSameService = serviceKeyOf(service.spec) === serviceKeyOf(spec);
+    const wasPublic = (other: PortSpec) =>
+      other.published === port.published && other.target === port.target;
+    if (isSameService && listPublicByDefault(state, service).some(wasPublic)) return undefined;
+    for (const { port: old, limit } of listLimitedPorts(state, service)) {
+      if (limit.kind !== "route" || limit.isFormer) continue;
+      const keepsPublished = portsConflict(port, old);
+      const keepsTarget = coversTarget(port, old.target) || coversTarget(old, port.target);
+      if (keepsPublished && keepsTarget) return limit.route;
+      if (isSameService && (keepsPublished || keepsTarget)) return limit.route;
+    }
+  }
+  return undefined;
 }

@@ -55,7 +55,6 @@ function describeService(change: ProposedChange, service: Service): readonly str
     before: old ? listLimitedPorts(before, old) : [],
     after: listLimitedPorts(after, service),
     unmarked: listOwnPorts(spec).filter((each) => !namesAddress(spec, each)),
-    isRewritten: old?.spec !== spec,
     describeRemedy: ({ port, limit }) =>
       limit.kind === "internal"
         ? "To publish it, add a network that is not internal."
@@ -77,7 +76,6 @@ function describeFrontends(change: ProposedChange): readonly string[] {
       before: old ? listLimitedFrontendPorts(before, old) : [],
       after: listLimitedFrontendPorts(after, frontend),
       unmarked: isMarked ? [] : listPublishedPorts(frontend.record),
-      isRewritten: old?.version !== frontend.version,
       describeRemedy: () =>
         'To open it to everyone, add the annotation `skein.internal/public: "true"`.',
     });
@@ -91,21 +89,18 @@ type Owner = {
   readonly after: readonly LimitedPort[];
   /** The ports that do not say who their clients are. */
   readonly unmarked: readonly PortSpec[];
-  readonly isRewritten: boolean;
   describeRemedy(limited: LimitedPort): string;
 };
 
 function describeOwner({ observations }: ProposedChange, owner: Owner): readonly string[] {
-  const { name, before, after, unmarked, isRewritten } = owner;
+  const { name, before, after, unmarked } = owner;
   const judge = (limited: LimitedPort) => ({
     ...limited,
     admitsNobody: isClosed(limited, observations.reports.values()),
   });
-  const identify = ({ port, limit, admitsNobody }: AddedLimit) =>
-    `${formatPortSpec(port)} ${admitsNobody} ${"isFormer" in limit}`;
-  // No file shows a former route, so each write of the port's owner mentions it.
-  const said = before.filter(({ limit }) => !(isRewritten && "isFormer" in limit));
-  const known = new Set(said.map(judge).map(identify));
+  const identify = ({ port, admitsNobody }: AddedLimit) =>
+    `${formatPortSpec(port)} ${admitsNobody}`;
+  const known = new Set(before.map(judge).map(identify));
   const added = after.map(judge).filter((limited) => !known.has(identify(limited)));
   const toSet = (list: readonly LimitedPort[]) =>
     new Set(list.map(({ port }) => formatPortSpec(port)));

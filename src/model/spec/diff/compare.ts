@@ -134,7 +134,10 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
     set(`port ${formatPortSpec(port)} proxy protocol`, port.proxyProtocol);
   for (const entry of spec.publicPorts ?? []) set(`port ${entry} clients`, "everyone");
   set("public access to private ports", spec.keepsPortsOpen && "kept by the upgrade");
-  set("former routes from a backup", spec.formerRoutes?.map(({ name }) => name).join(", "));
+  set(
+    "ports kept private by deleted routes",
+    spec.formerRoutes?.map(({ name }) => name).join(", "),
+  );
   set("exposed ports", template.exposedPorts);
   addContainerFields(fields, "", main);
   if (sandbox) addSandboxFields(fields, sandbox);

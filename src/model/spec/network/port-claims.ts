@@ -27,6 +27,10 @@ export function coversPort({ published, count = 1 }: PortClaim, number: number):
   return published !== undefined && published <= number && number < published + count;
 }
 
+export function coversTarget({ target, count = 1 }: PortSpec, containerPort: number): boolean {
+  return target <= containerPort && containerPort < target + count;
+}
+
 /** Whether both cannot be bound at once. */
 export function portsConflict(a: PortClaim, b: PortClaim): boolean {
   if (a.protocol !== b.protocol || a.published === undefined || b.published === undefined)

@@ -40,7 +40,7 @@ export const frontendRecordSchema = z.object({
   isPublic: optionalTrue,
   /** An upgrade has left them open to everyone, until the next write replaces the record. */
   keepsPortsOpen: optionalTrue,
-  /** Restricted routes that no longer lead to its pods, and still keep its ports private. */
+  /** Deleted routes that kept its ports private in release 0.6, and do until its next write. */
   formerRoutes: z.array(formerRouteSpec).optional(),
   classes: classUsesSchema.optional(),
   includesUnready: optionalTrue,

@@ -83,13 +83,18 @@ export function listCandidateFrontends(state: ClusterState, key: ServiceKey): re
   return [...found].filter((frontend) => maySelect(frontend, offered));
 }
 
-/** Whether a frontend may select a service's new pods, and not only earlier or relabeled ones. */
-export function selectsTemplate(frontend: Frontend, { spec }: Service): boolean {
+/** Whether a candidate selects a service's new pods or a present one, and not only its history. */
+export function selectsService(
+  state: ClusterState,
+  frontend: Frontend,
+  { spec }: Service,
+): boolean {
   const { namespace, labels, template } = spec;
   const terms = [labels, template.sandbox?.labels ?? {}].flatMap((each) =>
     toTerms(namespace, each),
   );
-  return maySelect(frontend, new Set([namespace, ...terms]));
+  if (maySelect(frontend, new Set([namespace, ...terms]))) return true;
+  return selectPods(state, frontend).some(({ task }) => task.service === serviceKeyOf(spec));
 }
 
 // Both directions use an inverted index. A term is a namespace, or a label in a namespace.

@@ -16,6 +16,7 @@ import {
 } from "../cluster-state.ts";
 import { recordCompletedSlots } from "../finished-work.ts";
 import { dropRevocations } from "../legacy/revocations.ts";
+import { moveFormerRoutesToSpecs } from "../network/legacy-former-routes.ts";
 import { withGroup, withLeaseExtension } from "../replication/group-changes.ts";
 import { groupsOf } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
@@ -57,7 +58,7 @@ export function raiseClusterVersion(
     const message = `The cluster is at cluster version ${version}, and must reach ${minClusterVersion} first.`;
     return rejected(state, "conflict", message);
   }
-  return accepted({ ...dropRevocations(state), rules });
+  return accepted({ ...moveFormerRoutesToSpecs(dropRevocations(state)), rules });
 }
 
 export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): ApplyResult {

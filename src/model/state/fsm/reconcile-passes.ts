@@ -11,7 +11,6 @@ import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { reconcileAlerts } from "./apply-alerts.ts";
 import { reconcileClaims } from "./apply-claims.ts";
-import { reconcileFormerRoutes } from "./apply-former-routes.ts";
 import { reconcileObjects, toServiceCommand } from "./apply-objects.ts";
 import { reconcileOwners } from "./apply-owners.ts";
 import { reconcilePodEdits } from "./apply-pod-edits.ts";
@@ -60,8 +59,6 @@ const passes: readonly Pass[] = [
   (applied, { before, cause }) => reconcileProtection(before, cause, applied),
   // After stored values and protection: a secret that either has pruned loses its owner.
   (applied, { before, cause }) => reconcileOwners(before, cause, applied),
-  // After the passes that change templates and objects. No other pass reads the routes.
-  (applied, { before }) => reconcileFormerRoutes(before, applied),
   // After the passes that add to the state, because limits count what they add, such as claims.
   enforceLimits,
   // After owners, which decide who may have a port, and after limits, which must not refuse a

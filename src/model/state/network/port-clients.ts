@@ -10,9 +10,11 @@ import { splitAddress } from "../node-routes.ts";
 import { findActiveAddress } from "./address-holders.ts";
 import {
   isClosed,
+  isProxyPort,
   type LimitedPort,
   listLimitedFrontendPorts,
   listLimitedPorts,
+  listOwnPorts,
   type ProxyPorts,
 } from "./private-ports.ts";
 
@@ -21,13 +23,31 @@ export type FindClients = (port: PortSpec) => readonly string[] | undefined;
 
 type NodeInputs = ProxyPorts & { readonly state: ClusterState };
 
-/** For a service's own ports: by default, those of its current spec. */
-export function createClientFinder(
+export function createClientFinder(node: NodeInputs, service: Service): FindClients {
+  return toFinder(node, listLimitedPorts(node.state, service));
+}
+
+/**
+ * For the host ports of a task, which may be of an earlier revision. The routes that restricted them
+ * may be gone, so each also follows its successor in the current spec, and is private without one.
+ */
+export function createTaskClientFinder(
   node: NodeInputs,
   service: Service,
-  ports?: readonly PortSpec[],
+  ports: readonly PortSpec[],
 ): FindClients {
-  return toFinder(node, listLimitedPorts(node.state, service, ports));
+  const findOwn = toFinder(node, listLimitedPorts(node.state, service, ports));
+  const findCurrent = createClientFinder(node, service);
+  return (port) => {
+    const successor = listOwnPorts(service.spec).find((each) => isSameEntry(each, port));
+    if (successor !== undefined) return findOwn(port) ?? findCurrent(successor);
+    return isProxyPort(port, [node]) ? [] : (findOwn(port) ?? listPrivateClients(node.state));
+  };
+}
+
+function isSameEntry(a: PortSpec, b: PortSpec): boolean {
+  if (a.protocol !== b.protocol || a.published !== b.published) return false;
+  return a.published !== undefined || a.target === b.target;
 }
 
 export function createFrontendClientFinder(node: NodeInputs, frontend: Frontend): FindClients {

@@ -2,8 +2,7 @@
 
 import type { PortSpec } from "../../spec/index.ts";
 import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
-import type { FormerRoute } from "../../spec/network/ingress-spec.ts";
-import { coversPort } from "../../spec/network/port-claims.ts";
+import { coversPort, coversTarget } from "../../spec/network/port-claims.ts";
 import { turnsClientsAway } from "../../spec/network/restrictions.ts";
 import { forwardsToReplicas } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
@@ -11,7 +10,7 @@ import { type Frontend, findFrontend, listPublishedPorts } from "../frontends/fr
 import {
   listCandidateServices,
   resolveTargetPort,
-  selectsTemplate,
+  selectsService,
 } from "../frontends/select-pods.ts";
 import {
   listFrontendKeys,
@@ -31,15 +30,11 @@ export type PortRoute = {
 };
 
 /** A published port, and where it leads. */
-export type Exposure = {
+type Exposure = {
   readonly port: PortSpec;
   /** Each has the port again, with a container port of that service as its target. */
   readonly backends: readonly { readonly service: Service; readonly port: PortSpec }[];
 };
-
-export function toOwnExposure(service: Service, port: PortSpec): Exposure {
-  return { port, backends: [{ service, port }] };
-}
 
 /** Lists the exposures of all or some ports of a frontend. */
 export function listFrontendExposures(
@@ -50,6 +45,7 @@ export function listFrontendExposures(
   return ports.flatMap((own) =>
     listPublishedPorts({ ...frontend.record, ports: [own] }).map((port) => {
       const backends = listCandidateServices(state, frontend).flatMap((service) => {
+        if (!selectsService(state, frontend, service)) return [];
         const { sandbox } = service.spec.template;
         const target = sandbox && resolveTargetPort(own, sandbox);
         return target === undefined ? [] : { service, port: { ...port, target } };
@@ -60,11 +56,11 @@ export function listFrontendExposures(
 }
 
 /** Lists the routes and placeholders that lead to a service. */
-export function listPortRoutes(
-  state: ClusterState,
-  service: Service,
-  through = listFrontendKeys(state, serviceKeyOf(service.spec)),
-): readonly PortRoute[] {
+export function listPortRoutes(state: ClusterState, service: Service): readonly PortRoute[] {
+  const through = listFrontendKeys(state, serviceKeyOf(service.spec)).filter((key) => {
+    const frontend = findFrontend(state, key);
+    return frontend === undefined || selectsService(state, frontend, service);
+  });
   const routes: PortRoute[] = [];
   for (const rule of listRulesOf(state, service, through)) {
     if (!forwardsToReplicas(rule)) continue;
@@ -78,15 +74,6 @@ export function listPortRoutes(
   for (const held of listHeldPorts(state, service, through))
     routes.push({ ...held, isRestricted: true });
   return routes;
-}
-
-/** Omits the routes that lead only to earlier revisions or relabeled pods, which no backup has. */
-export function listLastingRoutes(state: ClusterState, service: Service): readonly PortRoute[] {
-  const through = listFrontendKeys(state, serviceKeyOf(service.spec)).filter((key) => {
-    const frontend = findFrontend(state, key);
-    return frontend === undefined || selectsTemplate(frontend, service);
-  });
-  return listPortRoutes(state, service, through);
 }
 
 /** The services of a weighted route share their restrictions. */
@@ -105,16 +92,5 @@ function hasRestrictedClaim(
  */
 export function bypasses(port: PortSpec, route: PortRoute): boolean {
   if (port.protocol !== "tcp") return false;
-  return leadsTo(port, route.port ?? port.target) || coversPort(port, httpsPort);
-}
-
-export function leadsTo({ target, count = 1 }: PortSpec, containerPort: number): boolean {
-  return target <= containerPort && containerPort < target + count;
-}
-
-/** A port is still the one of a former route if only one of its two numbers has changed. */
-export function hadRoute({ port, backends }: Exposure, { published, target }: FormerRoute) {
-  if (port.protocol !== "tcp") return false;
-  if (published !== undefined && coversPort(port, published)) return true;
-  return backends.some((each) => leadsTo(each.port, target));
+  return coversTarget(port, route.port ?? port.target) || coversPort(port, httpsPort);
 }

@@ -3,22 +3,19 @@
 import { countIndex } from "../../../lib/map-index.ts";
 import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
 import { findDatabaseName } from "../../spec/network/database-ports.ts";
-import type { FormerRoute } from "../../spec/network/ingress-spec.ts";
 import { networkName } from "../../spec/network/network-names.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
 import { namesAddress } from "../../spec/network/public-ports.ts";
 import { limitsClients } from "../../spec/network/restrictions.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
+import { findFormerRoute, withFormerRoutes } from "./legacy-former-routes.ts";
 import {
   bypasses,
-  type Exposure,
-  hadRoute,
   httpsPort,
   listFrontendExposures,
   listPortRoutes,
   type PortRoute,
-  toOwnExposure,
 } from "./port-routes.ts";
 
 type PortLimit =
@@ -41,10 +38,14 @@ const httpPort = 80;
 /**
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
  * gives its clients a private address, so a private port there would still lead around the route.
- * The usual ports count even if the proxies have moved.
  */
 export function isClosed({ port, limit }: LimitedPort, proxies: Iterable<ProxyPorts>): boolean {
-  if (limit.kind !== "route") return limit.kind === "internal";
+  return limit.kind === "route" ? isProxyPort(port, proxies) : limit.kind === "internal";
+}
+
+/** The usual ports count even if the proxies have moved. */
+export function isProxyPort(port: PortSpec, proxies: Iterable<ProxyPorts>): boolean {
+  if (port.protocol !== "tcp") return false;
   if (coversPort(port, httpPort) || coversPort(port, httpsPort)) return true;
   // A proxy shares no port with a range.
   if (port.published === undefined || port.count !== undefined) return false;
@@ -70,6 +71,7 @@ export function listLimitedPorts(
   if (spec.template.networkMode !== undefined) return [];
   const isInternal = hasOnlyInternalNetworks(state, spec);
   const routes = listPortRoutes(state, service);
+  const { formerRoutes } = withFormerRoutes(state, spec);
   const limited: LimitedPort[] = [];
   for (const port of ports) {
     if (isInternal) limited.push({ port, limit: { kind: "internal" } });
@@ -77,7 +79,7 @@ export function listLimitedPorts(
     const limit =
       findDatabase(port, ports) ??
       findBypassedRoute(port, routes) ??
-      findFormerRoute(toOwnExposure(service, port), service.formerRoutes);
+      toFormerLimit(findFormerRoute(formerRoutes, port));
     if (limit !== undefined) limited.push({ port, limit });
   }
   return limited;
@@ -104,18 +106,12 @@ export function listLimitedFrontendPorts(
         limit ??= findDatabase(backend.port);
         limit ??= findBypassedRoute(backend.port, listPortRoutes(state, backend.service));
       }
-      limit ??= findFormerRoute(exposure, record.formerRoutes);
+      const backendPorts = backends.map((each) => each.port);
+      limit ??= toFormerLimit(findFormerRoute(record.formerRoutes, port, backendPorts));
       if (limit !== undefined) limited.push({ port, limit });
     }
   }
   return limited;
-}
-
-/** Returns a spec to save, with what keeps its ports private besides its routes. */
-export function withFormerRoutes(state: ClusterState, spec: ServiceSpec): ServiceSpec {
-  const formerRoutes = state.services.get(serviceKeyOf(spec))?.formerRoutes;
-  const { formerRoutes: _restored, ...rest } = spec;
-  return formerRoutes ? { ...rest, formerRoutes: [...formerRoutes] } : rest;
 }
 
 /** A number in the middle of a range, as of a media server, is a database's only by chance. */
@@ -134,11 +130,7 @@ function findBypassedRoute(port: PortSpec, routes: readonly PortRoute[]): PortLi
   return route && { kind: "route", route: route.name };
 }
 
-function findFormerRoute(
-  exposure: Exposure,
-  routes: readonly FormerRoute[] = [],
-): PortLimit | undefined {
-  const route = routes.find((each) => hadRoute(exposure, each));
+function toFormerLimit(route: { readonly name: string } | undefined): PortLimit | undefined {
   return route && { kind: "route", route: route.name, isFormer: true };
 }
 

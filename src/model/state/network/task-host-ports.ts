@@ -6,7 +6,7 @@ import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { type Observations, statusOf } from "../observations.ts";
 import { isFinal, type Task, type TaskStatus } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
-import { createClientFinder, listPrivateClients } from "./port-clients.ts";
+import { createTaskClientFinder, listPrivateClients } from "./port-clients.ts";
 import type { ProxyPorts } from "./private-ports.ts";
 
 type TaskHostPort = Pick<PortSpec, "protocol" | "address"> & {
@@ -50,7 +50,7 @@ function listPortsOf(
     ({ hostPort, protocol }) =>
       !ports.some((port) => port.published === hostPort && port.protocol === protocol),
   );
-  const findClients = createClientFinder(inputs, service, ports);
+  const findClients = createTaskClientFinder(inputs, service, ports);
   return ports.flatMap((port) => {
     const { protocol, address } = port;
     const numbers =

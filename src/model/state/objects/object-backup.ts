@@ -5,7 +5,7 @@ import type { CommandOf } from "../apply-result.ts";
 import { isProvisional, oldestFirst } from "../claims/claims.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { isAddressFree } from "../fsm/apply-addresses.ts";
-import { withFormerRoutes } from "../network/private-ports.ts";
+import { withFormerRoutes } from "../network/legacy-former-routes.ts";
 import { pinClasses } from "../routes/route-classes.ts";
 import { desiredReplicas } from "../scaling.ts";
 import type { SavedObject } from "./object-commands.ts";

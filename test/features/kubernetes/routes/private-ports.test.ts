@@ -1,7 +1,6 @@
-// A port that bypasses a restricted route stays private until someone opens it on purpose.
+// A port that bypasses a restricted route is private for as long as that route exists.
 
 import t from "tap";
-import { serviceKey } from "../../../../src/lib/index.ts";
 import type { ClusterState } from "../../../../src/model/state/index.ts";
 import {
   listLimitedFrontendPorts,
@@ -82,125 +81,83 @@ const losses: Record<string, (kube: KubeHarness) => Promise<unknown>> = {
   "another backend": (kube) =>
     kube.apply(admin(office, { rules: [rule("shop.test", "/admin", "b")] })),
   "another selector": (kube) => kube.apply(backend("2")),
-  "other pod labels": (kube) => kube.apply(deployment("2")),
-  "a renamed port": async (kube) => {
-    await kube.apply(balancer("http"));
-    await kube.delete("Ingress", "admin");
-    await kube.apply(balancer("web"), deployment("1", { name: "web" }));
-  },
-  "a new target that the pods lack so far": (kube) => kube.apply(balancer("web")),
-  "another container port": async (kube) => {
-    await kube.delete("Ingress", "admin");
-    await kube.apply(balancer(9090), deployment("1", { containerPort: 9090 }));
-  },
-  "a rollback to other labels": async (kube) => {
-    await kube.apply(backend("2"), deployment("2", {}, 1));
-    kube.run();
-    const service = serviceKey("default", "a");
-    kube.cluster.submit({ kind: "roll_back_service", service, nowMs: kube.cluster.now });
-    kube.run();
-    await kube.apply(deployment("3"));
-  },
-  "two deletions that pass their checks at the same time": async (kube) => {
-    await kube.apply(admin(office, { rules: [rule("other.test", "/", "a")] }, "other"));
-    for (const object of recordsOf(kube.cluster.state, "route").values())
-      kube.cluster.submit({ kind: "delete_object", object, basedOn: object.version, nowMs: 0 });
-    kube.sync();
-  },
+  "other pod labels": (kube) => kube.apply(deployment("2", { hostPort: undefined }, 10)),
 };
 
 for (const [name, lose] of Object.entries(losses)) {
-  t.test(`ports stay private after ${name}, also in a restore`, async (t) => {
+  t.test(`ports are public after ${name}, as on a new cluster`, async (t) => {
     await using kube = await start(admin());
     const plan = createPlanner(kube);
-    plan();
+    const findClients = () => plan().publishedPorts.find(({ port }) => port === 8088)?.allow;
+    t.ok(findClients());
     await lose(kube);
     kube.run();
-    t.same(listPrivate(kube.cluster.state), both);
-    t.ok(plan().publishedPorts.find(({ port }) => port === 8088)?.allow);
-    t.same(listPrivate(await restore(kube)), both);
+    t.same([listPrivate(kube.cluster.state), findClients()], [[], undefined]);
+    t.same(listPrivate(await restore(kube)), []);
   });
 }
 
-t.test("ports stay private when a route has led only to a relabeled pod", async (t) => {
-  await using kube = await start(backend("2"), admin());
-  t.same(listPrivate(kube.cluster.state), []);
-  for (const tier of ["2", "1"]) {
-    const [body] = await kube.list("Pod");
-    body.metadata.labels.tier = tier;
-    t.has(await kube.request("PUT", kube.pathOf(body), { body }), { status: 200 });
-    t.same(listPrivate(kube.cluster.state), both);
-    t.same(listPrivate(await restore(kube)), both);
-  }
-});
-
-t.test("a balancer stays private while its workload is replaced", async (t) => {
-  for (const targetPort of [8080, "http"]) {
-    await using kube = await start(balancer(targetPort), admin());
-    await kube.delete("Deployment", "a");
-    kube.run();
-    await kube.delete("Ingress", "admin");
-    await kube.apply(deployment("2"), balancer("http"));
-    t.same(listPrivate(kube.cluster.state), [8088]);
-  }
-});
-
-t.test("a host port that returns without its Ingress stays private", async (t) => {
+t.test("ports are private while a route leads to an outgoing pod", async (t) => {
   await using kube = await start(admin());
-  await kube.apply(deployment("1", { hostPort: undefined }, 1));
-  await kube.delete("Ingress", "admin");
-  await kube.apply(deployment());
+  await kube.apply(deployment("2"));
   t.same(listPrivate(kube.cluster.state), both);
 });
 
-t.test("a commit that removes the route leaves its ports private", async (t) => {
-  await using shop = await SyncedCluster.start();
-  const files = [deployment(), backend(), balancer(), admin()].map((each) => ({
-    ...each,
-    metadata: { ...each.metadata, namespace: "shop" },
-  }));
-  await shop.sync(files);
-  shop.kube.run();
-  await shop.sync(files.slice(0, -1));
-  t.same([shop.objects, shop.drift], [["Deployment/a", "Service/a", "Service/lb"], []]);
-  t.same(listPrivate(shop.kube.cluster.state), both);
+t.test("ports are private while a route leads to a relabeled pod", async (t) => {
+  await using kube = await start(backend("2"), admin());
+  for (const [tier, expected] of [
+    ["2", both],
+    ["1", []],
+  ] as const) {
+    const [body] = await kube.list("Pod");
+    body.metadata.labels.tier = tier;
+    t.has(await kube.request("PUT", kube.pathOf(body), { body }), { status: 200 });
+    t.same(listPrivate(kube.cluster.state), expected);
+  }
 });
 
-t.test("a removal says how to open the ports, and that opens them", async (t) => {
+t.test("the removal of a route names the ports that it opens", async (t) => {
   await using kube = await start(admin());
   const { warnings } = await kube.request("DELETE", kube.pathOf(admin()));
-  t.match(
-    warnings,
-    /Port 8088\/tcp .* stays private, .* shop.test\/admin .*skein.internal\/public/,
-  );
-  t.match(warnings, /Port 8089\/tcp .* stays private, .*hostIP: 0.0.0.0/);
+  t.match(warnings, "Port 8088/tcp of Service default/lb is no longer private");
+  t.match(warnings, "Port 8089/tcp of default/a is no longer private");
   t.same(await kube.list("Ingress"), [], "an uninstall leaves nothing");
-  t.match((await kube.tryApply(balancer("http"))).warnings, "stays private");
-  await kube.apply(balancer(8080, confirmed), deployment("1", { hostIP: "0.0.0.0" }));
-  t.same(listPrivate(kube.cluster.state), []);
-  await kube.apply(
-    { ...balancer(), spec: { ports: [{ port: 22 }] } },
-    deployment("1", { hostPort: undefined }),
-  );
-  kube.run();
-  t.same(listPrivate(kube.cluster.state), []);
-  await kube.apply(balancer(), deployment());
-  t.same(listPrivate(kube.cluster.state), both, "after a rollback");
 });
 
 t.test("ports open with their route, and with no other", async (t) => {
   await using kube = await start(admin());
-  await kube.apply(backend("2"), deployment("2"), admin(confirmed));
-  t.same(listPrivate(kube.cluster.state), [], "after a change that came in two parts");
-  await kube.apply(admin());
-  await kube.delete("Ingress", "admin");
   await kube.apply(ingress("blog", { rules: [rule("blog.test", "/", "a")] }));
   t.same(listPrivate(kube.cluster.state), both);
   const plan = createPlanner(kube);
   plan();
-  t.match((await kube.tryApply(admin({}))).warnings, "8088/tcp of Service default/lb is no longer");
+  const { warnings } = await kube.tryApply(admin(confirmed));
+  t.match(warnings, "8088/tcp of Service default/lb is no longer");
   t.same(listPrivate(kube.cluster.state), []);
   t.notOk(plan().publishedPorts.some(({ allow }) => allow));
+});
+
+t.test("ports that 0.6 kept private for a deleted route open only with a commit", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  cluster.state = { ...cluster.state, rules: 10 };
+  const inShop = (...objects: readonly ReturnType<typeof manifest>[]) =>
+    objects.map((each) => ({ ...each, metadata: { ...each.metadata, namespace: "shop" } }));
+  const files = inShop(deployment(), backend(), balancer());
+  await shop.sync([...files, ...inShop(admin())]);
+  shop.kube.run();
+  await shop.sync(files);
+  t.same(listPrivate(cluster.state), both, "during the upgrade");
+  t.same(listPrivate(await restore(shop.kube)), both, "in a restore of 0.6");
+  cluster.upgrade();
+  t.same(shop.drift, []);
+  await shop.sync(files, { corrects: "all" });
+  await shop.patch("Deployment", "a", { spec: { replicas: 2 } });
+  t.same(listPrivate(cluster.state), both, "after an unchanged sync, and scaling");
+  t.same(listPrivate(await restore(shop.kube)), both, "in a later restore");
+  await shop.sync(inShop(deployment(), backend(), balancer("http")));
+  t.same(listPrivate(cluster.state), [8089]);
+  await shop.sync(inShop(deployment("2"), backend(), balancer("http")));
+  t.same(listPrivate(cluster.state), []);
 });
 
 t.test("a route with a wrong port keeps each port private, but only while it exists", async (t) => {
@@ -209,7 +166,7 @@ t.test("a route with a wrong port keeps each port private, but only while it exi
   await kube.apply(deployment("1", { name: "web" }));
   t.same(listPrivate(kube.cluster.state), both);
   await kube.delete("Ingress", "admin");
-  t.same(listPrivate(kube.cluster.state), [8089]);
+  t.same(listPrivate(kube.cluster.state), []);
 });
 
 t.test("a port does not lead around a refused route", async (t) => {
@@ -230,8 +187,8 @@ t.test("a port does not lead around a refused route", async (t) => {
     t.has(await kube.request("PUT", kube.pathOf(body), { body }), { status: 200 });
     await kube.apply(ingress("web", { rules: [rule("shop.test", "/x", "b")] }), balancer());
     t.same(listPrivate(kube.cluster.state), both, "after the rest of the manifest");
-    await kube.request("DELETE", kube.pathOf(refused));
-    t.same(listPrivate(kube.cluster.state), both, "after it is given up");
+    await kube.delete("Ingress", "admin.closed");
+    t.same(listPrivate(kube.cluster.state), [], "without its placeholder");
   }
 });
 
