@@ -90,6 +90,8 @@ export type StoredKind<T> = {
   validate?(object: T, context: WriteContext<T>): void;
   /** Runs for a valid object, unless nothing changed. It may report further findings. */
   compile?(object: T, context: WriteContext<T>): Compiled<T> | Promise<Compiled<T>>;
+  /** Says who gains access by content that the state has only sealed. Only the client reads it. */
+  describeAccess?(object: T, context: WriteContext<T>): readonly string[];
   /**
    * Repeats the checks that call `findings.alert`, on the presented object. The leader runs it
    * after each change of the object, and ignores its errors.

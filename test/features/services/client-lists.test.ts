@@ -1,5 +1,6 @@
 import t from "tap";
 import { planPromotion } from "../../../src/api/views/promotion-plan.ts";
+import { describeGainedAccess } from "../../../src/features/services/review/gained-access.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { activeRules } from "../../../src/model/state/routes/active-rules.ts";
 import { sync } from "../../automation/gitops/sync/compose-project.ts";
@@ -16,9 +17,11 @@ import {
   listDeployed,
   listUsers,
   locked,
+  lockedBy,
   office,
   site,
   toSecret,
+  user,
 } from "./client-lists.ts";
 
 const older = { allow: [office, home], basic_auth: [ann, eve] };
@@ -75,3 +78,70 @@ t.test("a Secret with more users than an Ingress admits says so", async (t) => {
   await kube.apply(namespace("shop"));
   t.match((await kube.tryApply(toSecret(...lines))).warnings, "only the first 1000 users");
 });
+
+const granted = (clients: string) => [`Access to shop.test/ is granted to ${clients}.`];
+
+t.test("a plan and a deploy name who gains access, and nobody else", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const steps = [
+    [older, []],
+    [{ allow: ["192.0.2.128/25"], basic_auth: [ann] }, []],
+    [older, granted(`the network ${office}, the network ${home}, the user eve`)],
+    [
+      { ...older, basic_auth: [user("ann", "B")] },
+      granted("the user ann with another password hash"),
+    ],
+    [{ allow: [office] }, ["shop.test/ is no longer restricted by basic_auth."]],
+    [{ allow: [office], basic_auth: [bob] }, []],
+  ] as const;
+  for (const [file, expected] of steps) {
+    for (const isDryRun of [true, false]) {
+      await sync(shop, compile(file), { isDryRun });
+      t.strictSame(selectGains(shop.warnings), expected);
+    }
+  }
+});
+
+t.test("a renamed service's route is compared with its predecessor's", async (t) => {
+  await using kube = await KubeHarness.start();
+  const { cluster } = kube;
+  cluster.submit({ kind: "put_services", specs: compile({ basic_auth: [ann] }), nowMs: 0 });
+  const before = cluster.state;
+  const specs = compile({ basic_auth: [ann, bob] }).map((spec) => ({ ...spec, name: "site" }));
+  cluster.submit({ kind: "put_services", specs, remove: [serviceKey("shop", "web")], nowMs: 0 });
+  const after = cluster.state;
+  t.strictSame(describeGainedAccess({ before, after }), granted("the user bob"));
+  t.strictSame(describeGainedAccess({ before, after, within: ["blog"] }), []);
+});
+
+t.test("kubectl is told who gains access by an Ingress, its Secret or a Service", async (t) => {
+  await using kube = await KubeHarness.start();
+  const balancer = (...loadBalancerSourceRanges: string[]) => ({
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "db", namespace: "shop" },
+    spec: { type: "LoadBalancer", ports: [{ port: 7000 }], loadBalancerSourceRanges },
+  });
+  await kube.apply(namespace("shop"), site(office), toSecret(ann), balancer(office));
+  const steps = [
+    [site(office, home), granted(`the network ${home}`)],
+    [site(home), []],
+    [locked, ["shop.test/ is no longer restricted by allow."]],
+    [toSecret(ann, bob), granted("the user bob")],
+    [toSecret(bob), []],
+    [lockedBy("guests"), granted("the users in the Secret guests")],
+    [balancer(home), [`Access to Service shop/db is granted to the network ${home}.`]],
+  ] as const;
+  for (const [object, expected] of steps) {
+    for (const query of ["dryRun=All", ""]) {
+      const { warnings } = await kube.tryApply(object, { query });
+      t.strictSame(selectGains([warnings].flat()), expected);
+    }
+  }
+});
+
+function selectGains(warnings: readonly string[]): readonly string[] {
+  return warnings.flatMap(
+    (text) => text.match(/(?:Access to|shop\S+ is no longer restricted) .*?\.(?= |"|$)/g) ?? [],
+  );
+}

@@ -8,7 +8,7 @@ import type { KubeHarness } from "../kubernetes/harness.ts";
 import { ingress, rule } from "../kubernetes/routes/fixture.ts";
 
 export const [office, home] = ["192.0.2.0/24", "198.51.100.7"];
-const user = (name: string, password = "A") => `${name}:{SHA}${password.repeat(27)}=`;
+export const user = (name: string, password = "A") => `${name}:{SHA}${password.repeat(27)}=`;
 export const [ann, bob, eve] = [user("ann"), user("bob"), user("eve")];
 
 type File = {
@@ -40,11 +40,12 @@ export function site(...allow: readonly string[]) {
   return ingress("shop/web", { rules }, { [`${nginx}/allowlist-source-range`]: allow.join(", ") });
 }
 
-export const locked = ingress(
-  "shop/web",
-  { rules },
-  { [`${nginx}/auth-type`]: "basic", [`${nginx}/auth-secret`]: "users" },
-);
+export function lockedBy(secret: string) {
+  const annotations = { [`${nginx}/auth-type`]: "basic", [`${nginx}/auth-secret`]: secret };
+  return ingress("shop/web", { rules }, annotations);
+}
+
+export const locked = lockedBy("users");
 
 export function toSecret(...users: readonly string[]) {
   const metadata = { name: "users", namespace: "shop" };

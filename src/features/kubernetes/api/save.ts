@@ -73,6 +73,7 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   const compiled = (await kind.compile?.(object, context)) ?? {};
   findings.throwIfInvalid(resource, name);
   await commit(operation, transaction, write, compiled);
+  for (const text of kind.describeAccess?.(object, context) ?? []) findings.warn("", text);
   await cleanUpGuard(operation);
   return await readBack(operation, transaction, write);
 }

@@ -1,12 +1,10 @@
 // Keeps `skein up` from putting back a value of a Secret that has been rotated away.
 
 import type { ISecret } from "kubernetes-models/v1/Secret";
-import type { ClusterState } from "../../../model/state/index.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
-import { listUsersSecrets } from "../../../model/state/routes/users-secrets.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
-import { nameOf, namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
+import { holdsUsers } from "./secret-users.ts";
 
 /** Gives each key with an earlier value its deployed one, in place, and says so. */
 export async function keepNewerValues(
@@ -16,12 +14,12 @@ export async function keepNewerValues(
 ): Promise<void> {
   const { data = {} } = secret;
   // Keeping such a value whole would keep a user whom the manifest removes.
-  const usersKeys = findUsersKeys(view.state, secret);
   const deployed = new Map(Object.entries(previous?.data ?? {}));
   const changed = new Map(
     Object.entries(data)
       .filter(
-        ([key, text]) => deployed.has(key) && deployed.get(key) !== text && !usersKeys.has(key),
+        ([key, text]) =>
+          deployed.has(key) && deployed.get(key) !== text && !holdsUsers(view.state, secret, key),
       )
       .map(([key, text]) => [key, Buffer.from(text, "base64")]),
   );
@@ -33,12 +31,4 @@ export async function keepNewerValues(
       "keeps the deployed value, because the manifest holds one that was replaced. Get the new value; or, to go back to the old one, add --revert-secrets to up",
     );
   }
-}
-
-/** Returns the keys from which a route reads its users. */
-function findUsersKeys(state: ClusterState, secret: ISecret): ReadonlySet<string> {
-  const uses = listUsersSecrets(state).filter(
-    ({ namespace, name }) => namespace === namespaceOf(secret) && name === nameOf(secret),
-  );
-  return new Set(uses.flatMap(({ key }) => key ?? Object.keys(secret.data ?? {})));
 }

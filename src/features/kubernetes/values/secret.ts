@@ -5,6 +5,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import type { Resource } from "../resource.ts";
 import { dataColumn, storeContent, validateContent } from "./content.ts";
+import { describeNewUsers } from "./secret-users.ts";
 
 const requiredKeys = new Map([
   ["kubernetes.io/tls", ["tls.crt", "tls.key"]],
@@ -51,6 +52,7 @@ export function createSecretResource(valueSets: ValueSets): Resource<ISecret> {
         validateContent(secret, context);
         validateType(secret, findings);
       },
+      describeAccess: describeNewUsers,
       inspect: (secret, { findings }) => validateType(secret, findings),
       ...storeContent<ISecret>(valueSets),
     },

@@ -19,7 +19,7 @@ export type Route = {
   readonly key: ServiceKey;
   /** A service's own rule has the container's port, and any other its object and backend's port. */
   readonly rule: Pick<HostRoute, "host" | "path" | "options"> &
-    Partial<Pick<ActiveRule, "isExact" | "object">> & {
+    Partial<Pick<ActiveRule, "isExact" | "object" | "usersSecret">> & {
       readonly port?: number;
       readonly backendPort?: number | string | undefined;
     };

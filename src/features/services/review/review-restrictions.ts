@@ -3,12 +3,11 @@
 import { diagnoseAuthenticator } from "../../../api/views/authenticator-status.ts";
 import { servingPorts } from "../../../api/views/ingress-urls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
-import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import { portsConflict } from "../../../model/spec/network/port-claims.ts";
 import { namesAddress } from "../../../model/spec/network/public-ports.ts";
-import { hasNewerRestriction, listRestrictions } from "../../../model/spec/network/restrictions.ts";
+import { hasNewerRestriction } from "../../../model/spec/network/restrictions.ts";
 import { requiresHttps } from "../../../model/state/certificates/views.ts";
 import {
   allowedSourcesOf,
@@ -30,10 +29,10 @@ import {
   listLimitedPorts,
 } from "../../../model/state/network/private-ports.ts";
 import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
-import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { findServiceBackend, listRestrictedRules } from "../../../model/state/routes/backends.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { type Finding, toWarnings } from "./finding.ts";
+import { describeGainedAccess } from "./gained-access.ts";
 import {
   createRouteFinder,
   isPlaceholderRoute,
@@ -58,7 +57,7 @@ export function reviewRestrictions(
   const reviewed = [...new Set([...changed, ...submitted])];
   return [
     ...reviewOpened(change, listDiffering(before, after)),
-    ...toWarnings(describeOpenedFrontends(change)),
+    ...toWarnings(describeGainedAccess(change)),
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
     ...toWarnings(describeMissingHttps(reviewed, deps)),
@@ -93,13 +92,7 @@ function reviewOpened(change: ProposedChange, replaced: readonly Route[]): reado
     if (next === undefined || isPlaceholderRoute(after, next)) return [];
     if (splitServiceKey(next.key).namespace !== splitServiceKey(key).namespace) return [];
     const refusal = checkOpening(change, old, next);
-    if (refusal !== undefined) return { kind: "error", code: "conflict", message: refusal };
-    const kept = listRestrictions(next.rule.options);
-    const lost = listRestrictions(rule.options).filter((name) => !kept.includes(name));
-    if (lost.length === 0) return [];
-    const effect = kept.length === 0 ? ", and is served to everyone" : "";
-    const message = `${hostRouteName(rule)} is no longer restricted by ${lost.join(" and ")}${effect}.`;
-    return { kind: "warning", message };
+    return refusal === undefined ? [] : { kind: "error", code: "conflict", message: refusal };
   });
 }
 
@@ -123,21 +116,6 @@ function runsOtherVersion({ after, services }: ProposedChange, key: ServiceKey):
   return tasksOf(after, key)
     .filter(({ desired }) => desired === "running")
     .some((task) => !sameValue({ ...templateOf(after, task), labels: wanted.labels }, wanted));
-}
-
-function describeOpenedFrontends(change: ProposedChange): readonly string[] {
-  const differences = diffMaps(
-    recordsOf(change.before, "frontend"),
-    recordsOf(change.after, "frontend"),
-  );
-  return differences.flatMap(({ before, after }) => {
-    if (before === undefined || after === undefined || !isVisible(change, after)) return [];
-    const wasRestricted = allowedSourcesOf(change.before, before) !== undefined;
-    const staysRestricted = allowedSourcesOf(change.after, after) !== undefined;
-    if (!wasRestricted || staysRestricted || listPublishedPorts(after.record).length === 0)
-      return [];
-    return `${describeObject(after)} is no longer restricted, and its published ports are open to everyone.`;
-  });
 }
 
 /** A proxy outlives its daemon, with the routes that it had. */
