@@ -60,7 +60,12 @@ async function findChanged(
   const { client, signal } = session;
   const quiet = { ...session, note: () => undefined };
   try {
-    const services = await prepareServices(quiet, manifest, { isDryRun: true, only, files });
+    const services = await prepareServices(quiet, manifest, {
+      isDryRun: true,
+      onlyCompares: true,
+      only,
+      files,
+    });
     const body = { services, dryRun: true };
     const { changes } = await client.call("applyServices", { body, signal });
     return new Set(changes.filter(({ action }) => action === "update").map(({ name }) => name));

@@ -49,7 +49,8 @@ export async function deploy(
   const { namespace } = manifest;
   const { isDryRun, files, pull, removeOrphans, queue = true } = options;
   using commitLookup = isDryRun ? undefined : new CommitLookup(context, files);
-  const { services, takeover } = await prepareDeploy(context, manifest, options);
+  const { values, takeover } = await prepareDeploy(context, manifest, options);
+  let { services } = values;
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
   await options.checkServices?.(services);
@@ -81,8 +82,9 @@ export async function deploy(
       removed.length > 0 || (await preview()).changes.some(({ action }) => action !== "none"),
   );
   const apply = () => (isDryRun ? submit(true) : retry(() => submit(false, commit)));
-  // Nothing is stopped or adopted for services that the cluster would reject.
-  if (takeover) await preview();
+  // Nothing is stored, stopped or adopted for services that the cluster would reject.
+  if (takeover || (values.hasChanges && !isDryRun)) await preview();
+  services = await values.store();
   const applied = await (takeover ? takeover(apply) : apply());
   const verb = isDryRun ? "would remove" : "removed";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);

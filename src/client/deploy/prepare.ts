@@ -8,7 +8,7 @@ import { resolvePwdMounts, syncManifestFiles } from "./file-sync/deploy-steps.ts
 import type { FileSyncOptions } from "./file-sync/options.ts";
 import type { BuildOptions } from "./images/built-images.ts";
 import { uploadRegistryLogins } from "./images/upload-logins.ts";
-import { type StageSecretsOptions, stageSecrets } from "./secrets/stage-secrets.ts";
+import { planValues, type StageSecretsOptions } from "./secrets/stage-secrets.ts";
 import type { TakeoverOptions } from "./takeover/deploy-steps.ts";
 
 export type PrepareOptions = BuildOptions &
@@ -25,11 +25,12 @@ export async function prepareServices(
   source: Manifest,
   options: PrepareOptions,
 ): Promise<ServiceSpec[]> {
-  const { services, takeover } = await prepareDeploy(context, source, options);
+  const { values, takeover } = await prepareDeploy(context, source, options);
+  const services = await values.store();
   return takeover ? await takeover(async () => services) : services;
 }
 
-/** Returns the specs to apply, and the takeover that has to precede them, if any. */
+/** Returns the planned values with their specs, and the takeover that precedes those, if any. */
 export async function prepareDeploy(
   context: DeployContext,
   source: Manifest,
@@ -39,9 +40,8 @@ export async function prepareDeploy(
   const relative = await resolvePwdMounts(context, source, options);
   const { prepareTakeover, takeOver } = await import("./takeover/deploy-steps.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
-  const services = await uploadDependencies(context, manifest, options);
   return {
-    services,
+    values: await planDependencies(context, manifest, options),
     adoptions: steps?.adoptions ?? [],
     takeover: options.isDryRun
       ? undefined
@@ -61,6 +61,12 @@ export async function uploadDependencies(
   source: Manifest,
   options: PrepareOptions,
 ): Promise<ServiceSpec[]> {
+  const values = await planDependencies(context, source, options);
+  return await values.store();
+}
+
+/** Uploads all but the secrets and configs, which a refused deploy must leave as they are. */
+async function planDependencies(context: DeployContext, source: Manifest, options: PrepareOptions) {
   const { isDryRun, only, registryAuth = true } = options;
   const built = await buildImages(context, source, options);
   const synced = await syncManifestFiles(context, built, options);
@@ -71,13 +77,10 @@ export async function uploadDependencies(
   const beforeStoring = async (secrets: ReadonlyMap<string, Buffer>) => {
     await checkBackupSecrets(context, services, secrets);
   };
-  const manifest = await stageSecrets(
-    context,
-    { ...synced, services },
-    { ...options, beforeStoring },
-  );
+  const manifest = { ...synced, services };
+  const values = await planValues(context, manifest, { ...options, beforeStoring });
   if (registryAuth && !isDryRun) await uploadRegistryLogins(context, manifest);
-  return [...manifest.services];
+  return values;
 }
 
 async function buildImages(

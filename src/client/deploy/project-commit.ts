@@ -20,7 +20,7 @@ export class CommitLookup implements Disposable {
     const directory = resolve(context.workingDirectory, projectPath);
     this.#id = files.every(({ name }) => name === "-")
       ? Promise.resolve(undefined)
-      : findBuildCommit(git, directory, 0).then((commit) => commit?.id);
+      : findBuildCommit(git, directory, 0);
     this.#isDirty = this.#id.then(
       (id) => id !== undefined && hasUncommittedChanges(git, directory),
     );

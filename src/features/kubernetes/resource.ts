@@ -84,8 +84,8 @@ export type StoredKind<T> = {
   setDefaults?(object: T): void;
   /** Adds what no field manager owns, in place. Name, namespace and uid are set by now. */
   prepare?(object: T, context: WriteContext<T>): void;
-  /** Undoes changes back to earlier values, in place. Runs only if the client asks for that. */
-  keepNewerValues?(object: T, context: WriteContext<T>): Promise<void>;
+  /** Refuses changes back to earlier values. Runs only if the client asks for that. */
+  refuseStale?(object: T, context: WriteContext<T>): Promise<void>;
   /** Field types and `metadata` are already checked, but required fields may be missing. */
   validate?(object: T, context: WriteContext<T>): void;
   /** Runs for a valid object, unless nothing changed. It may report further findings. */

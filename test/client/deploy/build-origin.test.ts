@@ -125,17 +125,16 @@ function openProject(t: Test, { hasGit = true } = {}) {
   };
 }
 
-t.test("production keeps its image after a branch was built for staging", async (t) => {
+t.test("production refuses the image of a branch that was built for staging", async (t) => {
   const { up, onBranch, notes, countBuilds } = openProject(t);
   await up("prod");
   await onBranch(() => up("staging", { build: true }));
-  for (const flags of [{ isDryRun: true }, { build: false }, {}]) {
-    t.equal(await up("prod", flags), "released", JSON.stringify(flags));
-    t.match(notes(), /keeps the deployed image.* built for staging, from commit \w{7}\. .*--build/);
-  }
+  for (const flags of [{ isDryRun: true }, { build: false }, {}])
+    await t.rejects(up("prod", flags), /built for staging, from commit \w{7}\. .*--build/);
   t.equal(await up("staging"), "untested");
   t.equal(notes(), "");
   t.equal(countBuilds(), 2);
+  t.equal(await up("prod", { build: true }), "released");
 });
 
 t.test("the first deploy of the second namespace builds its own image", async (t) => {
@@ -146,7 +145,7 @@ t.test("the first deploy of the second namespace builds its own image", async (t
   await t.rejects(up("prod", { build: false }), { message: /built for staging.* --no-build/ });
   t.equal(await up("prod"), "released");
   run("git", "checkout", "feature");
-  t.equal(await up("staging"), "untested", "staging does not get production's in turn");
+  await t.rejects(up("staging"), /built for prod/, "staging does not get production's in turn");
 });
 
 t.test("a build of the checked-out commit is deployed to both namespaces", async (t) => {
@@ -166,30 +165,28 @@ t.test("a build that may differ from the commit stays in its namespace", async (
   ];
   for (const { reason, hasGit, variables } of cases) {
     await t.test(reason, async (t) => {
-      const { up, edit, commit, notes } = openProject(t, { hasGit });
+      const { up, edit, commit } = openProject(t, { hasGit });
       await up("prod");
       if (variables === undefined) edit("untested");
       else commit("untested");
       await up("staging", { build: true, ...(variables && { variables }) });
-      t.equal(await up("prod"), "released");
-      t.match(notes(), `was built for staging, ${reason}`);
+      await t.rejects(up("prod"), new RegExp(`was built for staging, ${reason}`));
     });
   }
 });
 
 t.test("a namespace of the same name in another cluster is another namespace", async (t) => {
-  const { up, onBranch, notes } = openProject(t);
+  const { up, onBranch } = openProject(t);
   await up("shop");
   await onBranch(() => up("shop", { build: true, cluster: "b" }));
-  t.equal(await up("shop"), "released");
-  t.match(notes(), "was built for shop in another cluster");
+  await t.rejects(up("shop"), /was built for shop in another cluster/);
 });
 
 t.test("`build -n` builds for that namespace, even if nothing deploys it", async (t) => {
   const { up, onBranch, build } = openProject(t);
   await up("prod");
   await onBranch(() => build("staging"));
-  t.equal(await up("prod"), "released");
+  await t.rejects(up("prod"), /built for staging/);
   t.equal(await up("staging"), "untested");
 });
 
@@ -206,7 +203,7 @@ t.test(
       run("docker", "buildx", "build");
       t.equal(await up("staging"), "untested");
     });
-    t.equal(await up("prod"), "first");
+    await t.rejects(up("prod"), /built for staging, from commit/);
   },
 );
 

@@ -135,7 +135,11 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
       await store("shop_key", next.keyPem);
       await untilServed("own.test", { ...trust, not: serial });
       const plan = async () => (await node.skein("plan", "-f", file("compose.yaml"))).stderr;
-      t.match(await plan(), /secret shop_chain keeps version 2/, "the former file is outdated");
+      t.match(
+        await plan(),
+        /secret shop_chain: .* version 2 has replaced/,
+        "the former file is outdated",
+      );
       const third = await certificateCrypto.sign(company, "own.test", Date.now());
       writeFileSync(file("chain.pem"), third.chainPem);
       writeFileSync(file("key.pem"), third.keyPem);

@@ -104,8 +104,8 @@ t.test("builds through DOCKER_HOST=ssh://", { skip, timeout: 300_000 }, async (t
     );
     t.match(await one.node.skein("up", "--no-wait", "-f", other), { status: 0 });
     t.match(await run("up", "--no-wait"), {
-      status: 0,
-      stderr: /keeps the deployed image.*--build/,
+      status: 7,
+      stderr: /is older than the deployed one.*--build/,
     });
     t.equal((await deployed()).image, pinned);
   });

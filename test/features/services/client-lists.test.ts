@@ -65,7 +65,7 @@ t.test("an Ingress returns to its earlier networks, also after its deletion", as
 t.test("a Secret returns to its earlier users, also after its deletion", async (t) => {
   await using kube = await KubeHarness.start();
   await kube.apply(namespace("shop"), locked, toSecret(ann, bob), toSecret(ann, eve));
-  await kube.apply(toSecret(ann, bob));
+  await kube.tryApply(toSecret(ann, bob), { query: "keepNewerValues=true" });
   t.strictSame(await listUsers(kube), [ann, bob]);
   await kube.delete("Secret", "users", "shop");
   await kube.apply(toSecret(ann, eve));

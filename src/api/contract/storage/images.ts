@@ -74,17 +74,6 @@ const contentAddressedImage = image.refine(
   "must end in @content: and a fingerprint",
 );
 
-/** The latest time that JavaScript can format as a date. */
-const maxDateMs = 8.64e15;
-
-/** The Git commit that was checked out when an image was built. */
-export const buildCommitSchema = z.object({
-  id: z.string().regex(/^[0-9a-f]{40,64}$/),
-  committedAtMs: z.int().nonnegative().max(maxDateMs),
-});
-
-export type BuildCommit = z.infer<typeof buildCommitSchema>;
-
 const deployedImageSchema = z.object({
   image: z.string(),
   platformImages: z.record(z.string(), z.string()).optional(),
@@ -114,20 +103,21 @@ export const routes = {
   compareBuild: {
     method: "POST",
     path: "/v1/images/compare",
-    summary: "Record the age and commit of a build, and compare it with deployed images",
+    summary: "Record the age of a build, and compare it with deployed images",
     body: z.strictObject({
       namespace: namespaceName,
       image: contentAddressedImage,
       /** How long ago the build last ran. */
       ageMs: z.int().nonnegative(),
-      commit: buildCommitSchema.optional(),
+      /** Ignored. The CLI of 0.6 sends it. */
+      commit: z.object({ id: z.string(), committedAtMs: z.number() }).optional(),
       dryRun: z.boolean(),
     }),
     response: z.object({
       /** The deployed image of the same name that was built last, if that was after this build. */
       newer: deployedImageSchema.extend({ ageMs: z.number() }).nullable(),
-      /** The deployed images of the same name whose commits are known, latest commit first. */
-      commits: z.array(deployedImageSchema.extend({ commit: buildCommitSchema })),
+      /** Always empty. The CLI of 0.6 requires it. */
+      commits: z.array(deployedImageSchema),
     }),
   },
   offerImage: {

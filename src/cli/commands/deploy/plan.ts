@@ -50,7 +50,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     const { upKubernetes } = await import("./kubernetes.ts");
     return await upKubernetes(session, { ...options, dryRun: true }, { ...files, names: [] });
   }
-  const { services, adoptions } = files
+  const prepared = files
     ? await prepareDeploy(session, await readProject(session, options, files), {
         isDryRun: true,
         onConflict: options.onConflict,
@@ -58,7 +58,9 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
         sync: options.sync,
         files,
       })
-    : { services: [], adoptions: [] };
+    : undefined;
+  const services = (await prepared?.values.store()) ?? [];
+  const adoptions = prepared?.adoptions ?? [];
   // The files may be pipes, which cannot be read twice.
   const projectWith = async (service: string, besides?: string) =>
     services.find(({ namespace, name }) => name === service && namespace !== besides)?.namespace;

@@ -33,6 +33,7 @@ export async function pull(
   const only = selectServices(manifest, names);
   const services = await prepareServices(session, manifest, {
     isDryRun: true,
+    onlyCompares: true,
     build: false,
     files,
     only,

@@ -1,11 +1,10 @@
-// Asks the user's Git checkout which commit a build came from, and how it relates to another.
+// Asks the user's Git checkout which commit a build came from.
 //
 // The commit is not put into the image as a label, since every commit would then restart services.
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { DeployContext } from "../../../api/client/deploy-context.ts";
-import type { BuildCommit } from "../../../api/contract/storage/images.ts";
 
 const maxReflogEntries = 5_000;
 
@@ -17,18 +16,18 @@ export async function findBuildCommit(
   context: DeployContext,
   directory: string,
   ageMs: number,
-): Promise<BuildCommit | undefined> {
+): Promise<string | undefined> {
   const trackedFiles = await readGit(context, directory, ["ls-tree", "--name-only", "HEAD"]);
   if (!trackedFiles) return undefined;
   const log = ["log", "--no-show-signature", "--date=unix"];
   if (ageMs === 0)
-    return parseCommit(await readGit(context, directory, [...log, "-1", "--format=%H %ct"]));
+    return parseCommit(await readGit(context, directory, [...log, "-1", "--format=%H"]));
   // The checkout may have moved since the build. Its reflog says when, with the latest move first.
   const reflog = await readGit(context, directory, [
     ...log,
     "--walk-reflogs",
     `--max-count=${maxReflogEntries}`,
-    "--format=%H %ct %gd",
+    "--format=%H %gd",
   ]);
   const builtAtMs = context.now() - ageMs;
   const precedesBuild = (line: string) => Number(/@\{(\d+)\}$/.exec(line)?.[1]) * 1000 <= builtAtMs;
@@ -44,26 +43,8 @@ export async function hasUncommittedChanges(
   return (await readGit(context, directory, args)) !== "";
 }
 
-/**
- * Ancestry decides if the checkout shows any. Otherwise the committer dates do: the commits are on
- * different branches, the clone is shallow, or it has not fetched the other commit.
- */
-export async function isOlderCommit(
-  context: DeployContext,
-  directory: string,
-  { local, deployed }: { readonly local: BuildCommit; readonly deployed: BuildCommit },
-): Promise<boolean> {
-  const isAncestor = async (first: BuildCommit, second: BuildCommit) => {
-    const args = ["merge-base", "--is-ancestor", first.id, second.id];
-    return (await readGit(context, directory, args)) !== undefined;
-  };
-  if (local.id === deployed.id || (await isAncestor(deployed, local))) return false;
-  return local.committedAtMs < deployed.committedAtMs || (await isAncestor(local, deployed));
-}
-
-function parseCommit(line = ""): BuildCommit | undefined {
-  const [, id, seconds] = /^([0-9a-f]{40,64}) (\d{1,11})\b/.exec(line) ?? [];
-  return id === undefined ? undefined : { id, committedAtMs: Number(seconds) * 1000 };
+function parseCommit(line = ""): string | undefined {
+  return /^[0-9a-f]{40,64}\b/.exec(line)?.[0];
 }
 
 /** Returns undefined if `git` fails or is not installed. */

@@ -6,7 +6,7 @@
 import { hash } from "node:crypto";
 import { z } from "zod";
 import type { DeployContext } from "../../../api/client/deploy-context.ts";
-import { type ContainerImage, listVariants } from "../../../model/spec/images/platform-images.ts";
+import { listVariants } from "../../../model/spec/images/platform-images.ts";
 import {
   type BuildSpec,
   containersOf,
@@ -19,7 +19,7 @@ import { UserState } from "../user-state.ts";
 import { findBuildCommit, hasUncommittedChanges } from "./build-commit.ts";
 import type { ImageBuilder } from "./builder.ts";
 import { findLocalVariants, type LocalVariant } from "./docker-command.ts";
-import { readAge } from "./keep-newer-build.ts";
+import { readAge } from "./stale-build.ts";
 
 const originSchema = z.object({
   id: z.string(),
@@ -42,8 +42,8 @@ export type ForeignBuild = {
   readonly reason: string;
   /** False if it may just as well be the wanted code, which a build then reproduces. */
   readonly isCertain: boolean;
-  /** What the namespace runs under that name, if it should keep that instead of building. */
-  readonly own?: ContainerImage | undefined;
+  /** The namespace runs another image of that name, which a new build would replace. */
+  readonly hasOwn: boolean;
 };
 
 /** Records and checks for which namespace the local images of a project were built. */
@@ -91,7 +91,7 @@ export class BuildOrigins {
     const commit =
       (await findBuildCommit(context, directory, ageMs)) ??
       (await findBuildCommit(context, directory, 0));
-    return { ...origin, commit: commit?.id };
+    return { ...origin, commit };
   }
 
   /** Returns undefined if the namespace may deploy the local image. */
@@ -106,16 +106,16 @@ export class BuildOrigins {
 
     const pinned = pinByContent(build.image, local.fingerprint);
     const users = new Set<string>();
-    let own: ContainerImage | undefined;
+    let hasOwn = false;
     for (const { spec } of await client.call("listServices", { query: {}, signal })) {
       for (const { template } of containersOf(spec.template)) {
-        const { image, platformImages } = template;
+        const { image } = template;
         if (!isPinned(image) || withoutPin(image) !== build.image) continue;
         // A one-off job may try an image that nobody has chosen to deploy.
         const isOwn = spec.namespace === namespace && oneOffOrigin(spec) === undefined;
         const isLocal = listVariants(template).includes(pinned);
         if (isOwn && isLocal) return undefined;
-        if (isOwn) own ??= { image, ...(platformImages && { platformImages }) };
+        if (isOwn) hasOwn = true;
         if (isLocal && spec.namespace !== namespace) users.add(spec.namespace);
       }
     }
@@ -123,10 +123,10 @@ export class BuildOrigins {
       const where = isThisCluster ? origin.namespace : `${origin.namespace} in another cluster`;
       const reason = `was built for ${where}, ${difference}`;
       const isCertain = origin.builtAtMs === local.builtAtMs;
-      return { reason, isCertain, own: isCertain ? own : undefined };
+      return { reason, isCertain, hasOwn };
     }
     if (users.size === 0) return undefined;
-    return { reason: `is that of ${[...users].join(", ")}`, isCertain: false };
+    return { reason: `is that of ${[...users].join(", ")}`, isCertain: false, hasOwn };
   }
 
   /**
@@ -150,7 +150,7 @@ export class BuildOrigins {
     if (directory === undefined) return { inputs: { keysHash, isModified: false } };
     const commit = await findBuildCommit(context, directory, 0);
     const isModified = commit !== undefined && (await hasUncommittedChanges(context, directory));
-    return { commit: commit?.id, inputs: { keysHash, isModified } };
+    return { commit, inputs: { keysHash, isModified } };
   }
 
   #read({ image }: BuildSpec, local: LocalVariant): Origin | undefined {

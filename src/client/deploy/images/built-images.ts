@@ -20,12 +20,14 @@ import { mapImages } from "../../../model/spec/pod.ts";
 import { BuildOrigins, type ForeignBuild } from "./build-origin.ts";
 import { ImageBuilder } from "./builder.ts";
 import { findLocalVariants, fitsAny, type LocalVariant } from "./docker-command.ts";
-import { findNewerDeployedBuild, formatKeptNotice } from "./keep-newer-build.ts";
+import { refuseStaleBuild, staleBuildError } from "./stale-build.ts";
 import { pinVariants, uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
   readonly files: ParseManifestOptions;
   readonly isDryRun: boolean;
+  /** A dry run that is compared with what is deployed, and so may have stale inputs. */
+  readonly onlyCompares?: boolean | undefined;
   /** Builds only the images that these services need. */
   readonly only?: readonly ServiceSpec[] | undefined;
   /** True builds all images and false none. By default, missing images are built. */
@@ -48,11 +50,7 @@ export async function withBuiltImages(
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
     if (build === undefined) continue;
     const subject = { manifest, build, builder, origins };
-    const { local, needsBuild, kept } = await decideBuild(context, subject, options);
-    if (kept !== undefined) {
-      pins.set(image, kept);
-      continue;
-    }
+    const { local, needsBuild } = await decideBuild(context, subject, options);
     if (needsBuild && options.isDryRun)
       context.note(
         `${build.service}: ${image} would be built. To see the resulting changes, first run: skein build\n`,
@@ -60,17 +58,16 @@ export async function withBuiltImages(
     const variants = needsBuild && !options.isDryRun ? await origins.build(build) : local;
     const pinned = combineVariants(pinVariants(image, variants));
     if (pinned === undefined) continue;
-    const newer = await findNewerDeployedBuild(context, {
-      namespace: manifest.namespace,
-      service: build.service,
-      image: pinned.image,
-      reused: needsBuild ? undefined : local[0],
-      directory: builder.findDirectory(build),
-      isRequested: options.build === true,
-      isDryRun: options.isDryRun,
-    });
-    pins.set(image, newer ?? pinned);
-    if (newer !== undefined || options.isDryRun) continue;
+    if (!options.onlyCompares)
+      await refuseStaleBuild(context, {
+        namespace: manifest.namespace,
+        service: build.service,
+        image: pinned.image,
+        reused: needsBuild ? undefined : local[0],
+        isDryRun: options.isDryRun,
+      });
+    pins.set(image, pinned);
+    if (options.isDryRun) continue;
     const isBuilt = needsBuild || hasGeneratedName(manifest, build);
     for (const variant of variants) {
       const notices = await uploadImage(context, image, { ...variant, isBuilt });
@@ -107,8 +104,6 @@ type BuildDecision = {
    */
   readonly local: readonly LocalVariant[];
   readonly needsBuild: boolean;
-  /** The deployed image, if it stays because the local one belongs to another namespace. */
-  readonly kept?: ContainerImage;
 };
 
 async function decideBuild(
@@ -133,12 +128,13 @@ async function decideBuild(
   const fitting = found.filter((variant) => fitsAny(variant, platforms));
   const usable = (await builder.usesVariants(build)) ? fitting : fitting.slice(0, 1);
   if (options.build ?? policy === "build") return { local: usable, needsBuild: true };
-  const suspect = usable[0] && (await origins.findForeign(build, usable[0]));
+  const checked = options.onlyCompares ? undefined : usable[0];
+  const suspect = checked && (await origins.findForeign(build, checked));
   // Whoever forbids a build has asked for the local image, unless that is certainly the wrong one.
   const foreign = suspect?.isCertain || options.build !== false ? suspect : undefined;
   const local = foreign === undefined ? usable : [];
   const mayPull = !neverPulls(policy) && !hasGeneratedName(manifest, build);
-  const hasImage = local.length > 0 || foreign?.own !== undefined;
+  const hasImage = local.length > 0 || (foreign?.isCertain && foreign.hasOwn);
   if (mayPull && (!hasImage || refreshAfterMs(policy) !== undefined)) {
     const query = { image, namespace: manifest.namespace };
     const { isServed } = await client.call("isImageServed", { query, signal });
@@ -156,20 +152,15 @@ async function decideBuild(
   return { local, needsBuild: lacksPlatform && (await builder.buildsEveryPlatform(build)) };
 }
 
-/** Keeps the deployed image, since a plain deploy changes no code, or else builds one. */
+/** Builds an image for the namespace. A deploy without `--build` must not replace its code by that. */
 function avoidForeignBuild(
   { note }: DeployContext,
   { manifest, build: { service, image } }: BuildSubject,
-  { reason, own }: ForeignBuild,
+  { reason, isCertain, hasOwn }: ForeignBuild,
   options: BuildOptions,
 ): BuildDecision {
   const cause = `the local ${image} ${reason}`;
-  // The builds that are based on this image would still find the other namespace's in the engine.
-  const isBase = manifest.builds?.some(({ keys }) => listBases(keys).includes(service));
-  if (own !== undefined && (!isBase || options.build === false)) {
-    note(formatKeptNotice(service, cause));
-    return { local: [], needsBuild: false, kept: own };
-  }
+  if (isCertain && hasOwn) throw staleBuildError(service, cause);
   if (options.build === false) {
     throw new DeployError(
       "conflict",

@@ -3,6 +3,7 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { type DeployContext, DeployError } from "../../../api/client/deploy-context.ts";
+import type { RouteResponse } from "../../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { messageOf } from "../../../lib/index.ts";
 import {
@@ -10,6 +11,7 @@ import {
   type FileSpec,
   type Manifest,
   mapValueMounts,
+  type ServiceSpec,
   unmountedSecretsOf,
   valueMountsOf,
 } from "../../../model/spec/index.ts";
@@ -20,7 +22,6 @@ import {
 } from "../../../model/spec/storage/stored-value-spec.ts";
 import { refuseBlankSecrets } from "./blank-secrets.ts";
 import { createContentBudget } from "./content-budget.ts";
-import { findSecretVersionToKeep } from "./keep-newer-secret.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
 export type StageSecretsOptions = {
@@ -30,22 +31,34 @@ export type StageSecretsOptions = {
   readonly keepsValuesInUse?: boolean | undefined;
   /** Also stores the value of a secret that has been rotated away. */
   readonly revertSecrets?: boolean | undefined;
+  /** A dry run that is compared with what is deployed, and so may have stale inputs. */
+  readonly onlyCompares?: boolean | undefined;
 };
 
+type PutResult = RouteResponse<"putValue">;
 type Declared = FileSpec & Pick<ValueMount, "kind">;
 
+type PlannedValues = {
+  /** With the versions that the values would get. */
+  readonly services: ServiceSpec[];
+  /** Whether `store` would add a version, or make another one current. */
+  readonly hasChanges: boolean;
+  /** Stores the values, except in a dry run, and returns the services with their versions. */
+  store(): Promise<ServiceSpec[]>;
+};
+
 /**
- * Stages the configs and secrets that the services use, and writes their versions into the specs.
- * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
- * after all are read, with the secrets by name, unless there is nothing to store or check.
+ * Reads and checks the configs and secrets that the services use. Stored ones take effect with the
+ * services, so all changes cause a single rollout. `beforeStoring` runs after all are read, with
+ * the secrets by name, unless there is nothing to store or check.
  */
-export async function stageSecrets(
+export async function planValues(
   context: DeployContext,
   manifest: Manifest,
   options: StageSecretsOptions & {
     readonly beforeStoring: (secrets: ReadonlyMap<string, Buffer>) => Promise<unknown>;
   },
-): Promise<Manifest> {
+): Promise<PlannedValues> {
   const { files, isDryRun } = options;
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
@@ -68,54 +81,88 @@ export async function stageSecrets(
     }));
     await refuseBlankSecrets(context, drafts);
   }
-  const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
-  const versions = new Map<string, number>();
-  for (const [file, bytes] of contents) {
+  const put = (file: Declared, bytes: Buffer, dryRun: boolean) => {
     const { kind, name, labels = {}, isTemplate = false } = file;
     const isStaged = used.has(storedValueKey(file));
     const data = bytes.toString("base64");
-    const put = (dryRun: boolean) =>
-      context.client.call("putValue", {
-        params: { kind, name },
-        body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
-        signal: context.signal,
-      });
-    const preview = options.keepsValuesInUse ? await put(true) : undefined;
-    if (preview?.before?.usedBy.length) {
-      versions.set(storedValueKey(file), preview.before.version);
-      if (preview.version !== preview.before.version)
-        context.note(
-          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one. To deploy that: skein up\n`,
-        );
-      continue;
-    }
-    if (kind === "secret" && !options.revertSecrets) {
-      const local = { name, data, source: describeSource(file) };
-      const kept = await findSecretVersionToKeep(context, local);
-      if (kept !== undefined) {
-        versions.set(storedValueKey(file), kept);
-        continue;
-      }
-    }
-    const { version, before } = await put(isDryRun);
-    versions.set(storedValueKey(file), version);
-    // No service changes, so the output would not mention it otherwise.
-    if (!isStaged && before !== undefined && version !== before.version)
-      context.note(describeReplacement(manifest, file, isDryRun));
-    const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
-    if (!isStaged || version === before?.version || others.length === 0) continue;
-    context.note(
-      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}. To keep them apart, give it another name.\n`,
-    );
+    return context.client.call("putValue", {
+      params: { kind, name },
+      body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
+      signal: context.signal,
+    });
+  };
+  const versions = new Map<string, number>();
+  const writes: { file: Declared; bytes: Buffer; preview: PutResult }[] = [];
+  for (const [file, bytes] of contents) {
+    const preview = await put(file, bytes, true);
+    const deployed = findDeployedVersion(context, file, preview, options);
+    versions.set(storedValueKey(file), deployed ?? preview.version);
+    if (deployed === undefined) writes.push({ file, bytes, preview });
   }
+  return {
+    services: withVersions(manifest, versions),
+    hasChanges: writes.some(({ preview }) => preview.version !== preview.before?.version),
+    async store() {
+      for (const { file, bytes, preview } of writes) {
+        const result = isDryRun ? preview : await put(file, bytes, false);
+        versions.set(storedValueKey(file), result.version);
+        if (result.before === undefined || result.version === result.before.version) continue;
+        // No service changes, so the output would not mention it otherwise.
+        if (!used.has(storedValueKey(file)))
+          context.note(describeReplacement(manifest, file, isDryRun));
+        else noteOtherUsers(context, manifest, file, result.before.usedBy);
+      }
+      return withVersions(manifest, versions);
+    },
+  };
+}
+
+/**
+ * Returns the deployed version, if the services get that one and nothing is stored.
+ * @throws DeployError if the local value was rotated away
+ */
+function findDeployedVersion(
+  { note }: DeployContext,
+  file: Declared,
+  { version, before, superseded }: PutResult,
+  options: StageSecretsOptions,
+): number | undefined {
+  if (options.keepsValuesInUse && before?.usedBy.length) {
+    if (version !== before.version)
+      note(
+        `notice: using the deployed ${storedValueKey(file)}, which differs from the local one. To deploy that: skein up\n`,
+      );
+    return before.version;
+  }
+  if (superseded === undefined || options.revertSecrets || options.onlyCompares) return undefined;
+  // The services were rolled back to the local value.
+  if (superseded.version === superseded.deployedVersion) return superseded.version;
+  throw new DeployError(
+    "conflict",
+    `Cannot deploy the secret ${file.name}: ${describeSource(file)} holds the value of version ${superseded.version}, which version ${superseded.deployedVersion} has replaced. Nothing was changed. Get the new value; or, to go back to the old one, add --revert-secrets to up.`,
+  );
+}
+
+function withVersions({ services }: Manifest, versions: ReadonlyMap<string, number>) {
   const withVersion = (use: ValueMount) => {
     const version = versions.get(storedValueKey(use));
     return version === undefined ? use : { ...use, version };
   };
-  return {
-    ...manifest,
-    services: manifest.services.map((spec) => mapValueMounts(spec, withVersion)),
-  };
+  return services.map((spec) => mapValueMounts(spec, withVersion));
+}
+
+function noteOtherUsers(
+  { note }: DeployContext,
+  { services }: Manifest,
+  file: Declared,
+  users: readonly string[],
+): void {
+  const own = new Set(services.map(({ namespace, name }) => `${namespace}/${name}`));
+  const others = users.filter((service) => !own.has(service));
+  if (others.length === 0) return;
+  note(
+    `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}. To keep them apart, give it another name.\n`,
+  );
 }
 
 function describeReplacement({ services }: Manifest, file: Declared, isDryRun: boolean): string {

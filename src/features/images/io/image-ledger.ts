@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { type BuildCommit, buildCommitSchema } from "../../../api/contract/storage/images.ts";
 import { codeOf, type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { type ImageRecord, imageRecordSchema } from "../index.ts";
@@ -11,8 +10,8 @@ const maxBuilds = 1_000;
 const fileSchema = z.object({
   images: z.array(imageRecordSchema),
   refreshes: z.array(z.tuple([z.string(), z.number()])),
-  /** Absent in files from before 0.5. */
-  builds: z.array(z.tuple([z.string(), z.number(), buildCommitSchema.optional()])).default([]),
+  /** Absent in files from before 0.5. Those of 0.5 and 0.6 have a third item. */
+  builds: z.array(z.tuple([z.string(), z.number()], z.unknown())).default([]),
 });
 
 /**
@@ -23,8 +22,7 @@ export class ImageLedger {
   readonly #logger: Logger;
   readonly #records = new Map<string, ImageRecord>();
   #refreshes: readonly (readonly [image: string, atMs: number])[] = [];
-  #builds: readonly (readonly [image: string, atMs: number, commit?: BuildCommit | undefined])[] =
-    [];
+  #builds: readonly (readonly [image: string, atMs: number, ...unknown[]])[] = [];
 
   constructor(file: string, logger: Logger) {
     this.#file = file;
@@ -71,21 +69,17 @@ export class ImageLedger {
 
   /** Returns how long ago a client last built this pinned image, if one has told this node. */
   findBuild(image: string, nowMs: number) {
-    const [, atMs, commit] = this.#builds.find(([each]) => each === image) ?? [];
+    const [, atMs] = this.#builds.find(([each]) => each === image) ?? [];
     if (atMs === undefined) return undefined;
-    return { ageMs: Math.max(0, nowMs - atMs), ...(commit && { commit }) };
+    return { ageMs: Math.max(0, nowMs - atMs) };
   }
 
-  /** Keeps the latest time and commit, since several builds may have the same content. */
-  recordBuild(image: string, atMs: number, commit: BuildCommit | undefined): void {
-    const [, knownAtMs = atMs, knownCommit] = this.#builds.find(([each]) => each === image) ?? [];
+  /** Keeps the latest time, since several builds may have the same content. */
+  recordBuild(image: string, atMs: number): void {
+    const [, knownAtMs = atMs] = this.#builds.find(([each]) => each === image) ?? [];
     const latestMs = Math.max(atMs, knownAtMs);
-    const latestCommit = findLatestCommit([commit, knownCommit]);
     const others = this.#builds.filter(([each]) => each !== image);
-    this.#builds = [
-      ...others.slice(1 - maxBuilds),
-      latestCommit === undefined ? [image, latestMs] : [image, latestMs, latestCommit],
-    ];
+    this.#builds = [...others.slice(1 - maxBuilds), [image, latestMs]];
     this.#save();
   }
 
@@ -112,9 +106,4 @@ export class ImageLedger {
       "cannot access image ledger; some images may never be cleaned up; check the file and its disk",
     );
   }
-}
-
-export function findLatestCommit(commits: readonly (BuildCommit | undefined)[]) {
-  const known = commits.filter((commit) => commit !== undefined);
-  return known.sort((a, b) => b.committedAtMs - a.committedAtMs).at(0);
 }

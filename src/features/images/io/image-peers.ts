@@ -1,11 +1,7 @@
 // The peer RPC through which nodes find, transfer, list and prune each other's images.
 
 import { z } from "zod";
-import {
-  buildCommitSchema,
-  imageCopySchema,
-  imageTransferSchema,
-} from "../../../api/contract/storage/images.ts";
+import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
 import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
@@ -59,7 +55,7 @@ const responseSchemas = {
   /** Ends the backoff of an image whose pulls fail. */
   retry: z.null(),
   /** What clients have told the node about an image's build. */
-  build: z.object({ ageMs: z.number(), commit: buildCommitSchema.optional() }).nullable(),
+  build: z.object({ ageMs: z.number() }).nullable(),
   list: z.array(imageCopySchema),
   transfers: z.array(imageTransferSchema),
   unused: z.array(imageCopySchema),

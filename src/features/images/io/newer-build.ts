@@ -2,9 +2,6 @@
 //
 // An image's own creation time cannot tell: a cached build keeps that of its first run, and each
 // host has its own clock. So clients and nodes exchange only how long ago a build last ran.
-//
-// A new build may still be of old code. Only the client has the Git history to judge that, so it
-// gets the commits of the deployed images.
 
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
@@ -19,7 +16,6 @@ import {
 } from "../../../model/spec/index.ts";
 import { imagesOf, type Service } from "../../../model/state/index.ts";
 import type { ImageDeps } from "./image-deps.ts";
-import { findLatestCommit } from "./image-ledger.ts";
 
 const peerTimeoutMs = 3_000;
 
@@ -29,13 +25,13 @@ type Comparison = RouteResponse<"compareBuild">;
 /** Records the local build, and compares it with the deployed builds of the same name. */
 export async function compareBuild(
   deps: Deps,
-  { namespace, image, ageMs, commit, dryRun }: RouteRequest<"compareBuild">["body"],
+  { namespace, image, ageMs, dryRun }: RouteRequest<"compareBuild">["body"],
   options: Abortable,
 ): Promise<Comparison> {
   const { state, ledger, clock } = deps;
-  if (!dryRun) ledger.recordBuild(image, clock.now() - ageMs, commit);
-  // Outside Git, nothing is newer than a build that has just run.
-  if (ageMs === 0 && commit === undefined) return { newer: null, commits: [] };
+  if (!dryRun) ledger.recordBuild(image, clock.now() - ageMs);
+  // Nothing is newer than a build that has just run.
+  if (ageMs === 0) return { newer: null, commits: [] };
   const others = new Map<string, { service: Service; container: ContainerImage }>();
   for (const service of state.get().services.values()) {
     const { spec } = service;
@@ -49,22 +45,19 @@ export async function compareBuild(
     }
   }
   let newer: Comparison["newer"] = null;
-  const commits: Comparison["commits"] = [];
   for (const { service, container } of others.values()) {
     const { platformImages } = container;
     const deployed = { image: container.image, ...(platformImages && { platformImages }) };
-    const build = await findBuild(deps, container.image, options);
-    if (build?.commit !== undefined) commits.push({ ...deployed, commit: build.commit });
-    const deployedAgeMs = build?.ageMs ?? findDeployAge(service, container.image, clock.now());
+    const buildAgeMs = await findBuildAge(deps, container.image, options);
+    const deployedAgeMs = buildAgeMs ?? findDeployAge(service, container.image, clock.now());
     if (deployedAgeMs !== undefined && deployedAgeMs < (newer?.ageMs ?? ageMs))
       newer = { ...deployed, ageMs: deployedAgeMs };
   }
-  commits.sort((a, b) => b.commit.committedAtMs - a.commit.committedAtMs);
-  return { newer, commits };
+  return { newer, commits: [] };
 }
 
 /** Asks every node, since each client may have connected to another. */
-async function findBuild(deps: Deps, image: string, { signal }: Abortable) {
+async function findBuildAge(deps: Deps, image: string, { signal }: Abortable) {
   const { peers, ledger, clock } = deps;
   const { results } = await peers.fanOut(
     peers.nodes(),
@@ -75,10 +68,7 @@ async function findBuild(deps: Deps, image: string, { signal }: Abortable) {
     (build) => build !== null,
   );
   if (builds.length === 0) return undefined;
-  return {
-    ageMs: Math.min(...builds.map(({ ageMs }) => ageMs)),
-    commit: findLatestCommit(builds.map(({ commit }) => commit)),
-  };
+  return Math.min(...builds.map(({ ageMs }) => ageMs));
 }
 
 /** For an image whose build no node knows: how long ago its first known revision was created. */

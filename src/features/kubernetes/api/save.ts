@@ -62,8 +62,7 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   const context = { ...transaction, previous, stored, encode: backend.encode };
   kind.prepare?.(object, context);
   // Skein's own parameter, which `skein up` sends. kubectl and Helm write what they are told.
-  if (operation.query.get("keepNewerValues") === "true")
-    await kind.keepNewerValues?.(object, context);
+  if (operation.query.get("keepNewerValues") === "true") await kind.refuseStale?.(object, context);
   kind.validate?.(object, context);
   findings.throwIfInvalid(resource, name);
   checkSupport(resource, object, findings, stored && previous);

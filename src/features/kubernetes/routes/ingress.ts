@@ -7,7 +7,7 @@ import type { IIngressRule } from "kubernetes-models/networking.k8s.io/v1/Ingres
 import { automationsOf } from "../../../model/state/automation/records.ts";
 import { compareText } from "../../../model/state/index.ts";
 import { objectsOfKind } from "../../../model/state/objects/stored-object.ts";
-import { allowedByClasses, listStoredClasses } from "../../../model/state/routes/route-classes.ts";
+import { listStoredClasses } from "../../../model/state/routes/route-classes.ts";
 import { ingressAddressSource, listIngressAddresses } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
@@ -92,21 +92,15 @@ export const ingresses: Resource<IIngress> = {
   },
 };
 
-/** As in Kubernetes, a new Ingress without a class gets the newest default, which may be private. */
+/** An Ingress without a class gets the newest default, which may be private. */
 function setDefaultClass(
   { metadata, spec }: IIngress,
-  { view, previous, stored }: WriteContext<IIngress>,
+  { view, previous }: WriteContext<IIngress>,
 ): void {
   if (!spec || spec.ingressClassName || metadata?.annotations?.[classAnnotation] !== undefined)
     return;
-  if (previous) {
-    // Replacing an Ingress with its own manifest must not drop a restricted class.
-    const { ingressClassName } = previous.spec ?? {};
-    const isRestricted =
-      allowedByClasses(view.state, listStoredClasses(stored?.record)) !== undefined;
-    if (ingressClassName && isRestricted) spec.ingressClassName ??= ingressClassName;
-    return;
-  }
+  // As in Kubernetes, a later default does not reach an Ingress that never had a class.
+  if (previous && !previous.spec?.ingressClassName) return;
   const [newest] = [...objectsOfKind(view.state, "IngressClass").values()]
     .filter((object) => view.decode(object).metadata?.annotations?.[defaultAnnotation] === "true")
     .sort((a, b) => b.createdAtMs - a.createdAtMs || compareText(a.name, b.name));

@@ -37,9 +37,9 @@ export function createSecretResource(valueSets: ValueSets): Resource<ISecret> {
         if (encoded.length > 0) secret.data = { ...secret.data, ...Object.fromEntries(encoded) };
         delete secret.stringData;
       },
-      async keepNewerValues(secret, context) {
-        const { keepNewerValues } = await import("./keep-newer-values.ts");
-        await keepNewerValues(valueSets, secret, context);
+      async refuseStale(secret, context) {
+        const { refuseStaleValues } = await import("./stale-values.ts");
+        await refuseStaleValues(valueSets, secret, context);
       },
       validate(secret, context) {
         const { findings, previous = secret } = context;

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ApiClient } from "../../../../src/api/client/client.ts";
-import { stageSecrets } from "../../../../src/client/deploy/secrets/stage-secrets.ts";
+import { planValues } from "../../../../src/client/deploy/secrets/stage-secrets.ts";
 import { parseManifest } from "../../../../src/compose/parse-manifest.ts";
 import { startSecrets } from "../../../../src/features/secrets/io/start-secrets.ts";
 import { assert } from "../../../../src/lib/index.ts";
@@ -30,12 +30,12 @@ for (const kind of ["secret", "config"] as const) {
       assert(parsed.kind === "valid", "the file is valid");
       const notes: string[] = [];
       const session = quietSession(client, { note: (note) => notes.push(note) });
-      const { services } = await stageSecrets(session, parsed.manifest, {
+      const values = await planValues(session, parsed.manifest, {
         files,
         isDryRun: false,
         beforeStoring: async () => undefined,
       });
-      await submit({ kind: "put_services", specs: services, nowMs: 0 });
+      await submit({ kind: "put_services", specs: await values.store(), nowMs: 0 });
       return notes.join("");
     };
     t.match(await up(""), "shop_pw is empty", "the first version may be blank");

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ApiClient } from "../../../../src/api/client/client.ts";
-import { stageSecrets } from "../../../../src/client/deploy/secrets/stage-secrets.ts";
+import { planValues } from "../../../../src/client/deploy/secrets/stage-secrets.ts";
 import { quietSession } from "../../../cli/views.ts";
 import { parseValid } from "../../../compose/parse.ts";
 
@@ -12,7 +12,7 @@ t.test("secrets that multiply one variable are refused before any is stored", as
       services: { web: { image: "web", secrets: keys } },
       secrets: Object.fromEntries(keys.map((key) => [key, { environment: "LONG" }])),
     });
-    return stageSecrets(quietSession({} as ApiClient), parseValid(text, { environment }), {
+    return planValues(quietSession({} as ApiClient), parseValid(text, { environment }), {
       files: { files: [], environment, directory: "shop" },
       isDryRun: false,
       beforeStoring: () => Promise.reject(new Error("all are read")),

@@ -235,6 +235,15 @@ t.test(
   },
 );
 
+t.test("an Ingress that is replaced without its class does not keep it", async (t) => {
+  await using kube = await KubeHarness.start();
+  await decide(kube, "internal", office);
+  await kube.apply(site("internal"));
+  const replace = (body: object) => kube.request("PUT", kube.pathOf(site()), { body });
+  t.match((await replace(site())).body.message, "would open it to everyone");
+  t.equal((await replace(confirmPublic(site()))).body.spec.ingressClassName, undefined);
+});
+
 t.test("the proxy follows a class, also on a shared host and for a default backend", async (t) => {
   const { kube, expect } = await startRoutes(t);
   await decide(kube, "internal", office);
