@@ -59,20 +59,10 @@ export class Transaction implements RequestContext {
     else throw toStatusError(rejectionError(outcome));
   };
 
+  /** A refused command must not stay in the dry run, or it would pass as unchanged on a second try. */
   async #preview(command: Command): Promise<Outcome> {
-    const { state } = this.view;
-    const outcome = this.#simulate(command);
-    if (outcome.kind === "rejected") return outcome;
-    const { deployGate, policyGate } = this.#operation.backend;
-    const review = await deployGate.preview([command], this.caller, state);
-    if (review.refusal) return review.refusal;
-    const { refusal, warnings = [] } =
-      (await policyGate?.preview(command, this.caller, state)) ?? {};
-    return refusal ?? { ...outcome, warnings: [...review.warnings, ...warnings] };
-  }
-
-  #simulate(command: Command): Outcome {
     const { view } = this;
+    const { backend } = this.#operation;
     const message = checkVersionGates(command, view);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
     const denial = admitAuthor(this.caller.author, command, view);
@@ -80,9 +70,15 @@ export class Transaction implements RequestContext {
     const portRefusal = checkReservedPorts(command, view);
     if (portRefusal !== undefined) return portRefusal;
     const { state, outcome } = preview(view.state, command);
+    if (outcome.kind === "rejected") return outcome;
+    const review = await backend.deployGate.preview([command], this.caller, view.state);
+    if (review.refusal) return review.refusal;
+    const { refusal, warnings = [] } =
+      (await backend.policyGate?.preview(command, this.caller, view.state)) ?? {};
+    if (refusal) return refusal;
     this.view = { ...view, state };
-    this.#operation.backend.onDryRun?.(state);
-    return outcome;
+    backend.onDryRun?.(state);
+    return { ...outcome, warnings: [...review.warnings, ...warnings] };
   }
 }
 

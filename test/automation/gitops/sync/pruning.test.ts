@@ -115,3 +115,22 @@ t.test("what moves to a source that fails stays until that source is repaired", 
   t.strictSame(await other.sync([web()], { commit: "4" }), []);
   t.strictSame(await shop.sync([config("a")], { commit: "4" }), ["prune ConfigMap/gone"]);
 });
+
+t.test("a commit that the review refuses changes nothing, although it also prunes", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const claim = core("PersistentVolumeClaim", "data", { spec: claimSpec });
+  const database = (image: string) => {
+    const volumeMounts = [{ name: "data", mountPath: "/var/lib/mysql" }];
+    const volumes = [{ name: "data", persistentVolumeClaim: { claimName: "data" } }];
+    const template = pod("web", image, {
+      containers: [{ name: "db", image, volumeMounts }],
+      volumes,
+    });
+    return web(image, { replicas: 1, template });
+  };
+  await shop.sync([claim, database("mysql:8.4"), config("old")]);
+  shop.kube.run();
+  const before = shop.objects;
+  await t.rejects(shop.sync([claim, database("mysql:5.7"), config("new")]), /mysql:5\.7/);
+  t.strictSame(shop.objects, before);
+});
