@@ -37,7 +37,7 @@ t.test("the data of 0.6 loads completely", inCiTier, async (t) => {
   await startRecordedNodes(cluster);
 
   await t.test("the revoked user is not admitted", async (t) => {
-    // A source deploys its commit again after an upgrade. These commands wait for that.
+    // Not even a requested sync of the same commit lets him in.
     await Promise.all(["site", "wiki"].map((name) => cluster.sh(1, `skein source sync ${name}`)));
     await checkRevokedUser(t, cluster);
   });

@@ -47,9 +47,10 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const automations = allAutomations(facts().state).length > 0 && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
-      const { restrictedNamespaces = [], limits, addresses } = facts().state;
+      const { restrictedNamespaces = [], revocations, limits, addresses } = facts().state;
       const settings = {
         ...(restrictedNamespaces.length > 0 && { restrictedNamespaces: [...restrictedNamespaces] }),
+        ...(revocations && { revocations: [...revocations] }),
         ...(limits && { limits }),
         ...(addresses && isPrivateRange(addresses.range) && { privateRange: addresses.range }),
         ...(leftOut.length > 0 && { leftOut: [...leftOut] }),
@@ -78,6 +79,7 @@ function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteRe
     ...(view.owners && { owners: view.owners.filter(({ namespace }) => scope.has(namespace)) }),
     // Only an admin can restore them, and a restore with a deploy token records them again.
     restrictedNamespaces: undefined,
+    revocations: undefined,
     limits: undefined,
     ...(view.groups && { groups: filterByNamespace(view.groups, scope) }),
     storage: view.storage

@@ -13,6 +13,8 @@ import { ownershipSchema } from "../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../model/state/backups/cluster-backup.ts";
 import { finishedServiceSchema } from "../../model/state/backups/finished-service-schema.ts";
+import { revocationSchema } from "../../model/state/legacy/revocation-schema.ts";
+import { withWithheldRoutes } from "../../model/state/legacy/revocations.ts";
 import { limitsSchema } from "../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
@@ -57,11 +59,13 @@ export const contentSchema = savedValuesSchema.extend({
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
   restrictedNamespaces: z.array(z.string()).optional(),
+  /** Only in a backup of 0.6. */
+  revocations: z.array(revocationSchema).optional(),
   privateRange: z.string().optional(),
 });
 
 /** The restorable content of a backup. */
-export type BackupContent = Omit<z.infer<typeof contentSchema>, "services"> & {
+export type BackupContent = Omit<z.infer<typeof contentSchema>, "services" | "revocations"> & {
   readonly services: readonly ServiceSpec[];
 };
 
@@ -94,6 +98,7 @@ function selectContent(backup: CompleteBackup) {
     https,
     owners,
     restrictedNamespaces,
+    revocations: backup.revocations,
     storage,
     groups,
     objects,
@@ -157,8 +162,12 @@ export function parseContent(content: Record<string, unknown>, name: string): Ba
     const where = problem === undefined ? "" : ` at ${problem.path.join(".")}: ${problem.message}`;
     throw restoreError(name, `this version cannot parse it${where}`);
   }
+  const { revocations, ...saved } = parsed.data;
+  saved.automations &&= saved.automations.map((each) =>
+    each.kind === "source" ? withWithheldRoutes(each, revocations) : each,
+  );
   // Earlier versions also saved transient runs.
-  return { ...parsed.data, services: services.data.filter(isRestorable) };
+  return { ...saved, services: services.data.filter(isRestorable) };
 }
 
 /** Hashes the compact JSON, so that a reformatted file still matches. */

@@ -21,10 +21,10 @@ function compile(services: object, data: object = {}): readonly ServiceSpec[] {
 }
 
 /** A session with a cluster that has these services and objects. Other routes list nothing. */
-function connect(specs: readonly ServiceSpec[], objects: readonly object[] = []) {
+function connect(specs: readonly ServiceSpec[], objects: readonly object[] = [], backup = {}) {
   const responses: Record<string, unknown> = {
     listServices: specs.map((spec) => ({ spec })),
-    backup: { services: specs, hasObjects: objects.length > 0 },
+    backup: { services: specs, hasObjects: objects.length > 0, ...backup },
     backupObjects: { objects },
   };
   const call = async (route: string) => responses[route] ?? [];
@@ -190,4 +190,12 @@ t.test("an upgrade lists each Ingress with a password, and its next change says 
     (await kube.tryApply(site("default", { "proxy-body-size": size }))).warnings;
   t.match(await change("1m"), /a new default applies.*ssl-redirect/);
   t.notMatch(await change("2m"), "new default");
+});
+
+t.test("an upgrade lists the routes that keep out removed clients", async (t) => {
+  const record = (route: string, ...removed: string[]) => ({ namespace: "shop", route, removed });
+  const revocations = [record("a.test/", "1"), record("a.test/", "2"), record("gone.test/")];
+  const { session, notes } = connect([], [], { revocations });
+  await reportChangedDefaults(session, to07);
+  t.match(notes.join(""), /with the upgrade:\n {2}a.test\/ in shop\n.*next deploy or commit/);
 });

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { serviceSpecSchema } from "../../../model/spec/service-spec.ts";
 import { ownershipSchema } from "../../../model/state/admission/owner-commands.ts";
 import { finishedServiceSchema } from "../../../model/state/backups/finished-service-schema.ts";
+import { revocationSchema } from "../../../model/state/legacy/revocation-schema.ts";
 import { limitsSchema } from "../../../model/state/limits/limits-schema.ts";
 import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
@@ -42,7 +43,8 @@ export const backupSchema = z.object({
   owners: z.array(ownershipSchema).optional(),
   /** Where deploy tokens or Git sources have published ports. Absent if nowhere. */
   restrictedNamespaces: z.array(z.string()).optional(),
-  /** The users and networks that were removed from routes. Absent if there are none. */
+  /** Only until the upgrade from 0.6 has finished. */
+  revocations: z.array(revocationSchema).optional(),
 });
 
 export type Backup = z.infer<typeof backupSchema>;

@@ -26,7 +26,6 @@ import {
   isSameTarget,
   type Source,
 } from "../../../model/state/automation/source-phase.ts";
-import { clusterVersionOf } from "../../../model/state/fsm/cluster-version.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { describeMissingRef } from "../source-settings.ts";
@@ -83,8 +82,7 @@ export class SourceReconciler implements AsyncDisposable {
     const { state, poller, clock, logger } = deps;
     this.#initial = source;
     this.#deps = deps;
-    const inputs = selectChanges(state, ({ services, objects, rules }) => [
-      rules,
+    const inputs = selectChanges(state, ({ services, objects }) => [
       this.#find(),
       ...(source.spec.selfHeals ? [services, objects] : []),
     ]);
@@ -182,7 +180,6 @@ export class SourceReconciler implements AsyncDisposable {
     // An unfinished attempt must be undone, even if the branch is back at the synced commit.
     if (attempt || synced?.commit !== target.commit) return "commit";
     if (synced.generation !== target.generation) return "settings";
-    if (synced.clusterVersion !== clusterVersionOf(this.#deps.state.get())) return "settings";
     if (this.#isPruneDue(source)) return "commit";
     const drift = source.spec.selfHeals ? driftOf(this.#deps.state.get(), source) : [];
     return drift.some(({ kind }) => kind === "modified") ? "drift" : undefined;
@@ -201,12 +198,10 @@ export class SourceReconciler implements AsyncDisposable {
   async #sync(plan: PlannedSync, request: number | undefined, options: Abortable): Promise<void> {
     const { target } = plan;
     await this.#save(options, (status) => ({ ...status, attempt: target }));
-    const clusterVersion = clusterVersionOf(this.#deps.state.get());
-    const completed = { ...plan, target: { ...target, clusterVersion } };
     try {
       const result = await this.#apply(plan, options);
       await this.#save(options, (status, nowMs) =>
-        withSuccess(withoutRequest(status, request), completed, result, nowMs),
+        withSuccess(withoutRequest(status, request), plan, result, nowMs),
       );
     } catch (error) {
       if (error instanceof CodedError && error.reason === "migration_running") {

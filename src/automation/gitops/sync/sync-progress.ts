@@ -31,6 +31,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { requireSource } from "../update-source.ts";
 import { claimResources } from "./claim-resources.ts";
+import { findWithheldResources } from "./legacy-withheld-clients.ts";
 import type { SyncChange, SyncRequest, SyncResult } from "./sync-request.ts";
 
 export type Desired = ResourceName & { readonly definition: Definition };
@@ -54,6 +55,8 @@ export class SyncProgress {
   readonly #entries: Map<string, InventoryEntry>;
   readonly #changes: SyncChange[] = [];
   readonly #warnings = new Set<string>();
+  readonly #withheld: ReadonlySet<string>;
+  readonly #isNewCommit: boolean;
   #saved: Inventory;
 
   constructor(deps: Deps, request: SyncRequest, { signal }: Abortable) {
@@ -65,6 +68,10 @@ export class SyncProgress {
     const { resources, images } = settleInventory(this.state, request.namespace, this.#saved);
     this.#entries = new Map(resources.map((each) => [formatResource(each), each]));
     this.images = images;
+    this.#withheld = findWithheldResources(this.state, request.namespace, this.#saved);
+    // A restored source does not know its commit, and goes by what has changed.
+    const { commit } = request.rendered;
+    this.#isNewCommit = commit !== (this.source.status?.synced?.commit ?? commit);
   }
 
   get state(): ClusterState {
@@ -76,7 +83,9 @@ export class SyncProgress {
   }
 
   get inventory(): Inventory {
-    return { resources: [...this.#entries.values()], images: this.images };
+    const withheldRoutes = this.#isNewCommit ? undefined : this.#saved.withheldRoutes;
+    const resources = [...this.#entries.values()];
+    return { resources, images: this.images, ...(withheldRoutes && { withheldRoutes }) };
   }
 
   get result(): SyncResult {
@@ -113,6 +122,7 @@ export class SyncProgress {
       if (declared.has(key)) {
         if (isRemoved && !this.findLive(entry)) this.#entries.delete(key);
         else this.#set(entry);
+        if (this.#withheld.has(key)) this.#declareWithheld(entry);
         continue;
       }
       this.#set({ ...entry, isRemoved: true });
@@ -151,9 +161,19 @@ export class SyncProgress {
 
   /** Reads the current state, so ask again right before the write. */
   needsWrite(desired: Desired): boolean {
+    if (this.staysWithheld(desired)) return false;
     if (this.isChanged(desired)) return true;
     const drift = this.findDrift(desired);
     return drift !== undefined && [drift, "all"].includes(this.#request.corrects);
+  }
+
+  /** Whether a write might admit clients that release 0.6 has left out, without a new input. */
+  staysWithheld(desired: Desired): boolean {
+    if (this.#isNewCommit || !this.#withheld.has(formatResource(desired))) return false;
+    // Only a user's request repeats a commit that was rolled back.
+    if (this.findDrift(desired) === "rolled_back") return false;
+    const hasSameSettings = this.source.status?.synced?.generation === this.source.generation;
+    return hasSameSettings || !this.isChanged(desired);
   }
 
   /** Notes that these inputs need no write. */
@@ -229,6 +249,17 @@ export class SyncProgress {
     return planPruning(facts, this.source, this.inventory.resources, this.#request.rendered.commit)
       .flatMap((pending) => (selected.includes(pending.state) ? pending.entry : []))
       .reverse();
+  }
+
+  /** A new commit deploys it as written, even if it leaves its file alone. */
+  #declareWithheld(resource: ResourceName): void {
+    const drift = this.findDrift(resource);
+    if (this.#isNewCommit) {
+      if (drift === undefined) this.invalidate(resource);
+    } else if (drift === "modified")
+      this.warn(
+        `${formatResource(resource)} is not corrected, because its file may list users or networks that Skein 0.6 kept out. Check the file, and push a commit.`,
+      );
   }
 
   #amend(resource: ResourceName, change: Partial<Definition>): void {

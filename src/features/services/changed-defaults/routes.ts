@@ -9,6 +9,13 @@ import { hasPasswordOverTls, ingressPasswordDefault } from "./ingress-password.t
 
 export const routeDefaults: readonly ChangedDefault[] = [
   {
+    when: "upgrade",
+    change:
+      "These routes no longer keep out the users and networks that were removed from them. Those stay out until the next deploy or commit, which admits everyone that its file lists.",
+    remedy: "delete them from every file and Secret that still has them",
+    listAffected: listRoutesWithRemovals,
+  },
+  {
     when: "deploy",
     ...ingressPasswordDefault,
     listAffected: listIngressesWithPassword,
@@ -29,6 +36,14 @@ export const routeDefaults: readonly ChangedDefault[] = [
     hasNewDefault: asksOnlyOverHttps,
   },
 ];
+
+async function listRoutesWithRemovals({ client, signal }: PreviousCluster) {
+  const { revocations = [] } = await client.call("backup", { signal });
+  const names = revocations
+    .filter(({ removed }) => removed.length > 0)
+    .map(({ namespace, route }) => `${route} in ${namespace}`);
+  return [...new Set(names)];
+}
 
 async function listIngressesWithPassword(cluster: PreviousCluster) {
   return (await readObjects(cluster))

@@ -55,6 +55,8 @@ export const inventorySchema = z.object({
   resources: z.array(entrySchema),
   /** Built images, by the digest of their inputs. */
   images: z.record(z.string(), z.string()),
+  /** Until the next commit: the routes that release 0.6 may have deployed without some clients. */
+  withheldRoutes: z.array(z.object({ namespace: z.string(), route: z.string() })).optional(),
 });
 
 export type Definition = Readonly<z.infer<typeof definitionSchema>>;

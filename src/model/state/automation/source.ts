@@ -70,8 +70,6 @@ const status = z.object({
       subject: z.string(),
       atMs: z.number(),
       warnings: z.array(z.string()),
-      /** Absent below 8. A raise causes one more sync, under the rules of the new version. */
-      clusterVersion: z.int().optional(),
     })
     .optional(),
   /** A later sync that has begun, and may have applied some of its changes. */

@@ -8,11 +8,16 @@ type Options = Parameters<SyncedCluster["sync"]>[1];
 
 /** Syncs a Compose project that needs no build or upload. Its decrypted value is `hunter2`. */
 export function sync(shop: SyncedCluster, specs: readonly ServiceSpec[], options: Options = {}) {
-  const rendered: Rendered = {
+  return shop.sync([], { ...options, rendered: render(specs) });
+}
+
+/** @param deployed what is written for these inputs */
+export function render(specs: readonly ServiceSpec[], deployed = specs): Rendered {
+  return {
     format: "compose",
     services: specs.map((spec) => ({ spec, digest: fingerprint(withoutRestartRules(spec)) })),
     prepare: async (_, { only }) => ({
-      services: specs.filter(({ name }) => only.includes(name)),
+      services: deployed.filter(({ name }) => only.includes(name)),
       images: {},
     }),
     commit: fingerprint(specs),
@@ -21,7 +26,6 @@ export function sync(shop: SyncedCluster, specs: readonly ServiceSpec[], options
     redact: async (text) => text.replaceAll("hunter2", "***"),
     [Symbol.asyncDispose]: async () => undefined,
   };
-  return shop.sync([], { ...options, rendered });
 }
 
 export function listServices({ kube }: SyncedCluster): readonly string[] {

@@ -91,6 +91,11 @@ export class SyncedCluster implements AsyncDisposable {
     this.#inventory &&= exportInventory(this.kube.cluster.state, "shop", this.#inventory);
   }
 
+  /** Continues from the inventory in the state, which has one if there are several sources. */
+  reloadInventory(): void {
+    this.#inventory = requireSource(this.kube.cluster.state, this.name).status?.inventory;
+  }
+
   recordFailure(commit: string, { isPermanent }: { readonly isPermanent: boolean }): void {
     const generation = this.#generation;
     this.#saveStatus({ failure: { commit, generation, isPermanent, message: "", sinceMs: 0 } });

@@ -172,7 +172,7 @@ async function repeatWarnings(
   using transport = openLocalTransport(kubernetes, caller, { isDryRun: true });
   const writer = new ObjectWriter(transport, sync);
   for (const target of unchanged) {
-    if (!progress.findLive(target)) continue;
+    if (!progress.findLive(target) || progress.staysWithheld(target)) continue;
     // The API skips most checks for a write that changes nothing.
     const annotations = {
       ...target.object.metadata?.annotations,
