@@ -326,6 +326,7 @@ export async function startSimDaemon(
     },
     state,
     ...(storage && { replication: storage.replicator.report }),
+    ...(storage && { dataChecks: storage.volumes.dataChecks }),
     ...(keys && { keys: keys.report }),
     ...(diskCheck && { stalePeers: diskCheck.stalePeers }),
     statuses: agent.statuses,

@@ -266,6 +266,7 @@ export class StorageDaemon {
       hasListed,
       isEngineSilent: isEngineDown,
       images: startImagePrefetch({ ...parts, statuses }).images,
+      dataChecks: this.volumes.dataChecks,
       publish: this.#options.publish,
       eventsHead: new Cell(0),
       pending: new Cell(new Map()),

@@ -135,6 +135,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     ensureImage: images.ensure,
     meter: metrics.hostMeter,
     volumes: volumes.probes,
+    dataChecks: volumes.dataChecks,
     replication: replication.report,
     vrrp: publicAddress.report,
     eventsHead: events.journal.head,
@@ -187,7 +188,11 @@ function startWorkloadFeatures(
   // Starts before everything that connects to the outside.
   const settings = startSettings(context, secrets.automationCredentials);
   const fileSync = startFileSync(context, events);
-  const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
+  const volumes = startVolumes(context, events, {
+    beforeFilling: fileSync.beforeFilling,
+    pools,
+    findImage: (image, options) => images.find(image, options),
+  });
   const backupDeps: BackupDeps = {
     ...volumes.context,
     expiryClock: context.expiryClock,

@@ -14,11 +14,10 @@ import { toObjects, toServices, type Workload } from "./workload.ts";
 
 type Database = {
   readonly image: string;
-  readonly target?: string;
-  readonly pgdata?: string;
   /** The value of the override. */
   readonly forced?: string;
   readonly copies?: number;
+  readonly failureAction?: "pause" | "default";
 };
 
 /** The end of an image's tag says how it behaves. */
@@ -28,6 +27,7 @@ const options: Row["options"] = {
     if (image.endsWith("-crashes")) return "crashes";
     return image.endsWith("-refused") ? "is refused" : "serves";
   },
+  dataRefusalOf: (image) => (image.endsWith("-unfit") ? "The files are of version 16" : undefined),
 };
 
 /** Submits a user's change, and returns its refusal or warnings. */
@@ -40,23 +40,21 @@ async function review({ api }: Workload, command: Command): Promise<string> {
   return verdict.warnings.join();
 }
 
-async function submit(db: Workload, { image, pgdata, forced, copies, ...rest }: Database) {
-  const usual = /mysql|mariadb/.test(image) ? "/var/lib/mysql" : "/var/lib/postgresql/data";
-  const { target = usual } = rest;
+async function submit(db: Workload, { image, forced, copies, failureAction = "pause" }: Database) {
+  const target = /mysql|mariadb/.test(image) ? "/var/lib/mysql" : "/var/lib/postgresql/data";
   if (db.kind === "Compose") {
     const specs = toServices({
       image,
-      service: { volumes: [`data:${target}`], environment: { PGDATA: pgdata } },
+      service: { volumes: [`data:${target}`] },
       deploy: {
         labels: forced && { "skein.force-image": forced },
-        update_config: { failure_action: "pause" },
+        update_config: failureAction === "pause" ? { failure_action: "pause" } : undefined,
       },
       file: { volumes: { data: { "x-copies": copies } } },
     });
     return await review(db, { kind: "put_services", specs, nowMs: db.cluster.now });
   }
-  const env = pgdata && [{ name: "PGDATA", value: pgdata }];
-  const container = { volumeMounts: [{ name: "data", mountPath: target }], env };
+  const container = { volumeMounts: [{ name: "data", mountPath: target }] };
   const [claim, workload] = toObjects(db.kind, { image, volume: "data", container });
   workload.metadata.annotations = forced && { "skein.internal/force-image": forced };
   await db.api.apply(claim);
@@ -85,8 +83,7 @@ function judge(steps: readonly (string | Database)[], expected: string): Row {
     run: async (db) => {
       const answer = await deploy(db, ...steps);
       return (
-        /cannot go back|new major version|would start empty/.exec(answer)?.[0] ??
-        (answer.startsWith("refused") ? answer : "accepted")
+        /cannot go back/.exec(answer)?.[0] ?? (answer.startsWith("refused") ? answer : "accepted")
       );
     },
     expected,
@@ -125,37 +122,67 @@ const stateOf = (db: Workload) => [...Object.keys(db.servingImages()), ...waitsO
 const commandIn = (text: string) =>
   /skein volume restore .*|No backup or snapshot/.exec(text)?.[0].replace(/-\w{12}/, "");
 
+const waitsForFix = {
+  expected: ["postgres:17-unfit", "postgres:16 data_unusable"],
+  reason: "a workload is never rolled back",
+  doc: "docs/how-to/update-a-service.md#failed-updates-of-kubernetes-workloads",
+};
+
 testParity([
   judge(["mariadb:10.11", "mariadb:11.4-crashes", "mariadb:10.11"], "cannot go back"),
   judge(["mariadb:11.4", "mariadb:10.11"], "cannot go back"),
-  judge(["mariadb:10.11", "mariadb:latest", "mariadb:10.11"], "cannot go back"),
-  judge(["own-mysql:a", "own-mysql:b", "own-mysql:a"], "cannot go back"),
+  judge(["redis:7", "redis:7-alpine", "redis:7"], "accepted"),
+  judge(["own-mysql:a", "own-mysql:b", "own-mysql:a"], "accepted"),
   judge(["mysql:8.0.36", "mysql:8.0.35"], "cannot go back"),
   judge(["mariadb:11.4.3", "mariadb:11.4.2"], "accepted"),
   judge(["postgres:17.2", "postgres:17.1"], "accepted"),
   judge(["mariadb:10.11", "mariadb:11.4-refused", "mariadb:10.11"], "accepted"),
   judge(["mariadb:11.4", { image: "mariadb:10.11", forced: "mariadb:10.11" }], "accepted"),
   judge(["mariadb:11.4", { image: "mariadb:10.6", forced: "mariadb:10.11" }], "cannot go back"),
-  judge(["postgres:16", "postgres:17"], "new major version"),
-  judge(["postgres:16", { image: "postgres:17", forced: "postgres:17" }], "accepted"),
-  judge(
-    ["postgres:17", { image: "postgres:17", target: "/var/lib/postgresql" }],
-    "would start empty",
-  ),
-  judge(
-    ["postgres:17", { image: "postgres:17", pgdata: "/var/lib/postgresql/data/pg" }],
-    "would start empty",
-  ),
-  judge(["postgres:17", { image: "postgres:17", target: "/pg", pgdata: "/pg" }], "accepted"),
-  judge(["mariadb:11.4", { image: "mariadb:11.4", target: "/data" }], "would start empty"),
+  judge(["postgres:16", "postgres:17", "postgres:16"], "accepted"),
+  {
+    situation: "an update that the node refuses stops no task, and the next one goes ahead",
+    options,
+    alsoFor: ["Recreate"],
+    run: async (db) => {
+      await deploy(db, "postgres:16");
+      const [before] = db.serving();
+      await deploy(db, "postgres:17-unfit");
+      const isUntouched = db.serving()[0]?.id === before?.id;
+      await deploy(db, "postgres:16.1");
+      return [isUntouched, stateOf(db)];
+    },
+    expected: [true, "postgres:16.1"],
+  },
+  {
+    situation: "a refused update goes back, because its image has not run",
+    options,
+    run: async (db) => {
+      for (const image of ["postgres:16", "postgres:17-unfit"])
+        await deploy(db, { image, failureAction: "default" });
+      return [db.cluster.state.services.get(db.key)?.spec.template.image, stateOf(db)];
+    },
+    expected: ["postgres:16", "postgres:16"],
+    differences: { Deployment: waitsForFix, StatefulSet: waitsForFix },
+  },
+  {
+    situation: "the override skips the node's check",
+    options,
+    run: async (db) => {
+      const image = "postgres:17-unfit";
+      await deploy(db, "postgres:16", { image, forced: image });
+      return stateOf(db);
+    },
+    expected: "postgres:17-unfit",
+  },
   {
     situation: "the data remembers its version while its service is removed",
     options,
     run: async (db) => {
-      await deploy(db, "postgres:16");
+      await deploy(db, "mariadb:11.4");
       await remove(db);
       db.run();
-      return (await deploy(db, "postgres:17")).includes("new major version");
+      return (await deploy(db, "mariadb:10.11")).includes("cannot go back");
     },
     expected: true,
   },

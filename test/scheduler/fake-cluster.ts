@@ -14,6 +14,7 @@ import {
   taskId,
 } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { listPassedDataChecks } from "../../src/model/state/databases/database-start.ts";
 import {
   type ClusterState,
   type Command,
@@ -33,6 +34,7 @@ import {
   type Task,
   type TaskStatus,
   tasksOf,
+  tasksOnNode,
 } from "../../src/model/state/index.ts";
 import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
@@ -64,6 +66,8 @@ export type FakeClusterOptions = {
   readonly livesMs?: number;
   /** The prefetch status that nodes report for an image. By default it is present. */
   readonly imageOf?: (image: string, node: NodeId) => Omit<ImagePrefetch, "image">;
+  /** Why a node refuses the files of a database for a new image. By default it accepts them. */
+  readonly dataRefusalOf?: (image: string) => string | undefined;
   /** How long a `completes` task runs. Defaults to 1 s. */
   readonly workMs?: number;
   /** The wall clock error of each node, and of the leader over time. */
@@ -457,6 +461,12 @@ export class FakeCluster {
         image,
         ...(this.#options.imageOf?.(image, id) ?? { isThere: true, failures: 0 }),
       })),
+      dataChecks: listPassedDataChecks(this.state, tasksOnNode(this.state, id)).map((check) => {
+        const service = this.state.tasks.get(check.taskId)?.service;
+        const image = service && this.state.services.get(service)?.spec.template.image;
+        const refusal = image && this.#options.dataRefusalOf?.(image);
+        return refusal ? { ...check, refusal } : check;
+      }),
       tasks,
     };
   }

@@ -17,6 +17,8 @@ export type LocalImageInfo = {
   readonly user?: string;
   /** The variables that it sets. */
   readonly environment?: Readonly<Record<string, string>>;
+  /** The paths that it declares with `VOLUME`. */
+  readonly volumes?: readonly string[];
   readonly size: number;
   readonly createdAtMs: number;
   readonly tags: readonly string[];

@@ -169,6 +169,7 @@ function describePendingEnd({ reason, pending }: PendingVerdict): string {
     const when = isBoundToData ? "the node with its data can run it" : "a node can take them";
     return `they are scheduled when ${when}`;
   }
+  if (has("data_unusable")) return "they start once they can use its files";
   if (has("data_unsaved")) return "they start once its data is saved";
   if (has("member_down") || has("member_update_failed"))
     return "they start once its store is repaired";

@@ -271,6 +271,10 @@ function explainWait(
     const remedy = "create it, or correct the reference";
     return { cause: `the ${details.object}, which does not exist`, remedy };
   }
+  if (reason === "data_unusable") {
+    const remedy = `follow the remedy in \`skein events -n ${namespace}\`, or undo the change`;
+    return { cause: `a version that can use its files on ${details.node}`, remedy };
+  }
   if (reason === "data_unsaved") {
     const remedy = "fix the cause. To update without a copy, stop the database and start it again";
     return { cause: `a backup or snapshot of ${details.volume}, which has failed`, remedy };

@@ -10,6 +10,7 @@ import {
 import type { Abortable, NodeId, ReadableCell } from "../../lib/index.ts";
 import { networkShareId, storageKind } from "../../model/spec/index.ts";
 import { originalSuffix } from "../../model/spec/storage/pool-names.ts";
+import type { CommandOf } from "../../model/state/apply-result.ts";
 import { findRehearsalHold } from "../../model/state/backups/rehearsal.ts";
 import { recordDatabaseUse } from "../../model/state/databases/database-data.ts";
 import {
@@ -27,6 +28,7 @@ import {
   type Observations,
   type Outcome,
   perNodeSlot,
+  preview,
   reportedProbe,
   type StorageClaim,
   type StorageLocation,
@@ -115,8 +117,9 @@ export class StorageGuard {
         return recordDatabaseUse(state, task, mount.name, location.database) !== location.database;
       })
       .map(({ claim }) => claim);
-    if (claims.length === 0) return undefined;
-    const outcome = await submit({ kind: "claim_storage", taskId: task.id, claims }, options);
+    const command = { kind: "claim_storage", taskId: task.id, claims } as const;
+    if (changesNothing(state, command)) return undefined;
+    const outcome = await submit(command, options);
     return outcome.kind === "rejected" ? outcome.message : undefined;
   }
 
@@ -264,8 +267,8 @@ export class StorageGuard {
         return !sameValue(record, state.get().storage?.get(claim.name));
       })
       .map(({ claim }) => claim);
-    if (claims.length > 0)
-      await submit({ kind: "claim_storage", taskId: task.id, claims }, options);
+    const command = { kind: "claim_storage", taskId: task.id, claims } as const;
+    if (!changesNothing(state.get(), command)) await submit(command, options);
   }
 
   #findProblem({ mount, claim }: MountClaim): string | undefined {
@@ -359,6 +362,16 @@ export class StorageGuard {
 }
 
 type MountClaim = { readonly mount: StorageMount; readonly claim: StorageClaim };
+
+/** The rules of an earlier cluster version record less, and a node must not repeat its claim forever. */
+function changesNothing(state: ClusterState, command: CommandOf<"claim_storage">): boolean {
+  if (command.claims.length === 0) return true;
+  const { state: after, outcome } = preview(state, command);
+  if (outcome.kind === "rejected") return false;
+  return command.claims.every(({ name }) =>
+    sameValue(after.storage?.get(name), state.storage?.get(name)),
+  );
+}
 
 function isLocked({ volumeLocks = [] }: ClusterState, name: string): boolean {
   return volumeLocks.some(({ volumes }) => volumes.includes(name));

@@ -37,6 +37,8 @@ export const pendingCodes = {
   awaiting_claim: "A claim that it mounts is missing, unbound, being deleted or in exclusive use.",
   fetching_image: "The node is fetching the image before it stops the old task.",
   image_unavailable: "The node cannot fetch the image, so the old task keeps running.",
+  checking_data: "The node checks a database's files before it stops the old task.",
+  data_unusable: "The new version cannot use those files, so the old task keeps running.",
   saving_data: "The node takes a snapshot or backup of a database before its image changes.",
   data_unsaved: "That snapshot or backup has failed, so the old task keeps running.",
   config_unavailable:
@@ -149,6 +151,8 @@ export const pendingCauses = {
   locating_storage: "waiting_for_stop",
   fetching_image: "waiting_for_stop",
   image_unavailable: "waiting_for_dependency",
+  checking_data: "waiting_for_stop",
+  data_unusable: "waiting_for_dependency",
   saving_data: "waiting_for_dependency",
   data_unsaved: "waiting_for_dependency",
   awaiting_resume: "waiting_for_dependency",

@@ -81,8 +81,11 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "member_down":
     case "member_update_failed":
     case "fetching_image":
+    case "checking_data":
     case "saving_data":
       return message;
+    case "data_unusable":
+      return `${task} is not updated: the new version cannot use its files on ${node}.`;
     case "data_unsaved":
       return `${task} is not updated: ${node} cannot save ${details.volume}: ${mask}`;
     case "revision_unready":

@@ -8,9 +8,6 @@ import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
 /** Stands for {@link forceImageLabel} on a Kubernetes workload, whose labels cannot hold an image's name. */
 export const forceImageAnnotation = "skein.internal/force-image";
 
-export const majorUpgradeRemedy =
-  'Load a dump into a new volume, as "Upgrade PostgreSQL" in the guide "Update a service" shows.';
-
 type DatabaseVersion = {
   readonly product: string;
   /** As many as the tag gives. */
@@ -20,7 +17,7 @@ type DatabaseVersion = {
 const productNames: readonly (readonly [string, RegExp])[] = [
   [
     "PostgreSQL",
-    /^(?:postgres(?:ql)?(?:-repmgr)?|postgis|pgvector|pgvecto-rs|timescaledb(?:-ha)?)$/,
+    /^(?:postgres(?:ql)?(?:-repmgr)?|postgis|pgautoupgrade|pgvector|pgvecto-rs|timescaledb(?:-ha)?)$/,
   ],
   ["MySQL", /^(?:mysql|percona)(?:-server|-xtradb-cluster)?$/],
   ["MariaDB", /^mariadb(?:-galera)?$/],
@@ -31,6 +28,24 @@ const strictProducts = /^(?:elasticsearch|opensearch|neo4j)$/;
 /** Other products whose tags are their versions. A user's own image has tags of its own. */
 const otherProducts =
   /^(?:redis|valkey|clickhouse(?:-server)?|cassandra|scylla|couchdb|influxdb|cockroach|etcd)$/;
+
+/** The variables in which the official images state their version, as in `1:11.4.2+maria~ubu2404`. */
+const versionVariables: Readonly<Record<string, string>> = {
+  MySQL: "MYSQL_VERSION",
+  MariaDB: "MARIADB_VERSION",
+  MongoDB: "MONGO_VERSION",
+  redis: "REDIS_VERSION",
+  valkey: "VALKEY_VERSION",
+};
+/** The official images, also on a mirror, and the publishers that use their paths. */
+const knownPublisher =
+  /^(?:docker\.io\/)?[^/]+$|(?:^|\/)(?:library|postgis|pgvector|tensorchord|timescale|supabase|mysql|percona|mongodb)\/[^/]+$/;
+
+/** An image, with the variables that it sets if a node has read them. */
+export type DatabaseImage = {
+  readonly image: string;
+  readonly environment?: Readonly<Record<string, string>> | undefined;
+};
 
 /** The container that runs a template's database. */
 export function findDatabaseContainer(template: TaskTemplate): TaskTemplate | undefined {
@@ -61,7 +76,12 @@ export function withForcedImage(spec: ServiceSpec): ServiceSpec {
 }
 
 /** Undefined for an image of unknown name. */
-export function parseDatabaseVersion(image: string): DatabaseVersion | undefined {
+export function parseDatabaseVersion(
+  image: string,
+  environment: DatabaseImage["environment"] = {},
+): DatabaseVersion | undefined {
+  const major = environment["PG_MAJOR"];
+  if (major) return { product: "PostgreSQL", numbers: parsePostgresMajor("postgres", major) };
   const repository = repositoryOf(image);
   const name = repository.slice(repository.lastIndexOf("/") + 1);
   const tag = withoutPin(image).slice(repository.length + 1);
@@ -69,30 +89,35 @@ export function parseDatabaseVersion(image: string): DatabaseVersion | undefined
   const product = isOther ? name : productNames.find(([, names]) => names.test(name))?.[0];
   if (product === undefined) return undefined;
   if (product === "PostgreSQL") return { product, numbers: parsePostgresMajor(name, tag) };
-  const version = /^v?(\d+(?:\.\d+){0,2})/.exec(tag)?.[1];
+  const stated = environment[versionVariables[product] ?? ""] ?? tag;
+  const version = /^(?:v|\d:)?(\d+(?:\.\d+){0,2})/.exec(stated)?.[1];
   return { product, numbers: version?.split(".").map(Number) ?? [] };
 }
 
 /** The tags of extensions begin with the extension's version, and name PostgreSQL's as `pg17`. */
 function parsePostgresMajor(name: string, tag: string): readonly number[] {
-  const pattern = /^post/.test(name) ? /^(9\.\d|[1-4]\d)(?!\d)/ : /(?:^|-)pg(9\.\d|\d\d)(?!\d)/;
+  const pattern = /^(?:post|pgauto)/.test(name)
+    ? /^(9\.\d|[1-4]\d)(?!\d)/
+    : /(?:^|-)pg(9\.\d|\d\d)(?!\d)/;
   return pattern.exec(tag)?.[1]?.split(".").map(Number) ?? [];
 }
 
 /**
  * Compares the file formats of two images. `same`: each can read the other's files. `unknown`: the
- * tags do not tell, as with `latest`.
+ * images do not tell, as with the tag `latest` alone.
  */
 export function compareFileFormats(
-  image: string,
-  other: string,
+  own: DatabaseImage,
+  other: DatabaseImage,
 ): "older" | "same" | "newer" | "unknown" {
-  const [a, b] = [parseDatabaseVersion(image), parseDatabaseVersion(other)];
+  const [a, b] = [own, other].map(({ image, environment }) =>
+    parseDatabaseVersion(image, environment),
+  );
   if (a === undefined || a.product !== b?.product) return "unknown";
   for (let at = 0; at < countFormatNumbers(b); at += 1) {
-    const [own, others] = [a.numbers[at], b.numbers[at]];
-    if (own === undefined || others === undefined) return "unknown";
-    if (own !== others) return own < others ? "older" : "newer";
+    const [left, right] = [a.numbers[at], b.numbers[at]];
+    if (left === undefined || right === undefined) return "unknown";
+    if (left !== right) return left < right ? "older" : "newer";
   }
   return "same";
 }
@@ -104,23 +129,41 @@ function countFormatNumbers({ product, numbers: [major, minor] }: DatabaseVersio
   return isStrict ? 3 : 2;
 }
 
-/** The directory of a database's files in its container. Undefined if only the image knows it. */
-export function findDataPath(container: TaskTemplate): string | undefined {
+/** Whether an image converts the files of an older PostgreSQL, as pgautoupgrade does. */
+export function upgradesFiles({ image, environment }: DatabaseImage): boolean {
+  const name = withoutPin(image).split("/").at(-1) ?? "";
+  return /(?:^pgauto|[-_])upgrade(?:[-_:]|$)/.test(name) || environment?.["PGTARGET"] !== undefined;
+}
+
+/**
+ * The data directory that a spec gives its database. A pod's may refer to values that only its
+ * start resolves, and then has a `$`.
+ */
+export function findDeclaredDataPath(container: TaskTemplate): string | undefined {
   const { image, environment, variables = [], entrypoint = [], command = [] } = container;
+  const words = [...entrypoint, ...command].join(" ");
+  const option = /--(?:datadir|dbpath)[= ]["']?([^\s"']+)/.exec(words)?.[1];
+  // Services often share one file of variables.
+  if ((parseDatabaseVersion(image)?.product ?? "PostgreSQL") !== "PostgreSQL") return option;
   const source = variables.findLast(({ name }) => name === "PGDATA")?.source;
-  // Only the node resolves a pod's references.
-  if (source !== undefined && source.kind !== "text") return undefined;
-  const option = /--(?:datadir|dbpath)[= ]["']?([^\s"']+)/.exec(
-    [...entrypoint, ...command].join(" "),
-  );
-  const declared = source?.kind === "text" ? source.text : (environment["PGDATA"] ?? option?.[1]);
-  if (declared === undefined) return findDefaultDataPath(image);
-  return /^\/[^$]*$/.test(declared) ? declared : undefined;
+  if (source !== undefined) return source.kind === "text" ? source.text : "$(PGDATA)";
+  return environment["PGDATA"] ?? option;
+}
+
+/** The directory of a database's files in its container. Undefined if it is not known. */
+export function findDataPath(
+  container: TaskTemplate,
+  imageEnvironment: DatabaseImage["environment"] = {},
+): string | undefined {
+  const path = findDeclaredDataPath(container) ?? imageEnvironment["PGDATA"];
+  if (path === undefined) return findDefaultDataPath(container.image);
+  return /^\/[^$]*$/.test(path) ? path : undefined;
 }
 
 function findDefaultDataPath(image: string): string | undefined {
   const { product, numbers: [major] = [] } = parseDatabaseVersion(image) ?? {};
   const isBitnami = /(?:^|\/)bitnami\w*\//.test(image);
+  if (!isBitnami && !knownPublisher.test(repositoryOf(image))) return undefined;
   switch (product) {
     case "PostgreSQL":
       if (isBitnami) return "/bitnami/postgresql/data";

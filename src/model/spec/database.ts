@@ -2,7 +2,6 @@
 // start, after which the older one cannot read them.
 
 import { repositoryOf } from "./images/image-reference.ts";
-import { findDatabaseName } from "./network/database-ports.ts";
 import { containersOf } from "./pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
@@ -12,13 +11,13 @@ type Container = ReturnType<typeof containersOf>[number]["template"];
 export const forceImageLabel = "skein.force-image";
 
 const products =
-  "postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
+  "postgres(?:ql)?|postgis|pgautoupgrade|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
 const variants =
   "server|community|enterprise|ha|stack|galera|xtradb|cluster|repmgr|sharded|oss|\\d[\\d.]*";
 
 /** Matches `mariadb` and `mongodb-community-server`, but not `mongo-express` or `postgres-backup`. */
 const serverName = new RegExp(`(?:^|[-_])(?:${products})[\\d.]*(?:[-_](?:${variants}))*$`);
-/** Images that have a database's name or port, but none of its files. */
+/** Images that have a database's name, but none of its files. */
 const toolName =
   /(?:^|[-_])(?:pgbouncer|pgpool2?|pgcat|proxysql|maxscale|haproxy|nginx|proxy|router|sentinel|memcached|exporter|backup|wait|zabbix)(?:[-_]|$)/;
 const clientProgram =
@@ -49,7 +48,7 @@ export function isDataDirectory(target: string): boolean {
 }
 
 export function keepsDatabase(container: Container): boolean {
-  const { image, exposedPorts, mounts } = container;
+  const { image, mounts } = container;
   const written = mounts.filter(mayHoldData);
   if (written.some(({ target }) => dataDirectory.test(target))) return true;
   const repository = repositoryOf(image);
@@ -59,9 +58,7 @@ export function keepsDatabase(container: Container): boolean {
   const startsServer = programs.some((each) => serverName.test(each) && !clientProgram.test(each));
   const startsImage = startsServer || programs.some((each) => each.includes("entrypoint"));
   if (!startsImage && programs.some((each) => clientProgram.test(each))) return false;
-  if (serverName.test(name)) return true;
-  const hasPort = exposedPorts.some((port) => findDatabaseName(port) !== undefined);
-  return written.length > 0 && (startsServer || hasPort);
+  return serverName.test(name) || (startsServer && written.length > 0);
 }
 
 /**

@@ -75,6 +75,8 @@ export type NodeReport = {
   readonly digest?: StateDigest;
   /** Images being prefetched for stop-first updates. The list is capped. */
   readonly images?: readonly ImagePrefetch[];
+  /** The finished checks of databases whose update is pending. The list is capped. */
+  readonly dataChecks?: readonly DataCheck[];
   /**
    * Results for `listStorageToProbe`, and for paths that another node has just found missing. Only
    * the leader learns of negative results, except for storage that was restored from a backup.
@@ -123,6 +125,16 @@ export type ImagePrefetch = FailureFields & {
 
 /** Maximum number of prefetched images in a report. */
 export const maxImagePrefetches = 100;
+
+/** Whether a revision can start on the files of the database task that it would replace. */
+export type DataCheck = {
+  readonly taskId: TaskId;
+  readonly revision: number;
+  /** Why it cannot. An event has the remedy. */
+  readonly refusal?: string;
+};
+
+export const maxDataChecks = 100;
 
 /** Host-wide resource usage at about the time of the report. */
 export type HostUsage = {

@@ -73,6 +73,7 @@ export const reportFields = {
   // Tasks and their data.
   tasks: { channel: "gossip", urgency: "progress", isImmediate: hasSignificantTaskChange },
   images: { channel: "gossip", urgency: "immediate" },
+  dataChecks: { channel: "gossip", urgency: "immediate" },
   volumes: { channel: "both", urgency: "immediate" },
   replication: { channel: "gossip", urgency: "periodic", isImmediate: havePoolFactsChanged },
 

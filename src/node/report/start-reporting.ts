@@ -38,6 +38,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly meter: HostMeter;
   readonly disks: DiskWatch;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
+  readonly dataChecks: ReadableCell<NonNullable<NodeReport["dataChecks"]>>;
   readonly replication: ReadableCell<NodeReport["replication"]>;
   readonly vrrp: ReadableCell<NodeReport["vrrp"]>;
   readonly eventsHead: ReadableCell<number>;
@@ -135,6 +136,7 @@ export async function startReporting(
       stalePeers: context.diskCheck.stalePeers,
       upgrade: sources.upgrade,
       images,
+      dataChecks: sources.dataChecks,
       pending: sources.pending,
       publish: (body) => gossip.publish(body),
       clock,

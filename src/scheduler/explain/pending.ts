@@ -217,6 +217,15 @@ export function explainMissingImage(
   return buildPending(replica, "image_unavailable", predicate, { node: nodeName, image });
 }
 
+export function explainDataCheck(replica: Replica, node: string, refusal?: string): PendingReplica {
+  if (refusal === undefined) {
+    const predicate = `is updated when ${node} has checked its files.`;
+    return buildPending(replica, "checking_data", predicate, { node });
+  }
+  const predicate = `is not updated. ${refusal}. For the remedy: skein events ${replica.service}`;
+  return buildPending(replica, "data_unusable", predicate, { node });
+}
+
 export function explainRestorePoint(
   replica: Replica,
   node: string,

@@ -3,6 +3,7 @@
 import { type NodeId, nodeId, type ServiceKey, serviceKey, taskId } from "../../lib/index.ts";
 import { editMap } from "../../lib/persistent-map.ts";
 import type { Steps } from "../../lib/steps.ts";
+import { listPassedDataChecks } from "../../model/state/databases/database-start.ts";
 import {
   type ClusterState,
   type Command,
@@ -252,6 +253,7 @@ function* simulateObservations(
       appliedIndex: state.index,
       tasks,
       images,
+      dataChecks: listPassedDataChecks(state, own),
       volumes,
       replication,
     });

@@ -25,6 +25,7 @@ import { hasFailedPrefetch } from "../image-prefetch.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { memberFactsOf } from "../store-turns.ts";
+import { isDataRefused } from "./await-data-check.ts";
 import { findRollbackObstacle } from "./rollback-obstacle.ts";
 
 /** A new service often exits until the others that started with it are ready. */
@@ -136,9 +137,11 @@ function hasFailed(draft: PlanDraft, service: Service, membership: Membership): 
   const tasks = draft.tasksOf(serviceKeyOf(spec));
   const continues = failureAction === "continue";
   if (!continues && tasks.some((task) => !isUpToDate(service, task.revision))) return false;
-  // A task that keeps running until its node has the new image has no successor that could fail.
-  const unpulled = tasks.filter((task) => hasFailedPrefetch(draft.view, task)).length;
-  const failing = unpulled + countFailingSlots(draft, service, firstStartGraceMs);
+  // A task that a check before its stop keeps running has no successor that could fail.
+  const held = tasks.filter(
+    (task) => hasFailedPrefetch(draft.view, task) || isDataRefused(draft.view, task),
+  );
+  const failing = held.length + countFailingSlots(draft, service, firstStartGraceMs);
   if (failing / Math.max(1, desiredTaskCount(draft.view, service)) <= maxFailureRatio) return false;
   return (
     !continues ||

@@ -28,6 +28,7 @@ import { wasWokenByUpdate } from "../scale-to-zero.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { isDisplaced, type SlotState } from "../slots.ts";
 import { lostCode, wasStoppedFirst } from "../stop-reasons.ts";
+import { findAwaitedDataCheck, isDataRefused } from "./await-data-check.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
 import { failRollout } from "./release.ts";
@@ -66,7 +67,7 @@ export function evaluateRollout(draft: PlanDraft, key: ServiceKey, service: Serv
   const failing = tasks.filter((task) =>
     task.revision === service.revision
       ? isFailing(draft.view, service, task)
-      : hasFailedPrefetch(draft.view, task),
+      : hasFailedPrefetch(draft.view, task) || isDataRefused(draft.view, task),
   );
   const isGlobal = service.spec.mode.kind === "global";
   const failingSlots = new Set(failing.map((task) => (isGlobal ? task.nodeId : task.slot)));
@@ -328,13 +329,14 @@ function updateNextBatch(
   }
 }
 
-/** Whether a slot does not serve, but only waits for its image or for a restored task to start. */
+/** Whether a slot does not serve, but only waits for its image, a check or a restored task. */
 function isAboutToServe(draft: PlanDraft, service: Service, slot: SlotState): boolean {
   if (isServing(draft, slot)) return false;
   const isStarting = (task: Task) =>
     draft.view.isAlive(task.nodeId) &&
     isRestored(service, task) &&
     !hasFailedToServe(draft, service, task);
+  if (findAwaitedDataCheck(draft.view, service, slot)?.reason === "checking_data") return true;
   return isPrefetching(draft.view, slot) || slot.leaving.some(({ task }) => isStarting(task));
 }
 

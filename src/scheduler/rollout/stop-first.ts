@@ -18,6 +18,7 @@ import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate, priorityOf } from "../scheduler-view.ts";
 import { buildRequest, newestRevision } from "../slot-request.ts";
 import type { SlotState } from "../slots.ts";
+import { findAwaitedDataCheck } from "./await-data-check.ts";
 import { findAwaitedRestorePoint } from "./await-restore-point.ts";
 import { findAbandonedAttempt } from "./scale-down.ts";
 import { findWorkingRevision, isInSlot } from "./working-revision.ts";
@@ -41,13 +42,15 @@ export function findStopBlocker(
   slot: SlotState,
   all: readonly SlotState[],
 ): PendingReplica | undefined {
-  const unsaved = findAwaitedRestorePoint(draft, service, slot);
-  if (slot.leaving.every(({ task }) => isExpendable(draft, service, task))) return unsaved;
+  const forData =
+    findAwaitedDataCheck(draft.view, service, slot) ??
+    findAwaitedRestorePoint(draft, service, slot);
+  if (slot.leaving.every(({ task }) => isExpendable(draft, service, task))) return forData;
   return (
     findUnfinishedMove(draft, service, slot) ??
     findStartBlocker(draft, service, slot, all) ??
     findAwaitedImage(draft.view, slot) ??
-    unsaved
+    forData
   );
 }
 

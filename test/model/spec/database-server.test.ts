@@ -22,7 +22,7 @@ t.test("compareFileFormats reads the database's version from each image's tag", 
     ["elasticsearch:8.15.0", "elasticsearch:8.15.1", "older"],
     ["shop-db:1", "shop-db:2", "unknown"],
   ] as const) {
-    t.equal(compareFileFormats(image, other), expected, `${image} against ${other}`);
+    t.equal(compareFileFormats({ image }, { image: other }), expected, `${image} against ${other}`);
   }
 });
 
@@ -34,6 +34,10 @@ t.test("findDataPath prefers the spec to the image's default", async (t) => {
     [{ image: "postgres", environment: { PGDATA: "/pg" } }, "/pg"],
     [{ image: "postgres:17", environment: { PGDATA: "$(ROOT)/pg" } }, undefined],
     [{ image: "bitnami/postgresql:16" }, "/bitnami/postgresql/data"],
+    [{ image: "public.ecr.aws/docker/library/postgres:17" }, "/var/lib/postgresql/data"],
+    [{ image: "dhi.io/postgres:17" }, undefined],
+    [{ image: "lscr.io/linuxserver/mariadb:11.4.5" }, undefined],
+    [{ image: "mysql:8", environment: { PGDATA: "/pg" } }, "/var/lib/mysql"],
     [{ image: "mysql:8", command: ["--datadir=/db"] }, "/db"],
     [{ image: "mongo:8", command: ["mongod", "--dbpath", "/db"] }, "/db"],
   ] satisfies [Parameters<typeof template>[0], string | undefined][]) {

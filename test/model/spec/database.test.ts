@@ -2,6 +2,7 @@ import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { isDatabase } from "../../../src/model/spec/database.ts";
+import { findDatabaseRevision } from "../../../src/model/state/releases/database-revision.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 
@@ -14,6 +15,7 @@ const words = (text: string) => text.trim().split(/\s+/);
 const serverImages = words(`
   postgres:16 postgres:17-alpine docker.io/library/postgres localhost:5000/postgres:16
   bitnami/postgresql bitnamilegacy/postgresql-repmgr supabase/postgres postgis/postgis
+  pgautoupgrade/pgautoupgrade:18-alpine
   pgvector/pgvector:pg16 tensorchord/pgvecto-rs ghcr.io/immich-app/postgres timescale/timescaledb-ha
   mysql:8.4 mysql/mysql-server mariadb bitnami/mariadb-galera lscr.io/linuxserver/mariadb
   percona/percona-server percona/percona-xtradb-cluster percona/percona-server-mongodb
@@ -47,7 +49,8 @@ const cases: readonly (readonly [boolean, string])[] = [
   [true, 'image: own, volumes: ["data:/var/lib/postgresql/data"]'],
   [true, 'image: own, volumes: ["/srv/mysql:/var/lib/mysql"]'],
   [true, 'image: own, volumes: ["data:/store"], command: [/usr/bin/mongod, --dbpath, /store]'],
-  [true, 'image: own, volumes: ["data:/store"], expose: [5432]'],
+  [false, 'image: own, volumes: ["data:/store"], expose: [5432]'],
+  [false, 'image: own, volumes: ["data:/files"], ports: ["9200:9200"]'],
   [true, "image: postgres, command: [-c, max_connections=200]"],
   [true, "image: mongo, command: [sh, -c, 'mongod --replSet a & mongosh --eval x; wait']"],
   [true, "image: mysql, command: [sh, -c, 'docker-entrypoint.sh mysqld & mysql -e x; wait']"],
@@ -62,13 +65,10 @@ const cases: readonly (readonly [boolean, string])[] = [
   ],
   [false, 'image: own, volumes: ["data:/dumps"], command: [mysql, -h, db]'],
   [false, 'image: own, volumes: ["data:/var/lib/postgresql/data:ro"]'],
-  [false, 'image: own, volumes: ["/srv/pool.ini:/etc/pool.ini"], expose: [5432]'],
-  [false, 'image: edoburu/pgbouncer, volumes: ["data:/config"], expose: [5432]'],
-  [false, 'image: haproxy, volumes: ["/srv/lb:/usr/local/etc/haproxy"], expose: [3306]'],
   [false, `image: ${"a_".repeat(60)}redis${"1".repeat(60)}-x`],
 ];
 
-t.test("isDatabase tells a server from its clients by mounts, program and ports", async (t) => {
+t.test("isDatabase tells a server from its clients by mounts and program", async (t) => {
   for (const [expected, keys] of cases) t.equal(matches(keys), expected, keys);
 });
 
@@ -103,3 +103,22 @@ t.test(
     }
   },
 );
+
+t.test("a paused update binds a database to its image only if that has run", async (t) => {
+  const cluster = new FakeCluster(["n1"], {
+    behaviourOf: (image) => (image === "postgres:16.1" ? "crashes" : "serves"),
+    dataRefusalOf: (image) => (image === "postgres:17" ? "The files are older" : undefined),
+  });
+  const keys = 'volumes: ["data:/data"], deploy: {update_config: {failure_action: pause}}';
+  const outcomes = ["16", "17", "16.1"].map((tag) => {
+    const { services: specs } = compile(`image: "postgres:${tag}", ${keys}`);
+    cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
+    cluster.run(30_000);
+    const service = cluster.state.services.get(serviceKey("shop", "db"));
+    return service && [service.rollout, findDatabaseRevision(cluster.state, service, 1)];
+  });
+  t.strictSame(outcomes.slice(1), [
+    ["paused", undefined],
+    ["paused", 3],
+  ]);
+});

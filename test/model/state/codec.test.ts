@@ -228,6 +228,7 @@ t.test("a report with every field round-trips", async (t) => {
     onsets: [{ key: "t1", sinceMs: 5, endsBefore: 2 }],
     keys: { version: 7, held: [0, 1] },
     stalePeers: [nodeId("n2")],
+    dataChecks: [{ taskId: taskId("t1"), revision: 2, refusal: "The files are older" }],
     vrrp: { isHolder: true, peers: ["192.0.2.2"] },
     replication: { freeBytes: 1, pools: [{ group: "g", sizeBytes: 2, usedBytes: 1 }] },
     ...report,

@@ -1,7 +1,7 @@
 // Which records of restores the state machine accepts, and what they do to services.
 
 import t from "tap";
-import { serviceKey } from "../../../src/lib/index.ts";
+import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { Restore } from "../../../src/model/state/backups/restore-record.ts";
 import { isHalted } from "../../../src/model/state/releases/release.ts";
 import { parseValid } from "../../compose/parse.ts";
@@ -16,9 +16,10 @@ function arrange() {
   });
   const { services: specs } = parseValid(`name: shop
 services:
-  db: {image: postgres}
+  db: {image: postgres, volumes: ["data:/var/lib/postgresql/data"]}
   web: {image: web}
-  report: {image: report, x-schedule: "@yearly"}`);
+  report: {image: report, x-schedule: "@yearly"}
+volumes: {data: {}}`);
   world.submit({ kind: "put_services", specs, nowMs: world.now });
   return {
     world,
@@ -97,4 +98,23 @@ t.test("a restore ends the active run of a scheduled client, and keeps its histo
   record({ ...restore, phase: "replacing" });
   t.strictSame(listRuns(), ["succeeded", "deleted"]);
   t.ok(world.state.services.get(report)?.spec.schedule?.isSuspended, "no other run begins");
+});
+
+t.test("the image that has run on a database's files returns with them", async (t) => {
+  for (const isReverted of [true, false]) {
+    const { world, record } = arrange();
+    const findRecord = () => world.state.storage?.get("shop_data")?.locations[0]?.database;
+    world.run(10_000, undefined, 1_000);
+    const before = findRecord();
+    t.match(before, { use: { image: "postgres" } });
+    const restore = restoreOf("shop");
+    record(restore);
+    record({ ...restore, phase: "replacing" });
+    const home = nodeId("n1");
+    const lock = { id: "1", holder: home, volumes: ["shop_data"], nodes: [home], purpose: "filled" };
+    world.submit({ kind: "lock_volumes", lock });
+    world.submit({ kind: "unlock_volumes", id: "1", home });
+    record({ ...restore, phase: "ending", ...(isReverted && { isReverted }) }, { hasEnded: true });
+    t.strictSame(findRecord(), isReverted ? before : { service: "shop/db" });
+  }
 });

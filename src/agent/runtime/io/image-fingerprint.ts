@@ -73,6 +73,7 @@ export function parseImageInspection(inspection: unknown): LocalImageInfo {
     id: image.Id,
     user: String(image.Config?.["User"] ?? ""),
     environment: parseEnvironment(image.Config?.["Env"]),
+    volumes: Object.keys(image.Config?.["Volumes"] ?? {}),
     size: image.Size,
     createdAtMs: Date.parse(image.Created) || 0,
     tags: image.RepoTags,

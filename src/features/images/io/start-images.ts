@@ -74,6 +74,7 @@ export function startImages(context: NodeContext, registries: Registries) {
     readUser: createImageUserReader(deps),
     prestart,
     ensure,
+    find: (image: string, options: Abortable) => deps.localImages.find(image, options),
     warnings,
     handlers: bindHandlers(imageHandlers, deps),
   };

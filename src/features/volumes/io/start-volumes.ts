@@ -16,7 +16,10 @@ import { lazy } from "../../../lib/lazy.ts";
 import { repositoryOf } from "../../../model/spec/index.ts";
 import { volumeOwnership } from "../../../model/state/admission/owners.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
-import { findUnrecordedUse } from "../../../model/state/databases/database-data.ts";
+import {
+  type DatabaseStart,
+  findUnrecordedStart,
+} from "../../../model/state/databases/database-start.ts";
 import {
   type ClusterState,
   nodeName,
@@ -29,11 +32,13 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath, stagedCopiesPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
+import { taskEventFields } from "../../events/observed-task-events.ts";
+import { startDataChecks } from "../data-checks.ts";
 import { startKeepingVolumes, startStorageControllers } from "../storage-controllers.ts";
 import type { FillVolume } from "./fill-directory.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
-import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
+import { claimStorage, prepareMounts, refusal } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { serveSnapshotCopies } from "./snapshot-copy-handlers.ts";
 import { storageHandlers } from "./storage-handlers.ts";
@@ -48,7 +53,7 @@ const resyncMs = 30_000;
 export function startVolumes(
   context: NodeContext,
   events: EventRecorder,
-  others: Pick<VolumeDeps, "beforeFilling" | "pools">,
+  others: Pick<VolumeDeps, "beforeFilling" | "pools" | "findImage">,
 ) {
   const { self, state, paths, raft, logger, resources } = context;
   const recordEvent: VolumeDeps["recordEvent"] = (reason, name, message) =>
@@ -68,6 +73,14 @@ export function startVolumes(
     runVolumes({
       ...context,
       recordEvent,
+      recordRefusal: ({ task, revision }, message) =>
+        events.note({
+          reason: "StartFailed",
+          object: taskEventFields(state.get(), task.id).object,
+          revision,
+          node: nodeName(state.get(), self),
+          message,
+        }),
       ...others,
       catchUp: (options) => raft.barrier(options),
       wasFormerDiskStale: (node, options) => context.diskCheck.wasFormerDiskStale(node, options),
@@ -141,6 +154,24 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     }),
   );
   if (store) running.use(startKeepingVolumes({ ...deps, store }));
+  const checkFiles = async (start: DatabaseStart, options: Abortable) => {
+    if (store === undefined || runtime.images === undefined) return undefined;
+    const { checkDatabaseFiles } = await import("./databases/check-database-files.ts");
+    return await checkDatabaseFiles({ ...deps, store }, start, options);
+  };
+  const { dataChecks } = running.use(startDataChecks({ ...deps, checkFiles }));
+  /** Checks a database's files before a changed image or mount is recorded for them. */
+  const checkDatabase: PrestartHook = async (request, options) => {
+    const start = findUnrecordedStart(state.get(), request.taskId);
+    if (start === undefined) return request;
+    // The request has the resolved variables, but may be for another container of the pod.
+    const isServer = repositoryOf(request.template.image) === repositoryOf(start.server.image);
+    const { environment } = request.template;
+    const server = isServer ? { ...start.server, environment, variables: [] } : start.server;
+    const problem = await checkFiles({ ...start, server }, options);
+    if (problem !== undefined) throw refusal(`${problem.summary}. ${problem.remedy}`, problem);
+    return request;
+  };
   const loadPods = lazy(async () =>
     (await import("./pods/start-pod-storage.ts")).startPodStorage(deps, local, common),
   );
@@ -170,10 +201,11 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
 
   return {
     probes,
+    dataChecks,
     warnings: () => exports.warnings(),
     prestart: chain(forPods("resolveClaims"), prepare),
     sandboxPrestart: chain(chain(forPods("holdVolumes"), prepare), forPools("mountPools")),
-    claimStorage: chain(checkDatabase(context, local), claimStorage(context, guard)),
+    claimStorage: chain(checkDatabase, claimStorage(context, guard)),
     bindPaths: chain(forPods("bindPaths"), forPools("mountPools")),
     store,
     context,
@@ -188,20 +220,6 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     },
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
-  };
-}
-
-/** Checks the files of PostgreSQL before a changed image or mount is recorded for them. */
-function checkDatabase({ state, runtime }: VolumeContext, local: LocalVolumes): PrestartHook {
-  return async (request, options) => {
-    const change = findUnrecordedUse(state.get(), request.taskId);
-    if (change === undefined || runtime.volumes === undefined) return request;
-    const { image } = request.template;
-    if (repositoryOf(image) !== repositoryOf(change.data.image)) return request;
-    const { environment = {} } = (await runtime.images?.find(image, options)) ?? {};
-    const { checkPostgresData } = await import("./check-postgres-data.ts");
-    await checkPostgresData(local.store, { ...change, request, environment }, options);
-    return request;
   };
 }
 

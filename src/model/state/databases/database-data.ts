@@ -1,11 +1,10 @@
 // Finds the storage that has a database's files, and records which image starts on it.
 
-import type { TaskId } from "../../../lib/index.ts";
 import { isDataDirectory, mayHoldData } from "../../spec/database.ts";
 import {
   findDatabaseContainer,
   findDataPath,
-  isImageForced,
+  findDeclaredDataPath,
   resolveMountedPath,
 } from "../../spec/database-server.ts";
 import { isJobMode } from "../../spec/service-queries.ts";
@@ -31,8 +30,6 @@ export type DatabaseData = Pick<DatabaseUse, "image" | "target" | "directory"> &
   readonly mount: StorageMount;
   /** All storage that the database writes to. */
   readonly mounts: readonly StorageMount[];
-  /** The data directory in the container, if the spec gives it. */
-  readonly path: string | undefined;
 };
 
 const containers = new WeakMap<TaskTemplate, TaskTemplate | undefined>();
@@ -64,13 +61,13 @@ export function findDatabaseData(
     declared.find(({ mount }) => mount.kind !== "synced");
   const mount = chosen?.mount ?? storage.find(({ kind }) => kind === "image");
   if (mount === undefined) return undefined;
+  const directory = resolved?.directory ?? findDeclaredDataPath(server);
   return {
     image: server.image,
     ...(chosen && { target: chosen.target }),
-    ...(resolved && { directory: resolved.directory }),
+    ...(directory !== undefined && { directory }),
     mount,
     mounts: declared.map((each) => each.mount),
-    path,
   };
 }
 
@@ -113,19 +110,8 @@ export function listLocations(
   return location === undefined ? [] : [location];
 }
 
-/** A task's use of a database's files, unless it is the recorded one or the user has forced it. */
-export function findUnrecordedUse(state: ClusterState, id: TaskId) {
-  const task = state.tasks.get(id);
-  const spec = task && state.services.get(task.service)?.spec;
-  const data = task && findTaskData(state, task);
-  if (!spec || data === undefined || isImageForced(spec, data.image)) return undefined;
-  const record = findLocation(state, data.mount, task.nodeId)?.database;
-  const isRecorded = recordDatabaseUse(state, task, data.mount.name, record) === record;
-  return isRecorded ? undefined : { spec, data };
-}
-
 /** Whether a database uses its files as recorded. */
-function isSameUse(use: DatabaseUse | undefined, data: DatabaseData): boolean {
+export function isSameUse(use: Partial<DatabaseUse> | undefined, data: DatabaseData): boolean {
   const { image, target, directory } = data;
   return use?.image === image && use.target === target && use.directory === directory;
 }

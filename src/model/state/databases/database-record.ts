@@ -36,7 +36,10 @@ export type DatabaseUse = {
   readonly earlierImages: readonly string[];
   /** Where the volume was mounted. Absent for anonymous volumes. */
   readonly target?: string;
-  /** The data directory from the root of the volume, if the spec gave it. */
+  /**
+   * The data directory from the root of the volume, if the spec tells it. One that the spec names
+   * outside its mounts is the path in the container.
+   */
   readonly directory?: string;
 };
 
@@ -45,6 +48,8 @@ export type DatabaseRecord = {
   readonly service: ServiceKey;
   /** Absent from a restore of the data until the next start. */
   readonly use?: DatabaseUse;
+  /** The use of the files that an unfinished restore replaces. It returns with them. */
+  readonly replacedUse?: DatabaseUse;
   /** Retention spares it for as long as it is recorded. */
   readonly restorePoint?: RestorePoint & { readonly isUpdateComplete?: true };
   /**

@@ -5,12 +5,36 @@ import { shellQuoteIfNeeded } from "../../../lib/shell-quote.ts";
 import { compareFileFormats } from "../../spec/database-server.ts";
 import { withoutPin } from "../../spec/images/image-reference.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { locationNodeName, storageOf } from "../volumes/storage.ts";
-import { findServer, type LocatedData, listDatabaseLocations } from "./database-data.ts";
+import { describeData, locationNodeName, storageOf } from "../volumes/storage.ts";
+import type { StorageLocation } from "../volumes/storage-record.ts";
+import {
+  type DatabaseData,
+  findServer,
+  type LocatedData,
+  listDatabaseLocations,
+} from "./database-data.ts";
 import { restorePointsOf } from "./database-record.ts";
 
+/** Says why a database cannot return to an older image, and how it can. */
+export function describeDowngrade(
+  state: ClusterState,
+  { image, mount }: DatabaseData,
+  last: { readonly image: string; readonly location?: StorageLocation | undefined },
+) {
+  const { location } = last;
+  const isSameTag = withoutPin(last.image) === withoutPin(image);
+  const newer = `${isSameTag ? "a later build of " : ""}${withoutPin(last.image)}`;
+  return {
+    summary: `${mount.service} cannot go back to ${withoutPin(image)}: ${newer} has run on ${describeData(mount.name)}, and may have converted it`,
+    remedy:
+      location === undefined
+        ? "Restore a backup from before the update first."
+        : describeRestore(state, { name: mount.name, location }, image),
+  };
+}
+
 /** Says how to return to an earlier image with its data, or that no copy of that data exists. */
-export function describeRestore(
+function describeRestore(
   state: ClusterState,
   { name, location }: LocatedData,
   wanted: string,
@@ -50,7 +74,7 @@ export function describeUndo(state: ClusterState, service: Service): string | un
     const before = isUnfinished ? point.image : use.earlierImages.at(-1);
     if (before === undefined || (!isUnfinished && use.image !== image)) continue;
     const restore = describeRestore(state, data, before);
-    if (compareFileFormats(before, use.image) !== "same") return restore;
+    if (compareFileFormats({ image: before }, use) !== "same") return restore;
     return `${withoutPin(before)} has the same file format, so \`skein rollback ${serviceKeyOf(service.spec)}\` may be enough, and loses no write. ${restore}`;
   }
   return undefined;

@@ -10,7 +10,7 @@ import {
   listHeldServices,
 } from "../backups/restores.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { withoutDatabaseUse } from "../databases/database-data.ts";
+import type { DatabaseRecord } from "../databases/database-record.ts";
 import { isHalted } from "../releases/release.ts";
 import { recordNameOf } from "../volumes/engine-volumes.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
@@ -43,9 +43,10 @@ export function recordRestore(
     if (!held.includes(key) && (isChecked || !staysStopped))
       next = setHalted(next, key, false, nowMs);
   }
-  const isUndone =
-    hasEnded && restore.isReverted && restore.databases.some(({ revision }) => revision);
-  return accepted(isUndone ? withoutRecordedImages(next, restore) : next);
+  if (before === undefined) next = editDatabases(next, restore, rememberUse);
+  if (hasEnded)
+    next = editDatabases(next, restore, restore.isReverted ? bringBackUse : forgetReplacedUse);
+  return accepted(next);
 }
 
 /** A client may have been stopped since the proposer read the record. */
@@ -61,15 +62,31 @@ function withStoppedClients(restore: Restore, stopped: ReadonlySet<string>): Res
   return { ...restore, clients };
 }
 
-/** The image that has started on the restored files has not run on those that are back. */
-function withoutRecordedImages(state: ClusterState, { data }: Restore): ClusterState {
+function rememberUse(record: DatabaseRecord): DatabaseRecord {
+  return record.use === undefined ? record : { ...record, replacedUse: record.use };
+}
+
+/** The files are back, and so is the image that has run on them. */
+function bringBackUse({ use: _restored, replacedUse, ...record }: DatabaseRecord): DatabaseRecord {
+  return replacedUse === undefined ? record : { ...record, use: replacedUse };
+}
+
+function forgetReplacedUse({ replacedUse: _gone, ...record }: DatabaseRecord): DatabaseRecord {
+  return record;
+}
+
+function editDatabases(
+  state: ClusterState,
+  { data }: Restore,
+  edit: (record: DatabaseRecord) => DatabaseRecord,
+): ClusterState {
   const records = data.map(({ volume }) => {
     const name = recordNameOf(state, volume);
     const record = state.storage?.get(name);
-    return [
-      name,
-      record && { ...record, locations: record.locations.map(withoutDatabaseUse) },
-    ] as const;
+    const locations = record?.locations.map((location) =>
+      location.database ? { ...location, database: edit(location.database) } : location,
+    );
+    return [name, record && locations && { ...record, locations }] as const;
   });
   return withRecords(state, records);
 }

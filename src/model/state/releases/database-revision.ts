@@ -9,6 +9,7 @@ import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.
 import { markOutgoingRevision } from "../fsm/apply-rollback.ts";
 import { imagesOf } from "../image-prefetch.ts";
 import { sameValue } from "../same-value.ts";
+import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { findMembership } from "./release.ts";
 
@@ -62,11 +63,23 @@ function mayHaveBegun(state: ClusterState, service: Service): boolean {
   const tasks = tasksOf(state, key);
   if (tasks.some(({ revision }) => sameValue(templates.get(revision), spec.template))) return true;
   // The tasks that failed may have been pruned.
-  if (service.revisions?.at(-1)?.hasFailed) return true;
+  if (service.revisions?.at(-1)?.hasFailed) return !hasStoppedNoTask(state, service);
   // Between the stop of its old task and the start of the new one, only the release knows.
   const member = findMembership(state, key)?.member;
   if (member?.revision === service.revision && !member.isDone && !spec.isStopped) return false;
   return !markOutgoingRevision(state, service).revisions?.at(-1)?.hasNotRun;
+}
+
+/** Whether every replica still has its task from before the newest revision, as after a refusal. */
+function hasStoppedNoTask(state: ClusterState, service: Service): boolean {
+  const { spec, revisions } = service;
+  // Only then does a new task never run beside an old one.
+  if (spec.update.order !== "stop-first" || spec.mode.kind !== "replicated") return false;
+  const deployedAtIndex = revisions?.at(-1)?.index ?? 0;
+  const kept = tasksOf(state, serviceKeyOf(spec)).filter(
+    ({ desired, createdAtIndex = 0 }) => desired === "running" && createdAtIndex < deployedAtIndex,
+  );
+  return new Set(kept.map(({ slot }) => slot)).size >= Math.max(1, desiredReplicas(service));
 }
 
 /** Finds a database that has begun its update since the rollback was planned, which keeps its version. */

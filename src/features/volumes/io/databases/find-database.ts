@@ -11,7 +11,7 @@ import type { Abortable } from "../../../../lib/index.ts";
 import { openFile } from "../../../../lib/io/open-file.ts";
 import type { Database } from "../../../../model/state/backups/backup-status.ts";
 
-const typesByFileName: ReadonlyMap<string, Database["type"]> = new Map([
+export const typesByFileName: ReadonlyMap<string, Database["type"]> = new Map([
   ["PG_VERSION", "postgres"],
   ["ibdata1", "mysql"],
   ["WiredTiger", "mongodb"],
