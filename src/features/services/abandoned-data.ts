@@ -18,7 +18,7 @@ import {
   serviceKeyOf,
   storageOf,
 } from "../../model/state/index.ts";
-import { listBoundSlots } from "../../model/state/volumes/storage-mounts.ts";
+import { listBoundSlots, listFolderTargets } from "../../model/state/volumes/storage-mounts.ts";
 import { describeMount } from "./describe-mount.ts";
 import type { Finding } from "./review/finding.ts";
 
@@ -86,6 +86,45 @@ export function findBlueGreenConflict(state: ClusterState, spec: ServiceSpec): F
     code: "conflict",
     message: `${key} cannot change to blue-green updates: each would start it with an empty ${target}, in place of its anonymous volume on ${node}. To keep the data, stay with rolling updates. If it is only scratch space, mount a \`tmpfs\` there, or remove the service first.`,
   };
+}
+
+/**
+ * Returns the refusal, if a new synced folder takes the place of one with data. Under Compose the
+ * files would have moved with the local folder, but here they are in a volume named after its path.
+ */
+export function findMovedFolder(state: ClusterState, spec: ServiceSpec): Finding | undefined {
+  const key = serviceKeyOf(spec);
+  const mounts = mountsIn(state, spec);
+  for (const mount of mounts) {
+    const target = mount.spec?.target ?? "";
+    if (mount.kind !== "synced" || dataOf(state, mount.name).length > 0) continue;
+    for (const name of listReplacedFolders(state, spec, mount)) {
+      const [location] = dataOf(state, name).filter(({ users }) => users.includes(key));
+      if (location === undefined || mounts.some((each) => each.name === name)) continue;
+      const node = `--node ${locationNodeName(state, location)}`;
+      const stop = state.services.has(key) ? `skein stop ${key} && ` : "";
+      const message = [
+        `${key} would start without its data: the files that it has written to ${target} are in volume ${name}, and ${describeMount(mount)} gets a new volume.`,
+        `To move them, deploy again after: ${stop}skein volume export ${name} - ${node} | skein volume import ${mount.name} - ${node}`,
+        "To start without them, mount the old path at another target for one deploy.",
+      ].join("\n  ");
+      return { kind: "error", code: "conflict", message };
+    }
+  }
+  return undefined;
+}
+
+/** The volumes of the synced folders that a service has at a mount's target, or had until `down`. */
+function listReplacedFolders(state: ClusterState, spec: ServiceSpec, mount: StorageMount): readonly string[] {
+  const target = mount.spec?.target ?? "";
+  const deployed = state.services.get(serviceKeyOf(spec))?.spec;
+  if (deployed !== undefined)
+    return mountsIn(state, deployed)
+      .filter((each) => listFolderTargets([each]).includes(target))
+      .map(({ name }) => name);
+  // The change to this folder was accepted before the removal.
+  if (storageOf(state).has(mount.name)) return [];
+  return [...storageOf(state)].flatMap(([name, { targets }]) => targets?.includes(target) ? name : []);
 }
 
 function isBound(state: ClusterState, spec: ServiceSpec): boolean {

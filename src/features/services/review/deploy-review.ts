@@ -5,7 +5,7 @@ import { findServer } from "../../../model/state/databases/database-data.ts";
 import type { Command } from "../../../model/state/index.ts";
 import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
-import { findBlueGreenConflict } from "../abandoned-data.ts";
+import { findBlueGreenConflict, findMovedFolder } from "../abandoned-data.ts";
 import { foreignOwnerNotices } from "../foreign-owners.ts";
 import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
 import { collectStorageNotices } from "../storage-notices.ts";
@@ -25,7 +25,7 @@ type Reviewer = (
 const reviewers: readonly Reviewer[] = [
   reviewPlatforms,
   reviewDatabases,
-  reviewBlueGreen,
+  reviewAbandonedData,
   reviewStorage,
   reviewStores,
   reviewProtection,
@@ -86,9 +86,9 @@ function formatLine({ message, details = [] }: Finding): string {
   return [message, ...details].join(" ");
 }
 
-function reviewBlueGreen({ before, specs }: ProposedChange): readonly Finding[] {
+function reviewAbandonedData({ before, specs }: ProposedChange): readonly Finding[] {
   return specs
-    .map((spec) => findBlueGreenConflict(before, spec))
+    .map((spec) => findBlueGreenConflict(before, spec) ?? findMovedFolder(before, spec))
     .filter((finding) => finding !== undefined);
 }
 

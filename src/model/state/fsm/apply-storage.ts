@@ -33,7 +33,7 @@ import {
   withServiceStorage,
 } from "../volumes/storage-changes.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
-import {
+import { listFolderTargets,
   allStorageMounts,
   isExternalVolume,
   perNodeSlot,
@@ -105,6 +105,8 @@ function claimStorage(state: ClusterState, command: CommandOf<"claim_storage">):
   return accepted(withServiceStorage(next, [task.service]));
 }
 
+const maxTargets = 100;
+
 /** The record after a valid claim. */
 export function applyClaim(
   state: ClusterState,
@@ -150,7 +152,9 @@ export function applyClaim(
     before === undefined
       ? [...record.locations, location]
       : record.locations.map((each) => (each === before ? location : each));
-  return { ...record, locations };
+  const mounts = mount.kind === "synced" ? storageOfTask(state, task).filter((each) => each.name === name) : [];
+  const targets = [...new Set([...(record.targets ?? []), ...listFolderTargets(mounts)])];
+  return { ...record, ...(targets.length > 0 && { targets: targets.slice(-maxTargets) }), locations };
 }
 
 function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): ApplyResult {
