@@ -73,7 +73,7 @@ function keepTargetPorts(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { update, rollback } = addsHostPorts && spec.update.order === "start-first" ? target : spec;
   const { rollback: _rollback, ...rest } = withoutPublicPorts(spec);
   const template = { ...spec.template, hostPorts, exposedPorts };
-  const { publicPorts, keepsPortsOpen, formerRoutes } = target;
+  const { publicPorts, keepsPortsOpen, keeps9200Private, formerRoutes } = target;
   return {
     ...rest,
     template,
@@ -83,6 +83,7 @@ function keepTargetPorts(target: ServiceSpec, spec: ServiceSpec): ServiceSpec {
     ...(rollback && { rollback }),
     ...(publicPorts && { publicPorts }),
     ...(keepsPortsOpen && { keepsPortsOpen }),
+    ...(keeps9200Private && { keeps9200Private }),
     ...(formerRoutes && { formerRoutes }),
   };
 }

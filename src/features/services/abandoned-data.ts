@@ -115,7 +115,11 @@ export function findMovedFolder(state: ClusterState, spec: ServiceSpec): Finding
 }
 
 /** The volumes of the synced folders that a service has at a mount's target, or had until `down`. */
-function listReplacedFolders(state: ClusterState, spec: ServiceSpec, mount: StorageMount): readonly string[] {
+function listReplacedFolders(
+  state: ClusterState,
+  spec: ServiceSpec,
+  mount: StorageMount,
+): readonly string[] {
   const target = mount.spec?.target ?? "";
   const deployed = state.services.get(serviceKeyOf(spec))?.spec;
   if (deployed !== undefined)
@@ -124,7 +128,9 @@ function listReplacedFolders(state: ClusterState, spec: ServiceSpec, mount: Stor
       .map(({ name }) => name);
   // The change to this folder was accepted before the removal.
   if (storageOf(state).has(mount.name)) return [];
-  return [...storageOf(state)].flatMap(([name, { targets }]) => targets?.includes(target) ? name : []);
+  return [...storageOf(state)].flatMap(([name, { targets }]) =>
+    targets?.includes(target) ? name : [],
+  );
 }
 
 function isBound(state: ClusterState, spec: ServiceSpec): boolean {

@@ -335,7 +335,7 @@ export const specRules: FieldRules<ServiceSpec> = {
     },
   },
   rollback: rolloutRules,
-  ...allow("publicPorts", "keepsPortsOpen"),
+  ...allow("publicPorts", "keepsPortsOpen", "keeps9200Private"),
   formerRoutes: allow("name", "published", "target"),
   ...allow("onlyReportsHealth", "mayComplete", "givesUp", "rollsBackDatabase", "autoUpdate"),
   failover: allow("afterMs", "reconnect", "isFenced", "isUnfenced"),

@@ -17,6 +17,7 @@ const variants =
 
 /** Matches `mariadb` and `mongodb-community-server`, but not `mongo-express` or `postgres-backup`. */
 const serverName = new RegExp(`(?:^|[-_])(?:${products})[\\d.]*(?:[-_](?:${variants}))*$`);
+const searchServerName = /elasticsearch|opensearch|wazuh-indexer|^elk$/;
 /** Images that have a database's name, but none of its files. */
 const toolName =
   /(?:^|[-_])(?:pgbouncer|pgpool2?|pgcat|proxysql|maxscale|haproxy|nginx|proxy|router|sentinel|memcached|exporter|backup|wait|zabbix)(?:[-_]|$)/;
@@ -34,6 +35,12 @@ const otherDirectory = /^\/(?:etc|run|tmp|var\/run|var\/log|docker-entrypoint-in
  */
 export function isDatabase(template: TaskTemplate): boolean {
   return containersOf(template).some((container) => keepsDatabase(container.template));
+}
+
+/** Whether a template's port 9200 is that of Elasticsearch or its like, even one without storage. */
+export function mayBeSearchServer(template: TaskTemplate): boolean {
+  const names = containersOf(template).map((each) => baseName(repositoryOf(each.template.image)));
+  return isDatabase(template) || names.some((name) => searchServerName.test(name));
 }
 
 /** Removes the setting that lets a failed update roll a database back. */

@@ -491,6 +491,8 @@ export const serviceSpecSchema = z.strictObject({
   publicPorts: optionalTexts,
   /** An upgrade has left its ports open to everyone, until the next deploy replaces the spec. */
   keepsPortsOpen: optionalTrue,
+  /** Release 0.6 kept its port 9200 private, and it stays so until the next deploy. */
+  keeps9200Private: optionalTrue,
   /** Deleted routes that kept its ports private in release 0.6, and do until its next deploy. */
   formerRoutes: z.array(formerRouteSpec).optional(),
   ingress: z.array(ingressRuleSpec),

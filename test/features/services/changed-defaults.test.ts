@@ -91,6 +91,24 @@ t.test("an upgrade lists the ports that a deleted route keeps private", async (t
   ]);
 });
 
+t.test("an upgrade lists the ports 9200 that the next deploy opens", async (t) => {
+  const specs = compile({
+    web: { image: "app:1", ports: ["19200:9200"] },
+    named: { image: "app:1", ports: ["0.0.0.0:19201:9200"] },
+    search: { image: "elasticsearch:8", ports: ["9200:9200"] },
+  });
+  const frontend = (name: string, port: object) => ({
+    object: { kind: "Service", namespace: "shop", name },
+    record: { type: "frontend", ports: [{ port: 80, target: 9200, ...port }] },
+  });
+  const { session } = connect(specs, [frontend("lb", { nodePort: 30_001 }), frontend("inner", {})]);
+  const found = await reportChangedDefaults(session, to07);
+  t.strictSame(found.find(({ message }) => message.includes("9200"))?.affected, [
+    "Service shop/lb",
+    "shop/web",
+  ]);
+});
+
 t.test("only the deploy that gives a service a new default says so", async (t) => {
   await using api = await KubeHarness.start();
   const deploy = async (web: object) => {

@@ -17,7 +17,10 @@ async function arrange(t: Test) {
   const { cluster } = api;
   const home = shortDirectory(t);
   const files = ["old/.gitkeep", "new/.gitkeep", "site/a", "pages/a", "a.conf", "b.conf"];
-  const project = writeFiles(join(home, "shop"), Object.fromEntries(files.map((path) => [path, "x"])));
+  const project = writeFiles(
+    join(home, "shop"),
+    Object.fromEntries(files.map((path) => [path, "x"])),
+  );
   return {
     cluster,
     /** Returns the refusal. */
@@ -48,20 +51,26 @@ async function arrange(t: Test) {
 }
 
 for (const isDown of [false, true]) {
-  t.test(`a moved folder is refused ${isDown ? "after down" : "while its service runs"}, until its data is copied`, async (t) => {
-    const { cluster, deploy, down } = await arrange(t);
-    await deploy("./old:/data");
-    if (isDown) down();
-    const refusal = (await deploy("./new:/data")) ?? "";
-    t.match(refusal, /written to \/data are in volume shop_old-\w+, and \.\/new gets a new volume/);
-    const [, volume = "", node = ""] = /volume import (\S+) - --node (\S+)/.exec(refusal) ?? [];
-    const home = nodeId(node);
-    const lock = { id: "1", holder: home, volumes: [volume], nodes: [home], purpose: "filled" };
-    cluster.submit({ kind: "lock_volumes", lock });
-    cluster.submit({ kind: "unlock_volumes", id: "1", home });
-    t.equal(await deploy("./new:/data"), undefined);
-    t.equal(await deploy("./old:/data"), undefined, "the old folder still has its data");
-  });
+  t.test(
+    `a moved folder is refused ${isDown ? "after down" : "while its service runs"}, until its data is copied`,
+    async (t) => {
+      const { cluster, deploy, down } = await arrange(t);
+      await deploy("./old:/data");
+      if (isDown) down();
+      const refusal = (await deploy("./new:/data")) ?? "";
+      t.match(
+        refusal,
+        /written to \/data are in volume shop_old-\w+, and \.\/new gets a new volume/,
+      );
+      const [, volume = "", node = ""] = /volume import (\S+) - --node (\S+)/.exec(refusal) ?? [];
+      const home = nodeId(node);
+      const lock = { id: "1", holder: home, volumes: [volume], nodes: [home], purpose: "filled" };
+      cluster.submit({ kind: "lock_volumes", lock });
+      cluster.submit({ kind: "unlock_volumes", id: "1", home });
+      t.equal(await deploy("./new:/data"), undefined);
+      t.equal(await deploy("./old:/data"), undefined, "the old folder still has its data");
+    },
+  );
 }
 
 t.test("a service that keeps the old folder elsewhere may start without its data", async (t) => {

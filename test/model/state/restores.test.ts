@@ -111,7 +111,13 @@ t.test("the image that has run on a database's files returns with them", async (
     record(restore);
     record({ ...restore, phase: "replacing" });
     const home = nodeId("n1");
-    const lock = { id: "1", holder: home, volumes: ["shop_data"], nodes: [home], purpose: "filled" };
+    const lock = {
+      id: "1",
+      holder: home,
+      volumes: ["shop_data"],
+      nodes: [home],
+      purpose: "filled",
+    };
     world.submit({ kind: "lock_volumes", lock });
     world.submit({ kind: "unlock_volumes", id: "1", home });
     record({ ...restore, phase: "ending", ...(isReverted && { isReverted }) }, { hasEnded: true });

@@ -91,6 +91,7 @@ export async function compileService(
     template: known ?? compilePod(pod, { source: JSON.stringify(source), naming }),
     ports: [],
     ...(keepsTemplate && current.spec.keepsPortsOpen && { keepsPortsOpen: true }),
+    ...(keepsTemplate && current.spec.keeps9200Private && { keeps9200Private: true }),
     ...(formerRoutes && { formerRoutes }),
     ingress: [],
     placement: { constraints: [] },

@@ -1,7 +1,13 @@
 // The changed defaults of published ports.
 
+import { mayBeSearchServer } from "../../../model/spec/database.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { searchPort } from "../../../model/spec/network/database-ports.ts";
+import { namesAddress } from "../../../model/spec/network/public-ports.ts";
+import type { FrontendPort } from "../../../model/state/frontends/frontend-record.ts";
+import { resolveTargetPort } from "../../../model/state/frontends/select-pods.ts";
 import { serviceKeyOf } from "../../../model/state/index.ts";
+import { listOwnPorts } from "../../../model/state/network/private-ports.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
 import { type ChangedDefault, type PreviousCluster, readObjects } from "./changed-default.ts";
 
@@ -22,6 +28,14 @@ export const portDefaults: readonly ChangedDefault[] = [
       "stop publishing it, name a private address in its entry, or give its Service `loadBalancerSourceRanges`",
     listAffected: listOwnersOfFormerRoutes,
     hasOldDefault: ({ formerRoutes }) => formerRoutes !== undefined,
+  },
+  {
+    when: "deploy",
+    change: "Port 9200 answers everyone, unless its image is a known Elasticsearch or OpenSearch.",
+    remedy: "name a private address in its entry, or give its Service `loadBalancerSourceRanges`",
+    listCaveat: "A listed Service that leads to such an image does not change.",
+    listAffected: listOwnersOfPort9200,
+    hasOldDefault: ({ keeps9200Private }) => keeps9200Private === true,
   },
   {
     when: "deploy",
@@ -63,4 +77,29 @@ async function listOwnersOfFormerRoutes(cluster: PreviousCluster): Promise<reado
     ...services.filter(({ formerRoutes }) => formerRoutes).map(serviceKeyOf),
     ...objects.map(({ object }) => describeObject(object)),
   ];
+}
+
+async function listOwnersOfPort9200(cluster: PreviousCluster): Promise<readonly string[]> {
+  const others = cluster.specs.filter(({ template }) => !mayBeSearchServer(template));
+  const specs = others
+    .filter((spec) => !spec.keepsPortsOpen && !isInternal(spec))
+    .filter((spec) =>
+      listOwnPorts(spec).some((port) => port.target === searchPort && !namesAddress(spec, port)),
+    );
+  const frontends = (await readObjects(cluster)).filter(({ object, record }) => {
+    if (record?.type !== "frontend") return false;
+    if (record.isPublic || record.keepsPortsOpen || record.allow) return false;
+    const pods = others.filter(({ namespace }) => namespace === object.namespace);
+    return record.ports.some((port) => isPublished9200(port, pods));
+  });
+  return [...specs.map(serviceKeyOf), ...frontends.map(({ object }) => describeObject(object))];
+}
+
+function isPublished9200(port: FrontendPort, specs: readonly ServiceSpec[]): boolean {
+  if (port.nodePort === undefined && port.publication === undefined) return false;
+  if (typeof port.target === "number") return port.target === searchPort;
+  const targets = specs.map(
+    ({ template: { sandbox } }) => sandbox && resolveTargetPort(port, sandbox),
+  );
+  return [port.port, ...targets].includes(searchPort);
 }

@@ -104,7 +104,7 @@ function describeOwner({ observations }: ProposedChange, owner: Owner): readonly
   const added = after.map(judge).filter((limited) => !known.has(identify(limited)));
   const toSet = (list: readonly LimitedPort[]) =>
     new Set(list.map(({ port }) => formatPortSpec(port)));
-  const lifted = toSet(before.filter(({ limit }) => limit.kind === "route")).difference(
+  const lifted = toSet(before.filter(({ limit }) => limit.kind !== "internal")).difference(
     toSet(after),
   );
   return [

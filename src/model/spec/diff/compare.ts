@@ -133,6 +133,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   for (const port of spec.ports)
     set(`port ${formatPortSpec(port)} proxy protocol`, port.proxyProtocol);
   for (const entry of spec.publicPorts ?? []) set(`port ${entry} clients`, "everyone");
+  set("private port 9200", spec.keeps9200Private && "kept by the upgrade");
   set("public access to private ports", spec.keepsPortsOpen && "kept by the upgrade");
   set(
     "ports kept private by deleted routes",

@@ -1,6 +1,9 @@
 // The default ports of databases and caches, which are rarely meant for clients outside the cluster.
 
-/** Ports that web applications use too, such as 8000, 8080 and 9000, are left out. */
+/** Web applications use it too, so it counts only together with the image. */
+export const searchPort = 9200;
+
+/** Other ports that web applications use, such as 8000, 8080 and 9000, are left out. */
 const databasesByPort: ReadonlyMap<number, string> = new Map([
   [1433, "SQL Server"],
   [1521, "Oracle Database"],
@@ -13,7 +16,7 @@ const databasesByPort: ReadonlyMap<number, string> = new Map([
   [7687, "Neo4j"],
   [8086, "InfluxDB"],
   [9042, "Cassandra"],
-  [9200, "Elasticsearch"],
+  [searchPort, "Elasticsearch"],
   [11_211, "Memcached"],
   [26_257, "CockroachDB"],
   [26_379, "Redis Sentinel"],

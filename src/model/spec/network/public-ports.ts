@@ -22,8 +22,8 @@ function identifyEntry(port: PortSpec): string {
 
 /** Removes the settings that decide whether a port is private. */
 export function withoutPublicPorts(spec: ServiceSpec): ServiceSpec {
-  const { publicPorts, keepsPortsOpen, formerRoutes, ...rest } = spec;
-  return (publicPorts ?? keepsPortsOpen ?? formerRoutes) ? rest : spec;
+  const { publicPorts, keepsPortsOpen, keeps9200Private, formerRoutes, ...rest } = spec;
+  return (publicPorts ?? keepsPortsOpen ?? keeps9200Private ?? formerRoutes) ? rest : spec;
 }
 
 /** Formats what makes a port's entry name the wildcard address. */

@@ -93,6 +93,7 @@ export function fingerprintSettings({ object, service }: LiveResource): string {
     ...spec,
     // An upgrade sets this, and must not look like drift that a sync would heal.
     keepsPortsOpen: undefined,
+    keeps9200Private: undefined,
     formerRoutes: undefined,
     labels: object?.labels ?? spec.labels,
     mode: { ...spec.mode, replicas: undefined },

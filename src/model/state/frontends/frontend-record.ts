@@ -40,6 +40,8 @@ export const frontendRecordSchema = z.object({
   isPublic: optionalTrue,
   /** An upgrade has left them open to everyone, until the next write replaces the record. */
   keepsPortsOpen: optionalTrue,
+  /** Release 0.6 kept its port 9200 private, and it stays so until the next write. */
+  keeps9200Private: optionalTrue,
   /** Deleted routes that kept its ports private in release 0.6, and do until its next write. */
   formerRoutes: z.array(formerRouteSpec).optional(),
   classes: classUsesSchema.optional(),

@@ -17,6 +17,7 @@ import {
 import { recordCompletedSlots } from "../finished-work.ts";
 import { dropRevocations } from "../legacy/revocations.ts";
 import { moveFormerRoutesToSpecs } from "../network/legacy-former-routes.ts";
+import { keepPort9200Private } from "../network/legacy-port-9200.ts";
 import { withGroup, withLeaseExtension } from "../replication/group-changes.ts";
 import { groupsOf } from "../replication/groups.ts";
 import { tasksOnNode } from "../task-indexes.ts";
@@ -58,7 +59,8 @@ export function raiseClusterVersion(
     const message = `The cluster is at cluster version ${version}, and must reach ${minClusterVersion} first.`;
     return rejected(state, "conflict", message);
   }
-  return accepted({ ...moveFormerRoutesToSpecs(dropRevocations(state)), rules });
+  const converted = moveFormerRoutesToSpecs(dropRevocations(state));
+  return accepted({ ...keepPort9200Private(converted, rules), rules });
 }
 
 export function admitNode(state: ClusterState, command: CommandOf<"admit_node">): ApplyResult {

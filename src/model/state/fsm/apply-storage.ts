@@ -33,9 +33,10 @@ import {
   withServiceStorage,
 } from "../volumes/storage-changes.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
-import { listFolderTargets,
+import {
   allStorageMounts,
   isExternalVolume,
+  listFolderTargets,
   perNodeSlot,
   type StorageMount,
   storageOfTask,
@@ -152,9 +153,14 @@ export function applyClaim(
     before === undefined
       ? [...record.locations, location]
       : record.locations.map((each) => (each === before ? location : each));
-  const mounts = mount.kind === "synced" ? storageOfTask(state, task).filter((each) => each.name === name) : [];
+  const mounts =
+    mount.kind === "synced" ? storageOfTask(state, task).filter((each) => each.name === name) : [];
   const targets = [...new Set([...(record.targets ?? []), ...listFolderTargets(mounts)])];
-  return { ...record, ...(targets.length > 0 && { targets: targets.slice(-maxTargets) }), locations };
+  return {
+    ...record,
+    ...(targets.length > 0 && { targets: targets.slice(-maxTargets) }),
+    locations,
+  };
 }
 
 function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): ApplyResult {

@@ -1,14 +1,16 @@
 // Finds the published ports that are not open to everyone, and why.
 
 import { countIndex } from "../../../lib/map-index.ts";
+import { mayBeSearchServer } from "../../spec/database.ts";
 import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
-import { findDatabaseName } from "../../spec/network/database-ports.ts";
+import { findDatabaseName, searchPort } from "../../spec/network/database-ports.ts";
 import { networkName } from "../../spec/network/network-names.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
 import { namesAddress } from "../../spec/network/public-ports.ts";
 import { limitsClients } from "../../spec/network/restrictions.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
+import { clusterVersionOf } from "../fsm/cluster-version.ts";
 import { findFormerRoute, withFormerRoutes } from "./legacy-former-routes.ts";
 import {
   bypasses,
@@ -34,6 +36,8 @@ export type ProxyPorts = {
 };
 
 const httpPort = 80;
+/** Up to this cluster version, port 9200 is private whatever listens there. */
+const versionOf06 = 10;
 
 /**
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
@@ -77,7 +81,7 @@ export function listLimitedPorts(
     if (isInternal) limited.push({ port, limit: { kind: "internal" } });
     if (isInternal || namesAddress(spec, port)) continue;
     const limit =
-      findDatabase(port, ports) ??
+      findDatabase(port, () => isSearchServer(state, spec, [spec]), ports) ??
       findBypassedRoute(port, routes) ??
       toFormerLimit(findFormerRoute(formerRoutes, port));
     if (limit !== undefined) limited.push({ port, limit });
@@ -97,13 +101,13 @@ export function listLimitedFrontendPorts(
   for (const own of record.ports) {
     for (const exposure of listFrontendExposures(state, frontend, [own])) {
       const { port, backends } = exposure;
+      const specs = backends.map(({ service }) => service.spec);
+      const isSearch = () => isSearchServer(state, record, specs);
       // A target with a name is known only from the pods, which may come later.
-      let limit = findDatabase({
-        ...port,
-        target: typeof own.target === "number" ? own.target : own.port,
-      });
+      const target = typeof own.target === "number" ? own.target : own.port;
+      let limit = findDatabase({ ...port, target }, isSearch);
       for (const backend of backends) {
-        limit ??= findDatabase(backend.port);
+        limit ??= findDatabase(backend.port, isSearch);
         limit ??= findBypassedRoute(backend.port, listPortRoutes(state, backend.service));
       }
       const backendPorts = backends.map((each) => each.port);
@@ -115,14 +119,28 @@ export function listLimitedFrontendPorts(
 }
 
 /** A number in the middle of a range, as of a media server, is a database's only by chance. */
-function findDatabase(port: PortSpec, siblings: readonly PortSpec[] = []): PortLimit | undefined {
+function findDatabase(
+  port: PortSpec,
+  isSearch: () => boolean,
+  siblings: readonly PortSpec[] = [],
+): PortLimit | undefined {
   const database = findDatabaseName(port.target);
   if (database === undefined || port.count !== undefined) return undefined;
+  if (port.target === searchPort && !isSearch()) return undefined;
   const hasSibling = (offset: number) =>
     siblings.some(
       ({ target, protocol }) => target === port.target + offset && protocol === port.protocol,
     );
   return hasSibling(-1) && hasSibling(1) ? undefined : { kind: "database", database };
+}
+
+function isSearchServer(
+  state: ClusterState,
+  owner: Pick<ServiceSpec, "keeps9200Private">,
+  backends: readonly ServiceSpec[],
+): boolean {
+  if (owner.keeps9200Private || clusterVersionOf(state) <= versionOf06) return true;
+  return backends.some(({ template }) => mayBeSearchServer(template));
 }
 
 function findBypassedRoute(port: PortSpec, routes: readonly PortRoute[]): PortLimit | undefined {
