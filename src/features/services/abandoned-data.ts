@@ -101,11 +101,11 @@ export function findMovedFolder(state: ClusterState, spec: ServiceSpec): Finding
     for (const name of listReplacedFolders(state, spec, mount)) {
       const [location] = dataOf(state, name).filter(({ users }) => users.includes(key));
       if (location === undefined || mounts.some((each) => each.name === name)) continue;
-      const node = `--node ${locationNodeName(state, location)}`;
-      const stop = state.services.has(key) ? `skein stop ${key} && ` : "";
+      const node = locationNodeName(state, location);
+      const stop = state.services.has(key) ? `\`skein stop ${key}\`, then ` : "";
       const message = [
         `${key} would start without its data: the files that it has written to ${target} are in volume ${name}, and ${describeMount(mount)} gets a new volume.`,
-        `To move them, deploy again after: ${stop}skein volume export ${name} - ${node} | skein volume import ${mount.name} - ${node}`,
+        `To move them, run ${stop}this, and deploy again: skein volume export ${name} - --node ${node} | skein volume import ${mount.name} - --node ${node}`,
         "To start without them, mount the old path at another target for one deploy.",
       ].join("\n  ");
       return { kind: "error", code: "conflict", message };

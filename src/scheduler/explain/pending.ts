@@ -222,7 +222,8 @@ export function explainDataCheck(replica: Replica, node: string, refusal?: strin
     const predicate = `is updated when ${node} has checked its files.`;
     return buildPending(replica, "checking_data", predicate, { node });
   }
-  const predicate = `is not updated. ${refusal}. For the remedy: skein events ${replica.service}`;
+  const { service: key } = replica;
+  const predicate = `is not updated. ${refusal}. For the remedy: skein events ${key}`;
   return buildPending(replica, "data_unusable", predicate, { node });
 }
 

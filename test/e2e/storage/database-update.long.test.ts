@@ -70,10 +70,12 @@ t.test("updates of PostgreSQL keep its data", { skip, timeout }, async (t) => {
   await sql("create table orders as select 'teapot' as item");
 
   await t.test("a new major version is refused, also under a tag without one", async (t) => {
-    const tagged = await cluster.type("TAG=18 skein up", {});
-    t.match(tagged.output, /new major version of PostgreSQL .*\n.*"Upgrade PostgreSQL"/);
-    const latest = await cluster.type("TAG=latest skein up", {});
-    t.match(latest, { status: 1, output: /has PostgreSQL 18, but its data is of version 15/ });
+    const started = await sql("select pg_postmaster_start_time()");
+    for (const tag of ["18", "latest"]) {
+      const output = /has PostgreSQL 18, but .* are of version 15.*"Upgrade PostgreSQL"/;
+      t.match(await cluster.type(`TAG=${tag} skein up`, {}), { status: 1, output });
+    }
+    t.equal(await sql("select pg_postmaster_start_time()"), started, "it was never stopped");
     await cluster.must("skein up");
     t.equal(await readOrders(), "teapot");
   });

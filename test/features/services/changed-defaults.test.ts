@@ -79,8 +79,8 @@ t.test("an upgrade lists the ports that a deleted route keeps private", async (t
   );
   const name = (kind: string, name: string) => ({ object: { kind, namespace: "shop", name } });
   const { session } = connect(specs, [
-    { ...name("Service", "lb"), record: { type: "frontend", formerRoutes } },
-    { ...name("Service", "other"), record: { type: "frontend" } },
+    { ...name("Service", "lb"), record: { type: "frontend", ports: [], formerRoutes } },
+    { ...name("Service", "other"), record: { type: "frontend", ports: [] } },
     { ...name("Deployment", "app"), spec: { formerRoutes } },
   ]);
   const found = await reportChangedDefaults(session, to07);
@@ -152,7 +152,7 @@ t.test("an upgrade lists the routes and ports whose clients change", async (t) =
   });
   const frontend = (name: string, keepsPortsOpen?: true) => ({
     ...saved("Service", name),
-    record: { type: "frontend", keepsPortsOpen },
+    record: { type: "frontend", ports: [], keepsPortsOpen },
   });
   const { session } = connect(specs, [
     saved("Gateway", "edge"),

@@ -325,7 +325,7 @@ t.test("the command of a refusal moves the files to where they are accepted", as
     await node.submit(next);
     const refusal = await node.check();
     t.match(refusal, /its files are in .*volume default_data\. To move them, run `skein stop/);
-    execFileSync("sh", ["-c", /as root on \S+: (.*)/.exec(refusal)?.[1] ?? "false"]);
+    execFileSync("sh", ["-c", /deploy again: (.*)/.exec(refusal)?.[1] ?? "false"]);
     t.match(await node.check(), passes);
   }
 });

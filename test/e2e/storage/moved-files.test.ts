@@ -1,0 +1,65 @@
+// A change that would leave a database's files behind is refused, and the printed command moves them.
+
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import { GuideHosts } from "../guide-hosts.ts";
+import { shortTimeouts } from "../one-node.ts";
+import { testHostsUnavailable } from "../test-hosts.ts";
+
+const skip = testHostsUnavailable();
+const timeout = 900_000;
+t.setTimeout(timeout);
+
+const data = "/var/lib/postgresql/18/docker";
+const dockerfile = `FROM skein-test/web:1
+ENV PG_MAJOR=18 PGDATA=${data}
+VOLUME /var/lib/postgresql`;
+
+t.test("the command of a refusal moves a database's files", { skip, timeout }, async (t) => {
+  const cluster = await GuideHosts.boot(t, 1);
+  const { folder } = cluster;
+  await cluster.startCluster(["--runtime=docker"]);
+  await cluster.must(`echo '${dockerfile}' | docker build -q -t postgres:18 -`);
+  const deploy = (name: string, mount: string, flags = "") => {
+    const db = { ...shortTimeouts, image: "postgres:18", restart: "always", volumes: [mount] };
+    const project = { name, services: { db }, volumes: { data: {} } };
+    writeFileSync(join(folder, "compose.yaml"), JSON.stringify(project));
+    return cluster.type(`skein up ${flags}`, {});
+  };
+  const inside = (script: string) => cluster.must(`skein exec db sh -c '${script}'`);
+  const fill = () => inside(`mkdir -p ${data}; cd ${data}; echo 18 >PG_VERSION; echo kept >rows`);
+  const listContainers = () => cluster.must("docker ps -q --filter name=db");
+  async function move(refusal: string, project: string) {
+    t.comment(refusal);
+    const [, from, to] = /volume export (\S+) - .* import (\S+) - --node n1/.exec(refusal) ?? [];
+    await cluster.must(`skein stop ${project}/db`);
+    await cluster.must(
+      `skein volume export ${from} - --node n1 | skein volume import ${to} - --node n1`,
+    );
+  }
+
+  await t.test("out of an anonymous volume, while the database keeps running", async (t) => {
+    t.match(await deploy("shop", "data:/var/lib/postgresql/data"), { status: 0 });
+    await fill();
+    const before = await listContainers();
+    const refused = await deploy("shop", "data:/var/lib/postgresql");
+    t.match(refused, { status: 1, output: /its files are in .* of the anonymous volume/ });
+    t.equal(await listContainers(), before);
+    await move(refused.output, "shop");
+    t.match(await deploy("shop", "data:/var/lib/postgresql"), { status: 0 });
+    t.match(await inside(`cat ${data}/rows`), "kept");
+  });
+
+  await t.test("out of the volume of a local folder that was moved", async (t) => {
+    mkdirSync(join(folder, "old"));
+    t.match(await deploy("blog", "./old:/var/lib/postgresql", "--sync ."), { status: 0 });
+    await fill();
+    renameSync(join(folder, "old"), join(folder, "new"));
+    const refused = await deploy("blog", "./new:/var/lib/postgresql", "--sync .");
+    t.match(refused.output, "would start without its data");
+    await move(refused.output, "blog");
+    t.match(await deploy("blog", "./new:/var/lib/postgresql", "--sync ."), { status: 0 });
+    t.match(await inside(`cat ${data}/rows`), "kept");
+  });
+});
