@@ -7,7 +7,7 @@ import { GuideHosts } from "../guide-hosts.ts";
 import { shortTimeouts } from "../one-node.ts";
 import { testHostsUnavailable } from "../test-hosts.ts";
 
-const skip = testHostsUnavailable();
+const skip = testHostsUnavailable() ?? false;
 const timeout = 900_000;
 t.setTimeout(timeout);
 

@@ -72,7 +72,7 @@ async function collectFacts(deps: Deps, start: DatabaseStart, options: Abortable
     image: previous.image,
     environment: (await deps.findImage?.(previous.image, options))?.environment,
   };
-  const volumes = await listDataVolumes(deps, start, local?.volumes ?? [], options);
+  const volumes = await listDataVolumes(deps, start, local?.volumes, options);
   const volume = volumes.find(({ storage }) => storage && storage === previous?.mount.name);
   const directory = previous?.directory;
   return {

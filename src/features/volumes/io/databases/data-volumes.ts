@@ -36,23 +36,23 @@ export type Place = { readonly volume: DataVolume; readonly directory: string };
 /** A data directory. Only that of PostgreSQL states its version. */
 export type DatabaseFiles = Place & { readonly version: string | undefined };
 
-/** @param declared the paths of the image's `VOLUME`s */
+/** @param declared the paths of the image's `VOLUME`s, if the node has the image */
 export async function listDataVolumes(
   deps: Pick<VolumeDeps, "state"> & { readonly store: Pick<VolumeStore, "find"> },
   { task, spec, server, data }: DatabaseStart,
-  declared: readonly string[],
+  declared: readonly string[] | undefined,
   options: Abortable,
 ): Promise<readonly DataVolume[]> {
   const state = deps.state.get();
   const findRoot = async (name: string) =>
     name.startsWith("/") ? name : (await deps.store.find(name, options))?.mountpoint;
   // Of several at one target, the last counts.
-  const volumes: DataVolume[] = declared.map((target) => ({ target }));
+  const volumes: DataVolume[] = (declared ?? []).map((target) => ({ target }));
   const unnamed = server.mounts.filter(({ kind, source }) => kind === "volume" && !source);
   volumes.push(...unnamed.map(({ target }) => ({ target })));
   const anonymousTargets = volumes.map(({ target }) => join(target, "."));
   for (const { name, target, isDetached } of imageVolumesOf(state, task)) {
-    const isDropped = !anonymousTargets.includes(target);
+    const isDropped = declared !== undefined && !anonymousTargets.includes(target);
     const root = await findRoot(name);
     const storage = task.service;
     volumes.push({ target, storage, name, root, isAnonymous: true, isDetached, isDropped });
