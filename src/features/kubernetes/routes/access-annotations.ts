@@ -21,7 +21,7 @@ const prefixes = ["nginx.ingress.kubernetes.io/", "ingress.kubernetes.io/"];
 
 const allowListNames = ["allowlist-source-range", "whitelist-source-range"];
 
-export const allowListAnnotations = prefixes.flatMap((prefix) =>
+const allowListAnnotations = prefixes.flatMap((prefix) =>
   allowListNames.map((name) => prefix + name),
 );
 
