@@ -34,6 +34,14 @@ export const changes = {
     scenario.up();
     return true;
   },
+  "removed service": (scenario, { isBad }) => {
+    const { context, project } = scenario;
+    const host = project.removeWorker();
+    if (host === undefined) return false;
+    const successor = context.chance(0.6) ? project.entries.get(project.addWorker()) : undefined;
+    if (successor !== undefined) successor.host = host;
+    return deployImages(scenario, ["app"], { isBad });
+  },
   restart: (scenario) => {
     const names = scenario.project.servers.filter(() => scenario.context.chance(0.6));
     scenario.up(names.map((name) => serviceKey(namespace, name)));

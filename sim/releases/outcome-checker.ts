@@ -4,6 +4,7 @@
 import type { Release } from "../../src/model/state/releases/release-record.ts";
 import type { Deploy, Side } from "./deploy.ts";
 import { describeRun } from "./programs.ts";
+import { routePathOf } from "./project.ts";
 import { describeSide, type ReleaseScenario } from "./scenario.ts";
 
 export class OutcomeChecker {
@@ -35,6 +36,8 @@ export class OutcomeChecker {
     if (active !== undefined) return `liveness: a release is active: ${JSON.stringify(active)}`;
     const job = programs.running.values().find((run) => project.migrations.includes(run.service));
     if (job !== undefined) return `liveness: ${describeRun(job)} still runs`;
+    const mixture = this.#findMixture();
+    if (mixture !== undefined) return mixture;
     const last = this.#deploys.at(-1);
     if (last?.isRollback) {
       const isBack = this.#isOn(last.side, this.#listExempt(undefined));
@@ -122,6 +125,20 @@ export class OutcomeChecker {
     return exempt;
   }
 
+  /** Every service has the route that its template was deployed with, and a stopped one has none. */
+  #findMixture(): string | undefined {
+    const { cluster, project } = this.#scenario;
+    const exempt = this.#listExempt(undefined);
+    for (const { spec } of cluster.state.services.values()) {
+      if (!project.servers.includes(spec.name) || exempt.has(spec.name)) continue;
+      const paths = spec.ingress.map(({ path }) => path).join();
+      const expected = spec.isStopped ? "" : routePathOf(spec.template.environment["CONFIG"] ?? "");
+      if (paths !== expected)
+        return `one side: ${spec.name} has the route "${paths}", not "${expected}"`;
+    }
+    return undefined;
+  }
+
   #findFalseException(): string | undefined {
     const { project } = this.#scenario;
     const members = this.#releases.flatMap((release) => release.members);
@@ -132,6 +149,7 @@ export class OutcomeChecker {
     for (const { name, exception } of members) {
       const isJustified =
         exception === undefined ||
+        (exception === "taken" && members.some((each) => each.exception === "failure_action")) ||
         (exception === "store" && project.storeMembers.includes(name) && holdsStore) ||
         (exception === "database" && project.isDatabase(name)) ||
         (exception === "failure_action" && project.entries.get(name)?.failureAction !== "rollback");

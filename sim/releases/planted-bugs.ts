@@ -20,6 +20,14 @@ export const plantedReleaseBugs: readonly PlantedStorageBug[] = [
     replace: "buildMember(change, service, undefined)",
   },
   {
+    name: "keeps the routes of a failed release",
+    section: "one side",
+    seeds: 60,
+    file: "model/state/releases/revert-release.ts",
+    find: "record, restored);",
+    replace: "record);",
+  },
+  {
     name: "replaces a running migration",
     section: "killed migration",
     seeds: 100,

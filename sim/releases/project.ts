@@ -19,6 +19,10 @@ export type Entry = {
   readonly keys: Readonly<Record<string, unknown>>;
   readonly replicas: number;
   config: number;
+  /** The host of its route, which a renamed service takes over. */
+  host: string;
+  /** The file no longer has it. */
+  isRemoved?: true;
 };
 
 const healthcheck = { test: ["CMD", "check"], interval: "2s", retries: 2, start_period: "4s" };
@@ -26,6 +30,11 @@ const healthcheck = { test: ["CMD", "check"], interval: "2s", retries: 2, start_
 /** Identifies what a container runs: its image and its configuration. */
 export function versionOf({ image, environment }: TaskTemplate): string {
   return `${image}/${environment["CONFIG"]}`;
+}
+
+/** A route's path changes with the configuration, so that it shows which version it belongs to. */
+export function routePathOf(config: string): string {
+  return `/c${config}`;
 }
 
 export function tagOf({ image }: Pick<TaskTemplate, "image">): number {
@@ -86,6 +95,16 @@ export class Project {
     return name;
   }
 
+  /** Drops a worker from the file. Returns the host of its route. */
+  removeWorker(): string | undefined {
+    const workers = [...this.entries].filter(
+      ([name, { isRemoved }]) => name.startsWith("queue") && !isRemoved,
+    );
+    const [, entry] = this.#context.pick(workers) ?? [];
+    if (entry !== undefined) entry.isRemoved = true;
+    return entry?.host;
+  }
+
   /** Gives a service a flaw, either in its current image or only with its current configuration. */
   addFlaw(name: string, flaw: Flaw, where: "image" | "configuration"): void {
     const { repository = "app", config } = this.entries.get(name) ?? {};
@@ -105,14 +124,24 @@ export class Project {
   }
 
   compile(): readonly ServiceSpec[] {
-    const services = [...this.entries].map(([name, entry]) => [name, this.#render(name, entry)]);
+    const services = [...this.entries]
+      .filter(([, { isRemoved }]) => !isRemoved)
+      .map(([name, entry]) => [name, this.#render(name, entry)]);
     const volumes = this.servers.filter((name) => this.entries.get(name)?.keys["volumes"]);
     const file = {
       name: namespace,
       services: Object.fromEntries(services),
       volumes: Object.fromEntries(volumes.map((name) => [name, {}])),
     };
-    return parseValid(JSON.stringify(file)).services;
+    return parseValid(JSON.stringify(file)).services.map((spec) => this.#addRoute(spec));
+  }
+
+  /** With a route in the file, a task would be ready only once it listens, which none here does. */
+  #addRoute(spec: ServiceSpec): ServiceSpec {
+    const entry = this.entries.get(spec.name);
+    if (entry === undefined || this.migrations.includes(spec.name)) return spec;
+    const path = routePathOf(String(entry.config));
+    return { ...spec, ingress: [{ host: entry.host, path, port: 80 }] };
   }
 
   #addApplication(dependencies: Readonly<Record<string, unknown>>): void {
@@ -143,6 +172,7 @@ export class Project {
       repository,
       keys,
       config: 0,
+      host: `${name}.test`,
       replicas: name === "web" ? context.pickOne([1, 2]) : 1,
       hasHealthCheck: !isJob && (!isOptional || context.chance(0.3)),
       failureAction:

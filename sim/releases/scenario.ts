@@ -90,13 +90,17 @@ export class ReleaseScenario {
     this.context.after(1_000, () => this.tickEverySecond());
   }
 
-  /** `skein up` */
+  /** `skein up --remove-orphans` */
   up(restart: readonly ServiceKey[] = []): void {
     const { cluster, project } = this;
     const specs = project.compile();
     const side = new Map(specs.map(({ name, template }) => [name, versionOf(template)]));
     this.context.trace.line(() => `operator: UP ${describeSide(side)} ${restart.join(" ")}`);
-    this.#submit({ kind: "put_services", specs, restart, nowMs: cluster.wallMs }, { specs, side });
+    const remove = [...cluster.state.services]
+      .filter(([, { spec }]) => !side.has(spec.name))
+      .map(([key]) => key);
+    const nowMs = cluster.wallMs;
+    this.#submit({ kind: "put_services", specs, restart, remove, nowMs }, { specs, side });
   }
 
   #submit(command: Command, deploy: Omit<Deploy, "release">): void {

@@ -20,6 +20,7 @@ const exceptionTexts = {
   failure_action: "stayed by its failure_action",
   store: "stayed with its store",
   changed: "was rolled back alone",
+  taken: "gave way to another service",
 };
 
 type ListedRelease = Release & {

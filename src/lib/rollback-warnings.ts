@@ -1,6 +1,6 @@
 // Says what the rollback of a project leaves as it is. The CLI and the UIs share it.
 
-type KeptDatabase = { readonly name: string; readonly revision: number };
+type KeptDatabase = { readonly name: string; readonly revision?: number | undefined };
 
 type Rollback = {
   readonly databases: readonly KeptDatabase[];
@@ -16,12 +16,14 @@ export function listRollbackWarnings(
     ...databases.map((database) => describeKeptDatabase(namespace, database)),
     ...removed.map(
       (name) =>
-        `${name} was removed by a later release, and a rollback cannot restore it. If it is needed, deploy it from its file.`,
+        `${name} was removed under Skein 0.6, which kept no record of it. If it is needed, deploy it from its file.`,
     ),
     ...notices,
   ];
 }
 
 export function describeKeptDatabase(namespace: string, { name, revision }: KeptDatabase): string {
-  return `the database ${name} stays on its newer image, which may have converted its files. To roll it back too: skein rollback ${namespace}/${name} --to ${revision}`;
+  const stays = `the database ${name} stays on its newer image, which may have converted its files.`;
+  if (revision === undefined) return stays;
+  return `${stays} To roll it back too: skein rollback ${namespace}/${name} --to ${revision}`;
 }

@@ -59,11 +59,14 @@ async function submit(web: Workload, settings: Route, image = "web:1"): Promise<
 }
 
 const allow = "10.0.0.0/8";
+const restoresRoutes = {
+  reason: "its routes are a part of its spec, while an Ingress is an object of its own",
+  doc: "docs/how-to/update-a-service.md#roll-back",
+};
 
 testParity([
   {
-    situation:
-      "a restriction that comes with a bad image applies at once, and outlasts the rollback",
+    situation: "a restriction that comes with a bad image applies at once",
     run: async (web) => {
       const planned = () => planRoutes(web.api.deps.facts()).hostRoutes[0]?.options?.allow;
       await submit(web, {});
@@ -78,6 +81,12 @@ testParity([
       return { atOnce, afterRollback: planned(), images: web.servingImages() };
     },
     expected: { atOnce: [allow], afterRollback: [allow], images: { "web:1": 1 } },
+    differences: {
+      Compose: {
+        expected: { atOnce: [allow], afterRollback: undefined, images: { "web:1": 1 } },
+        ...restoresRoutes,
+      },
+    },
   },
   {
     situation: "an older manifest cannot open a route until one has said that it is public",
@@ -93,7 +102,8 @@ testParity([
     expected: { older: true, kept: [allow], confirmed: false, afterwards: false },
   },
   {
-    situation: "a password outlasts a rollback, and an older manifest cannot drop it",
+    situation:
+      "a password outlasts the rollback of a workload, and an older manifest cannot drop it",
     run: async (web) => {
       await submit(web, {});
       web.run();
@@ -112,6 +122,17 @@ testParity([
       isOlderRefused: true,
       kept: ["basic_auth"],
       isConfirmedRefused: false,
+    },
+    differences: {
+      Compose: {
+        expected: {
+          images: { "web:1": 1 },
+          isOlderRefused: false,
+          kept: [],
+          isConfirmedRefused: false,
+        },
+        ...restoresRoutes,
+      },
     },
   },
   ...Object.entries({ "an allow-list": { allow }, "a password": { hasPassword: true } }).map(

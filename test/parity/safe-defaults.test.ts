@@ -134,7 +134,7 @@ testWays([
     expected: [local, outsider],
   },
   {
-    situation: "that port stays private through a rollback",
+    situation: "that port is public again after a rollback to a version without the route",
     format: "file",
     run: async (deploy, kube, t) => {
       await deploy(withService({ image: "web:0", ports: ["9000:8080"] }));
@@ -145,7 +145,7 @@ testWays([
       t.equal(kube.cluster.state.services.get(service)?.spec.template.image, "web:0");
       return listAdmitted(kube, 9000);
     },
-    expected: [local],
+    expected: [local, outsider],
   },
   {
     situation: "a service with only internal networks publishes nothing",

@@ -6,7 +6,19 @@ import {
   type SpecDiffOptions,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
-import type { RevisionRecord, Service } from "../../model/state/index.ts";
+import { findRevisionSpec } from "../../model/state/fsm/apply-rollback.ts";
+import {
+  type ClusterState,
+  type RevisionRecord,
+  type Service,
+  sameValue,
+} from "../../model/state/index.ts";
+import {
+  findRecordedSettings,
+  oldSettingsOf,
+} from "../../model/state/releases/recorded-settings.ts";
+import { findMembers, releasesOf } from "../../model/state/releases/release.ts";
+import type { ReleaseMember } from "../../model/state/releases/release-record.ts";
 import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
 import type { RevisionView } from "../contract/workloads/rollouts.ts";
 import { withSecretsHidden } from "./hide-secrets.ts";
@@ -14,20 +26,39 @@ import { withSecretsHidden } from "./hide-secrets.ts";
 type Options = SpecDiffOptions & { readonly hidesSecrets?: boolean };
 
 /** Builds the revision history of a service, newest first. */
-export function historyView(service: Service, options: Options = {}): RevisionView[] {
+export function historyView(
+  state: ClusterState,
+  service: Service,
+  options: Options = {},
+): RevisionView[] {
   const { revision, revisions, templates, spec } = service;
   const records = revisions ?? [...templates.keys()].map((each) => ({ revision: each, index: 0 }));
   const known = listKnownTemplates(service);
+  const members = releasesOf(state, spec.namespace).flatMap((each) => findMembers(each, spec.name));
   return records.toReversed().map((record) => {
     const template = known.get(record.revision);
     const before = known.get(record.revision - 1);
     const isKept = templates.has(record.revision);
     const isCurrent = record.revision === revision;
-    const back = template && compare(spec, { ...spec, template }, options);
-    const fields =
-      template && before
-        ? compare({ ...spec, template: before }, { ...spec, template }, options)
-        : [];
+    // A rollback to the template that a service has is refused.
+    const isOther = isKept && !sameValue(template, spec.template);
+    const restored = isOther ? findRevisionSpec(state, service, record.revision) : undefined;
+    const back = restored && compare(spec, restored, options);
+    const member = members.findLast(
+      (each) => each.revision === record.revision && each.previous === record.revision - 1,
+    );
+    const withTemplate = (revision: number, known: TaskTemplate) => ({
+      ...(findRecordedSettings(state, service, revision) ?? spec),
+      template: known,
+    });
+    const sides =
+      template &&
+      before &&
+      ((member && findMemberSpecs(service, member)) ?? {
+        before: withTemplate(record.revision - 1, before),
+        after: withTemplate(record.revision, template),
+      });
+    const fields = sides ? compare(sides.before, sides.after, options) : [];
     return {
       revision: record.revision,
       createdAt: "atMs" in record && record.atMs !== undefined ? formatIsoTime(record.atMs) : null,
@@ -38,9 +69,7 @@ export function historyView(service: Service, options: Options = {}): RevisionVi
       image: template?.image ?? "",
       changes: fields.map(formatFieldChange),
       fields,
-      ...(isKept && back?.length
-        ? { changesBack: back.map(formatFieldChange), fieldsBack: back }
-        : {}),
+      ...(back?.length ? { changesBack: back.map(formatFieldChange), fieldsBack: back } : {}),
       status: isCurrent ? "current" : isKept ? "kept" : "forgotten",
       hasFailed: "hasFailed" in record,
       failedService:
@@ -52,8 +81,21 @@ export function historyView(service: Service, options: Options = {}): RevisionVi
   });
 }
 
+/** What a release made of a service. A template that is no longer retained counts as unchanged. */
+export function findMemberSpecs(service: Service, member: ReleaseMember) {
+  const { previous, revision, settings = service.spec } = member;
+  if (previous === undefined) return undefined;
+  const known = listKnownTemplates(service);
+  const [old, next] = [known.get(previous), known.get(revision)];
+  const { template } = service.spec;
+  return {
+    before: { ...(oldSettingsOf(member) ?? settings), template: (next && old) ?? template },
+    after: { ...settings, template: (old && next) ?? template },
+  };
+}
+
 /** The templates by revision. A restored one is stored under its newer number, and listed under both. */
-export function listKnownTemplates({
+function listKnownTemplates({
   templates,
   revisions = [],
 }: Service): ReadonlyMap<number, TaskTemplate> {

@@ -51,7 +51,9 @@ export type PromotionPlan = {
 export function planPromotion(state: ClusterState, request: PromotionRequest): PromotionPlan {
   const { from, to, name } = request;
   const sides = new Sides(state, request);
-  const sources = listProjectServices(state, from).filter((each) => !isLeftOut(state, each));
+  const sources = listProjectServices(state, from).filter(
+    (each) => !isLeftOut(state, each) && !each.spec.awaitsRemoval,
+  );
   const targets = listProjectServices(state, to);
   const roots =
     name === undefined

@@ -1,18 +1,23 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { serviceKey } from "../../lib/index.ts";
+import type { FieldChange } from "../../model/reasons/field-change.ts";
 import { compareSpecs } from "../../model/spec/index.ts";
 import { describeUndo } from "../../model/state/databases/format-restore.ts";
 import type { ClusterState, Service } from "../../model/state/index.ts";
 import { planRestorable } from "../../model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
-import type { Release, ReleaseMember } from "../../model/state/releases/release-record.ts";
+import type {
+  FormerMember,
+  Release,
+  ReleaseMember,
+} from "../../model/state/releases/release-record.ts";
 import { wasRolledBack } from "../../model/state/releases/undone-revisions.ts";
 import type { ReleaseView } from "../contract/workloads/releases.ts";
 import { toActorView } from "./actor-view.ts";
-import { listKnownTemplates } from "./history-view.ts";
+import { findMemberSpecs } from "./history-view.ts";
 
 /** Bounds the comparisons for a release of many services. */
-const maxComparedMembers = 10;
+const maxComparedMembers = 100;
 
 export function releaseViews(state: ClusterState, namespace: string): ReleaseView[] {
   const restorable = planRestorable(state, namespace);
@@ -29,10 +34,16 @@ export function releaseViews(state: ClusterState, namespace: string): ReleaseVie
 
 function releaseView(state: ClusterState, namespace: string, release: Release) {
   const { number, index, atMs, endedAtMs, cause, source, promotedFrom, by, commit } = release;
-  const { outcome, failedService, members, removed = [] } = release;
-  const compared = members
-    .filter(({ previous, revision }) => previous !== undefined && previous !== revision)
-    .slice(0, maxComparedMembers);
+  const { outcome, failedService, formerMembers = [], removed = [] } = release;
+  const { orphans = [], members = [] } = Object.groupBy(release.members, ({ settings }) =>
+    settings?.awaitsRemoval ? "orphans" : "members",
+  );
+  const { gone = [], former = [] } = Object.groupBy(formerMembers, ({ isRemoved }) =>
+    isRemoved ? "gone" : "former",
+  );
+  const services = members.map((member, position) =>
+    memberView(state, namespace, member, position < maxComparedMembers),
+  );
   return {
     number,
     index,
@@ -45,36 +56,63 @@ function releaseView(state: ClusterState, namespace: string, release: Release) {
     commit,
     outcome,
     failedService,
-    services: members.map((member) => {
-      const { name, revision, previous, isDone, isStopped, exception } = member;
-      const service = state.services.get(serviceKey(namespace, name));
-      const image = service?.templates.get(revision)?.image ?? "";
-      const stays = exception === "database" && service?.revision === revision;
-      const remedy = stays ? describeUndo(state, service) : undefined;
-      const isUndone = service && previous !== revision && wasRolledBack(service, revision);
-      return {
-        name,
-        revision,
-        previous,
-        image,
-        fields: service && compared.includes(member) ? compareMember(service, member) : undefined,
-        isDone: isDone === true,
-        wasRolledBack: isUndone || undefined,
-        isStopped,
-        exception,
-        remedy,
-      };
-    }),
-    removed: [...removed],
+    services: [
+      ...services,
+      ...former.map(formerMemberView),
+      // An orphan that could not return is all that the reader has to act on.
+      ...orphans.flatMap((each) =>
+        each.exception ? memberView(state, namespace, each, false) : [],
+      ),
+    ],
+    removed: [...removed, ...[...orphans, ...gone].map(({ name }) => name)],
   };
 }
 
-function compareMember(service: Service, { previous = 0, revision }: ReleaseMember) {
-  const templates = listKnownTemplates(service);
-  const before = templates.get(previous);
-  const after = templates.get(revision);
-  if (before === undefined || after === undefined) return undefined;
-  return compareSpecs({ ...service.spec, template: before }, { ...service.spec, template: after });
+type MemberView = ReleaseView["services"][number];
+
+function memberView(
+  state: ClusterState,
+  namespace: string,
+  member: ReleaseMember,
+  isCompared: boolean,
+): MemberView {
+  const { name, revision, previous, isDone, isStopped, exception } = member;
+  const service = state.services.get(serviceKey(namespace, name));
+  const stays = exception === "database" && service?.revision === revision;
+  const isUndone = service && previous !== revision && wasRolledBack(service, revision);
+  return {
+    name,
+    revision,
+    previous,
+    image: service?.templates.get(revision)?.image ?? "",
+    fields: service && isCompared ? compareMember(service, member) : undefined,
+    isDone: isDone === true,
+    wasRolledBack: isUndone || undefined,
+    isStopped,
+    exception,
+    remedy: stays ? describeUndo(state, service) : undefined,
+  };
+}
+
+/** Its revision numbers went with the service. */
+function formerMemberView({ name, isNew, previous, spec }: FormerMember): MemberView {
+  return {
+    name,
+    revision: 0,
+    previous: isNew ? undefined : 0,
+    image: spec?.template.image ?? "",
+    fields: previous && spec && compareSpecs(previous, spec),
+    isDone: true,
+  };
+}
+
+const fieldsByMember = new WeakMap<ReleaseMember, FieldChange[] | undefined>();
+
+function compareMember(service: Service, member: ReleaseMember) {
+  return fieldsByMember.getOrInsertComputed(member, () => {
+    const specs = findMemberSpecs(service, member);
+    return specs && compareSpecs(specs.before, specs.after);
+  });
 }
 
 /** Viewers read releases, and only the audit log shows where a request came from. */

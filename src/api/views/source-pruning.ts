@@ -117,6 +117,8 @@ function hasRolledOut(facts: ClusterFacts, namespace: string, entry: InventoryEn
   const live = findLive(facts.state, namespace, entry);
   if (live?.service === undefined) return true;
   if (isRunningMigration(facts.state, live.service)) return false;
+  // Its release removes it.
+  if (live.service.spec.awaitsRemoval) return false;
   if (entry.isRemoved) return true;
   if (classifyDrift(entry, live) === "rolled_back") return false;
   return findRolloutOutcome(facts, live.service) === "succeeded";

@@ -8,6 +8,7 @@ import {
   noQueueFlag,
   syncFlag,
   timeForms,
+  yesFlag,
 } from "./arguments.ts";
 import { addRouteClassCommands } from "./route-classes.ts";
 
@@ -106,6 +107,7 @@ function addHistoryCommands(program: Command): void {
       .option("--to <N>", "the release or revision; default: the previous one that did not fail")
       .option("--dry-run", "for a project, only show what would change")
       .option("--force", "for a database, start the older image on the newer one's files")
+      .option(...yesFlag)
       .option("-d, --detach", "return when it is accepted")
       .option(...noQueueFlag),
     async (session, [name], options) =>

@@ -44,10 +44,11 @@ function describeSide(service: ServiceView, release: ReleaseView | undefined): s
   const hasFailed = release.failedService === service.name;
   const prefix = hasFailed ? "failed, " : "";
   if (exception === "changed") return "changed by another command";
+  if (exception === "taken") return `${prefix}gave way to another service`;
   if (exception !== undefined) return `${prefix}stayed on the new version`;
   if (isStopped) return `${prefix}stopped`;
   if (release.outcome !== "rolled_back") return hasFailed ? "failed" : undefined;
-  if (previous === revision) return undefined;
+  if (previous === revision) return member.fields?.length ? "rolled back" : undefined;
   if (service.job === null || service.job.schedule !== null || hasFailed)
     return `${prefix}rolled back`;
   const run = service.job.runs.findLast((each) => each.revision === revision);

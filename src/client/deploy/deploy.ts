@@ -86,7 +86,7 @@ export async function deploy(
   if (takeover || (values.hasChanges && !isDryRun)) await preview();
   services = await values.store();
   const applied = await (takeover ? takeover(apply) : apply());
-  const verb = isDryRun ? "would remove" : "removed";
+  const verb = isDryRun ? "would remove" : "removing";
   for (const { name } of removed) note(`${verb} ${namespace}/${name}, which is not in the file\n`);
   return { applied, removed, preparedAtMs };
 }

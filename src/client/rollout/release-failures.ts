@@ -30,14 +30,23 @@ export async function describeReleaseCause(
 }
 
 /** Says that a release went back, and which services did not. */
-export function describeRollback(namespace: string, release: ReleaseView): string {
-  const { number, failedService } = release;
+export function describeRollback(
+  namespace: string,
+  release: ReleaseView,
+  services: readonly ServiceView[],
+): string {
+  const { number, failedService, regainedAccess = [] } = release;
   const summary = `Release ${number} was rolled back because ${failedService} failed. Fix the cause, and deploy again.`;
-  const removed = release.removed.map(
-    (name) =>
-      `${name} was removed and does not come back. To restore it, deploy a file that has it.`,
+  // Until a cluster has left 0.6, a release removes its orphans at once.
+  const removed = release.removed
+    .filter((name) => !services.some((each) => each.name === name))
+    .map(
+      (name) =>
+        `${name} was removed and does not come back. To restore it, deploy a file that has it.`,
+    );
+  return [summary, ...listExceptions(namespace, release), ...regainedAccess, ...removed].join(
+    "\n  ",
   );
-  return [summary, ...listExceptions(namespace, release), ...removed].join("\n  ");
 }
 
 /**
@@ -66,9 +75,11 @@ function describeException(
       return `${name} stays on the new version with another member of its store, because stopping it could cost the majority. To go back, after that member: skein rollback ${key}`;
     case "changed":
       return `${name} was changed by another command, and stays as that left it. See: skein history ${key}`;
+    case "taken":
+      return `${name} did not go back whole, because another service has a port, a route or the storage that it had. See: skein history -n ${namespace}`;
     case undefined:
       return isStopped
-        ? `${name} is new, so it was stopped. The next deploy starts it. To remove it: skein rm ${key}`
+        ? `${name} is new, so it was stopped, and has no ports or routes. The next deploy starts it. To remove it: skein rm ${key}`
         : undefined;
   }
 }

@@ -124,6 +124,8 @@ export class ReleaseWatch {
     const records = this.#records ?? (await this.#fetchRecords());
     const record = records.find(({ number }) => number === release.number);
     if (record === undefined || record.cause === "rollback") return false;
+    if (records.some((each) => each.number < record.number && each.outcome === "succeeded"))
+      return true;
     return this.#listMembers(release.number).some(({ name, spec }) => {
       const { previous, revision } = record.services.find((each) => each.name === name) ?? {};
       return previous !== undefined && previous !== revision && !runsOncePerRevision(spec);
@@ -143,8 +145,8 @@ export class ReleaseWatch {
         this.#members.set(name, own);
       else if (joinsReleases && isUnfinished(service, action)) numbers.add(release.number);
     }
-    for (const { name, release } of all) {
-      if (release === undefined || !numbers.has(release.number)) continue;
+    for (const { name, release, spec } of all) {
+      if (release === undefined || !numbers.has(release.number) || spec.awaitsRemoval) continue;
       this.#members.getOrInsert(name, release.number);
       this.#names.add(name);
     }

@@ -112,7 +112,7 @@ async function explainEnd(
   const { release, services } = ended;
   if (release.outcome !== "rolled_back") return supersededError(namespace, ended);
   const cause = await describeReleaseCause(context, release, services);
-  const lines = [...cause, describeRollback(namespace, release)];
+  const lines = [...cause, describeRollback(namespace, release, services)];
   const reverted = services.filter(({ name, job, release: current }) => {
     const member = release.services.find((each) => each.name === name);
     return job === null && current?.number === release.number && member?.exception === undefined;

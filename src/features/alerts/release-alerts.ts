@@ -125,10 +125,13 @@ function describeRollback(context: AlertContext, subject: EvaluatedService): Tex
 function describeFailedMember(
   context: AlertContext,
   subject: EvaluatedService,
-  { revision, isStopped }: ReleaseMember,
+  { revision, previous, isStopped }: ReleaseMember,
 ): Text {
   const { key, service } = subject;
-  const remedy = "Fix or revert the change, and deploy again.";
+  const remedy =
+    previous === undefined
+      ? `Fix it and deploy again, or remove it: skein rm ${key}`
+      : "Fix or revert the change, and deploy again.";
   const run = service.runs?.findLast(
     (each) => each.state === "failed" && each.revision <= revision,
   );

@@ -27,7 +27,14 @@ export function releaseEvents({ before, after }: StateTransition): readonly Even
 }
 
 function describeStart(release: Release): Text {
-  const { number, cause, source, promotedFrom, commit, members, removed = [] } = release;
+  const { number, cause, source, promotedFrom, commit, formerMembers = [] } = release;
+  const { orphans = [], members = [] } = Object.groupBy(release.members, ({ settings }) =>
+    settings?.awaitsRemoval ? "orphans" : "members",
+  );
+  const removed = [
+    ...(release.removed ?? []),
+    ...[...orphans, ...formerMembers].map(({ name }) => name),
+  ];
   const origins = [
     commit && `commit ${shortCommit(commit)}`,
     source && `back to release ${source}`,

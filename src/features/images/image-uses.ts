@@ -2,18 +2,29 @@ import type { ServiceKey } from "../../lib/index.ts";
 import { type ContainerImage, listVariants } from "../../model/spec/images/platform-images.ts";
 import { containersOf, neverPulls } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { imagesOf, templatesByService } from "../../model/state/index.ts";
+import { imagesOf, serviceKeyOf, templatesByService } from "../../model/state/index.ts";
+import { listFormerSpecs, noReleases } from "../../model/state/releases/release.ts";
 
 type Use = { readonly services: ServiceKey[]; readonly rollbacks: ServiceKey[] };
 
 /** Maps each image to the services that run it or can roll back to it. */
-export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> {
+export function imageUses({
+  services,
+  releases = noReleases,
+}: ClusterState): ReadonlyMap<string, Use> {
   const uses = new Map<string, Use>();
   for (const [key, { spec, templates }] of services) {
     const current = imagesOf(spec.template);
     for (const image of new Set([...current, ...templates.values().flatMap(imagesOf)])) {
       const use = uses.getOrInsert(image, { services: [], rollbacks: [] });
       (current.has(image) ? use.services : use.rollbacks).push(key);
+    }
+  }
+  for (const spec of releases.values().flatMap(listFormerSpecs)) {
+    const key = serviceKeyOf(spec);
+    for (const image of imagesOf(spec.template)) {
+      const { rollbacks } = uses.getOrInsert(image, { services: [], rollbacks: [] });
+      if (!rollbacks.includes(key)) rollbacks.push(key);
     }
   }
   return uses;

@@ -11,13 +11,27 @@ import { releaseViews } from "../../api/views/release-view.ts";
 import type { CommandOf } from "../../model/state/apply-result.ts";
 import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/index.ts";
 import { planRollback } from "../../model/state/releases/plan-rollback.ts";
+import { releasesOf } from "../../model/state/releases/release.ts";
 import { promote } from "./promote.ts";
+import {
+  checkRegainedAccess,
+  describeAccessAfterFailure,
+  describeRegainedAccess,
+} from "./regained-access.ts";
 import { type ReleaseDeps, submitRelease } from "./submit-release.ts";
 
 export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
   listReleases: {
     permission: namespaceViewer,
-    handle: async ({ params }, { facts }) => releaseViews(facts().state, params.namespace),
+    handle: async ({ params: { namespace } }, { facts }) => {
+      const { state } = facts();
+      const newest = releasesOf(state, namespace).at(-1);
+      return releaseViews(state, namespace).map((view) =>
+        view.number === newest?.number && newest.outcome === "rolled_back"
+          ? { ...view, regainedAccess: describeAccessAfterFailure(state, namespace, newest) }
+          : view,
+      );
+    },
   },
   rollBackProject: {
     permission: {
@@ -41,8 +55,10 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const result = { target, databases: [...plan.databases], removed: [...plan.removed] };
       if (command === undefined) return { ...unchanged, ...result };
       const changes = describeRollback(state, command);
+      const regainedAccess = describeRegainedAccess(state, command.specs);
+      if (!dryRun) checkRegainedAccess(regainedAccess, body);
       const applied = await submitRelease(deps, { namespace, command, changes, dryRun }, request);
-      return { ...applied, ...result };
+      return { ...applied, ...result, regainedAccess };
     },
   },
   promoteProject: {

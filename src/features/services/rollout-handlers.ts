@@ -14,8 +14,10 @@ import { diffReplicas, diffRollback, diffService } from "../../api/views/changes
 import { historyView } from "../../api/views/history-view.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
-import type { Command } from "../../model/state/index.ts";
+import { findRevisionSpec } from "../../model/state/fsm/apply-rollback.ts";
+import { type Command, preview } from "../../model/state/index.ts";
 import { promote } from "./promote.ts";
+import { checkRegainedAccess, describeRegainedAccess } from "./regained-access.ts";
 import { collectVerdicts, type Verdicts } from "./review/verdicts.ts";
 import { requireService, withRevisions } from "./service-state.ts";
 import type { ReleaseDeps } from "./submit-release.ts";
@@ -97,11 +99,18 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       },
       filter: unfiltered,
     },
-    handle: async ({ params, query }, { facts }) =>
-      historyView(requireService(facts(), serviceKey(params.namespace, params.name)), {
+    handle: async ({ params, query }, { facts }) => {
+      const { state } = facts();
+      const service = requireService(facts(), serviceKey(params.namespace, params.name));
+      const views = historyView(state, service, {
         hasValues: query.values !== "false",
         hidesSecrets: query.values === "masked",
-      }),
+      });
+      return views.map((view) => {
+        const spec = view.changesBack && findRevisionSpec(state, service, view.revision);
+        return spec ? { ...view, regainedAccess: describeRegainedAccess(state, [spec]) } : view;
+      });
+    },
   },
   rollBackService: {
     permission: {
@@ -121,12 +130,12 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
+      const command: Command = { kind: "roll_back_service", ...common, ...chosen };
+      const { state } = facts();
+      const { spec } = preview(state, command).state.services.get(service) ?? before;
+      checkRegainedAccess(describeRegainedAccess(state, [spec]), body);
       const verdicts: Verdicts = {};
-      const index = await commitOrQueue(
-        collectVerdicts(change, verdicts),
-        { kind: "roll_back_service", ...common, ...chosen },
-        request,
-      );
+      const index = await commitOrQueue(collectVerdicts(change, verdicts), command, request);
       return {
         index,
         changes: withRevisions(

@@ -28,6 +28,13 @@ export const releaseCauses = [
  * - `failure_action`: its own setting forbids an automatic rollback.
  * - `store`: another member of its store stays on a version that may not work, so it must not stop.
  * - `changed`: a user has rolled it back by itself.
+ * - `taken`: another service has a port, a route or the storage that it had.
  */
-export const releaseExceptions = ["database", "failure_action", "store", "changed"] as const;
+export const releaseExceptions = [
+  "database",
+  "failure_action",
+  "store",
+  "changed",
+  "taken",
+] as const;
 export type ReleaseException = (typeof releaseExceptions)[number];

@@ -308,7 +308,8 @@ export const specRules: FieldRules<ServiceSpec> = {
   },
   // Templates read them.
   labels: "checked",
-  ...allow("isStopped", "removedAtEnd", "requiredPaths", "extensions", "containerExtensions"),
+  ...allow("isStopped", "awaitsRemoval"),
+  ...allow("removedAtEnd", "requiredPaths", "extensions", "containerExtensions"),
   mode: allow("kind", "replicas", "completions", "parallelism", "retries"),
   autoscale: {
     ...allow("min", "max", "concurrency"),

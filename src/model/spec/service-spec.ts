@@ -479,6 +479,8 @@ export const serviceSpecSchema = z.strictObject({
   hook: deployHookSpec.optional(),
   /** A user stopped the service. It has no tasks until it is started or deployed again. */
   isStopped: optionalTrue,
+  /** A deploy has dropped the service. It is removed when that release has succeeded. */
+  awaitsRemoval: optionalTrue,
   /** Removes the job shortly after its run ends, even if the client has disconnected. */
   removedAtEnd: optionalTrue,
   template: taskTemplateSchema,

@@ -85,6 +85,8 @@ export type RevisionRecord = {
   readonly failedService?: string;
   /** The job got this template back with its project. That undoes no work, so it does not run. */
   readonly skipsRun?: true;
+  /** The `rollback_config` of the spec that a rollback has replaced, which governs that rollback. */
+  readonly rollback?: RolloutSpec;
   /** The container ports that published ports and routes led to until then, where it changed them. */
   readonly replacedTargets?: Readonly<Record<string, number>>;
   /** The rollout failed, so the revision is never a default rollback target. */
@@ -340,7 +342,7 @@ export function effectiveLabels(
 export function activeRolloutSpec({ spec, rollout, revisions }: Service): RolloutSpec {
   const cause = revisions?.at(-1)?.cause ?? (rollout === "rolled_back" ? "failed" : "submitted");
   if (cause === "submitted" || cause === "restart") return spec.update;
-  const rollback = spec.rollback ?? defaultRollback(spec.update);
+  const rollback = revisions?.at(-1)?.rollback ?? spec.rollback ?? defaultRollback(spec.update);
   const { strategy } = spec.update;
   // A blue-green update also rolls back in one switch. A previous revision needs no canary.
   return strategy?.kind === "blue-green" ? { ...rollback, strategy } : rollback;

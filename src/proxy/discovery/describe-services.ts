@@ -21,6 +21,7 @@ import {
   tasksOf,
 } from "../../model/state/index.ts";
 import { createClientFinder } from "../../model/state/network/port-clients.ts";
+import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import type { DiscoveryService } from "./discovery-table.ts";
 import { listPeerNames, listPeerReferences } from "./peer-references.ts";
 import { planPublishedRanges } from "./published-ranges.ts";
@@ -55,8 +56,15 @@ export function describeService(state: ClusterState, key: ServiceKey): ServiceDe
     ...(allow && { allow: expandAllowList(state, key, allow) }),
     ...(links && { links: normalizeDnsNames(links) }),
     ...(externals && { externals: normalizeDnsNames(externals) }),
-    ...(service === undefined ? { isRemoved: true } : describeSpec(state, service)),
+    ...(service && !isAbsent(state, service) ? describeSpec(state, service) : { isRemoved: true }),
   };
+}
+
+/** A service that a release has stopped leaves its names to those that have them as aliases. */
+function isAbsent(state: ClusterState, service: Service): boolean {
+  const { spec } = service;
+  if (!spec.isStopped || !(spec.awaitsRemoval || isLeftOut(state, service))) return false;
+  return tasksOf(state, serviceKeyOf(spec)).every(({ desired }) => desired !== "running");
 }
 
 function isNamedByPeer(state: ClusterState, declaration: Declaration): boolean {

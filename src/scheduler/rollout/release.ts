@@ -5,9 +5,16 @@ import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import type { ReleaseException } from "../../model/reasons/release-codes.ts";
 import { isJobMode, runsOncePerRevision } from "../../model/spec/service-queries.ts";
 import { isCompletedReplica, listCompletedSlots } from "../../model/state/finished-work.ts";
-import { activeRolloutSpec, type Service, serviceKeyOf } from "../../model/state/index.ts";
+import {
+  activeRolloutSpec,
+  imagesOf,
+  type Service,
+  serviceKeyOf,
+} from "../../model/state/index.ts";
 import { isWithheld } from "../../model/state/migrations.ts";
 import { hasSwitchedTraffic } from "../../model/state/network/traffic.ts";
+import { keepsNewData } from "../../model/state/releases/database-revision.ts";
+import { listWrittenStorage } from "../../model/state/releases/orphans.ts";
 import {
   isAtRelease,
   isOpen,
@@ -26,7 +33,7 @@ import type { PlanDraft } from "../plan-draft.ts";
 import { isUpToDate } from "../scheduler-view.ts";
 import { memberFactsOf } from "../store-turns.ts";
 import { isDataRefused } from "./await-data-check.ts";
-import { findRollbackObstacle } from "./rollback-obstacle.ts";
+import { findRollbackObstacle, mayHaveRun } from "./rollback-obstacle.ts";
 
 /** A new service often exits until the others that started with it are ready. */
 const firstStartGraceMs = 30_000;
@@ -85,6 +92,7 @@ export function failRollout(draft: PlanDraft, key: ServiceKey, service: Service)
 /** A blue-green update can still fail after its release, for as long as it keeps the old tasks. */
 function mayFailRelease(draft: PlanDraft, service: Service, { release, member }: Membership) {
   if (!isAtRelease(service, member) || member.previous === member.revision) return false;
+  if (service.spec.awaitsRemoval) return false;
   if (release.outcome !== "succeeded") return release.outcome === "active";
   return (
     activeRolloutSpec(service).strategy?.kind === "blue-green" &&
@@ -207,7 +215,7 @@ type Candidate = {
   readonly obstacle: ReleaseException | undefined;
 };
 
-/** Chooses the members that go back. None do if no running service could, as in a first deploy. */
+/** Chooses the members that go back. None do in a first deploy, which has nothing to go back to. */
 function planFailure(draft: PlanDraft, failed: Service, { release }: Membership): ReleaseFailure {
   const { namespace } = failed.spec;
   const changed: Candidate[] = [];
@@ -215,14 +223,15 @@ function planFailure(draft: PlanDraft, failed: Service, { release }: Membership)
     const key = serviceKey(namespace, member.name);
     const service = draft.view.service(key);
     const isTakenOver = draft.view.membership(key)?.release !== release;
-    if (service === undefined || isTakenOver || member.previous === member.revision) continue;
+    const isChanged = member.previous !== member.revision || member.previousSettings !== undefined;
+    if (service === undefined || isTakenOver || !isChanged) continue;
     const obstacle = findException(draft, service, { release, member }, service !== failed);
     changed.push({ service, member, obstacle });
   }
   const unproven = changed.filter(({ member, obstacle }) => obstacle && !member.isDone);
   const revert: string[] = [];
   const exceptions: { readonly name: string; readonly reason: ReleaseException }[] = [];
-  let hasOldSide = false;
+  let hasOldSide = release.hasOldSide === true;
   for (const candidate of changed) {
     const { service, member, obstacle } = candidate;
     const reason = obstacle ?? (isNeededByStore(draft, candidate, unproven) ? "store" : undefined);
@@ -266,11 +275,26 @@ function isNeededByStore(
 function findException(
   draft: PlanDraft,
   service: Service,
-  { member }: Membership,
+  { release, member }: Membership,
   mayNotHaveBegun: boolean,
 ): ReleaseException | undefined {
   if (!isAtRelease(service, member)) return "changed";
-  if (isJobMode(service.spec.mode)) return undefined;
+  if (isJobMode(service.spec.mode) || member.previous === member.revision) return undefined;
   if (mayNotHaveBegun && !hasBegun(draft, serviceKeyOf(service.spec), member)) return undefined;
-  return findRollbackObstacle(draft, service, member);
+  const obstacle = findRollbackObstacle(draft, service, member);
+  return obstacle ?? (hasUpgradedOrphan(draft, service, release) ? "database" : undefined);
+}
+
+/** Whether a database has run a new image on the data of one that it replaces under another name. */
+function hasUpgradedOrphan({ view }: PlanDraft, { spec }: Service, { members }: Release): boolean {
+  if (!keepsNewData(spec)) return false;
+  const tasks = view.committedTasks(serviceKeyOf(spec));
+  if (!tasks.some((task) => mayHaveRun(task, view.status(task)))) return false;
+  return members.some(({ name, settings }) => {
+    const orphan = settings?.awaitsRemoval && view.service(serviceKey(spec.namespace, name))?.spec;
+    if (!orphan || imagesOf(spec.template).isSubsetOf(imagesOf(orphan.template))) return false;
+    return !listWrittenStorage(view.state, spec).isDisjointFrom(
+      listWrittenStorage(view.state, orphan),
+    );
+  });
 }

@@ -200,6 +200,7 @@ async function draftRollback(
       ...(target.wasRolledBack
         ? [warningPhrase(`Revision ${revision} was rolled back before, so it may be faulty.`)]
         : []),
+      ...(target.regainedAccess ?? []).map((text) => warningPhrase(text)),
       ...pairChangeLines(changesBack, fieldsBack).map((line) => ({
         ...line,
         ...plainPhrase(line.text),
@@ -208,7 +209,12 @@ async function draftRollback(
     command: `skein rollback ${id} --to ${revision}`,
     done: `Rolling ${id} back to revision ${revision}.`,
     send: (signal) =>
-      client.call("rollBackService", { params, query, body: { revision, version }, signal }),
+      client.call("rollBackService", {
+        params,
+        query,
+        body: { revision, version, ...(target.regainedAccess && { regainsAccess: true }) },
+        signal,
+      }),
   };
 }
 

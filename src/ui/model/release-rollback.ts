@@ -10,17 +10,17 @@ export async function draftReleaseRollback(
   { namespace, release }: Extract<UiChange, { readonly kind: "rollback_release" }>,
   context: { readonly client: Pick<ApiClient, "call">; readonly signal: AbortSignal },
 ) {
-  const request = (dryRun: boolean, signal: AbortSignal) =>
+  const request = (dryRun: boolean, signal: AbortSignal, regainsAccess?: true) =>
     context.client.call("rollBackProject", {
       params: { namespace },
-      body: { to: release, dryRun },
+      body: { to: release, dryRun, regainsAccess },
       signal,
     });
   const preview = await request(true, context.signal);
   if (preview.changes.length === 0)
     throw new CodedError(
       "conflict",
-      `${namespace} already has the containers of release ${release}. Choose another release.`,
+      `${namespace} is already as in release ${release}. Choose another release.`,
     );
   return {
     title: `Roll ${namespace} back to release ${release}?`,
@@ -29,7 +29,7 @@ export async function draftReleaseRollback(
         details.map((detail) => plainPhrase(`${name}: ${detail}`)),
       ),
       ...listRollbackWarnings(namespace, preview).map((text) => warningPhrase(text)),
-      plainPhrase("Replica counts, placement, routes and data stay as they are."),
+      plainPhrase("The data stays as it is."),
     ],
     command: `skein rollback --to ${release} -n ${namespace}`,
     done: `Rolling ${namespace} back to release ${release}.`,
@@ -41,7 +41,7 @@ export async function draftReleaseRollback(
           "conflict",
           `${namespace} has changed since the preview, so it was not rolled back. Check the new preview.`,
         );
-      await request(false, signal);
+      await request(false, signal, preview.regainedAccess && true);
     },
   };
 }

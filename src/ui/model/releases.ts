@@ -51,6 +51,6 @@ export function describeReleaseCause({ cause, source, promotedFrom }: ReleaseVie
 
 /** Summarizes the change to a service, for when no changed fields are known. */
 export function summarizeMember({ previous, revision, isStopped }: Member): string {
-  if (previous === revision) return isStopped ? "stopped" : "other settings, same containers";
+  if (previous === revision) return isStopped ? "stopped" : "changed";
   return previous === undefined ? "new" : `revision ${previous} → ${revision}`;
 }

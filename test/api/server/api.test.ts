@@ -492,7 +492,11 @@ async function shopToRename(t: Test) {
       deploy("shop", { site: { ...web, ...more } }, flags),
     limit: (body: object) =>
       client.call("setQuota", { params: { namespace: "shop" }, body, signal }),
-    keys: () => [...state.get().services.keys()].sort(),
+    /** The services that remain when the release has succeeded. */
+    keys: () =>
+      [...state.get().services]
+        .flatMap(([key, { spec }]) => (spec.awaitsRemoval ? [] : key))
+        .sort(),
   };
 }
 

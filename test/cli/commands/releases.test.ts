@@ -8,8 +8,10 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
+import { redactResponse } from "../../../src/api/server/rbac/redaction.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";
+import { rollBack as rollBackService } from "../../../src/cli/commands/deploy/rollback.ts";
 import { rollBackProject } from "../../../src/cli/commands/deploy/rollback-project.ts";
 import { listReleases } from "../../../src/cli/commands/observe/releases.ts";
 import { selectControllableServices } from "../../../src/cli/project/project-services.ts";
@@ -146,9 +148,9 @@ t.test("history lists each release with its commit, changes and outcome", async 
   t.strictSame(
     rows.map((row) => row.split(/ {2,}/).toSpliced(1, 2).join(" | ")),
     [
-      "4 | - | back to 1: web, worker, postgres (stopped) | succeeded",
-      "3 | 0123456789ab | postgres, web | rolled back: web failed, postgres is a database and stayed",
-      "2 | 0123456789ab | postgres (new), web, worker | succeeded",
+      "4 | - | back to 1: postgres (stopped), web (image), worker (image) | succeeded",
+      "3 | 0123456789ab | postgres (image), web (image) | rolled back: web failed, postgres is a database and stayed",
+      "2 | 0123456789ab | postgres (new), web (image), worker (image) | succeeded",
       "1 | 0123456789ab | web (new), worker (new) | succeeded",
     ],
   );
@@ -195,11 +197,11 @@ t.test("rollback changes nothing after an automatic one, and names the next step
   t.notMatch(await rollBack({ dryRun: true }), "web did not go back");
 });
 
-t.test("rollback after a change of replicas says what it does not restore", async (t) => {
+t.test("rollback after a change of replicas restores them", async (t) => {
   const { deploy, rollBack, imagesIn } = await start(t);
   for (const web of [image("web", 1), image("web", 2), image("web", 2, "scale: 2")])
     deploy("shop", web);
-  t.match(await rollBack(), /release 2 already.* does not restore replica counts/);
+  t.match(await rollBack(), /back to release 2\n~ shop\/web {2}replicas 2 -> 1/);
   t.equal(imagesIn("shop"), "web:2");
 });
 
@@ -308,4 +310,26 @@ t.test("starting a project leaves out the new service of a release that went bac
     { workingDirectory: t.testdir() },
   );
   t.match(output, /worker stays stopped.*\nweb$/);
+});
+
+t.test("a rollback says who regains access, and asks first", async (t) => {
+  const { cluster, deploy, history, rollBack, run, imagesIn } = await start(t);
+  const admitting = (tag: string | number, networks: string) =>
+    image("web", tag, `x-ingress: [{host: shop.test, port: 80, allow: [${networks}]}]`);
+  const sentence = /Access to shop.test\/ is granted to the network 198.51.100.0\/24\./;
+  deploy("shop", admitting(1, "192.0.2.0/24, 198.51.100.0/24"));
+  deploy("shop", admitting("bad", "192.0.2.0/24"));
+  const releases = JSON.parse(await history({ output: "json" }));
+  t.match(releases[0].regainedAccess.join(), sentence, "also after a failure");
+  const permission = releaseHandlers.listReleases.permission as never;
+  t.notMatch(JSON.stringify(redactResponse({ permission }, releases, "viewer")), sentence);
+  deploy("shop", admitting(3, "192.0.2.0/24"));
+  const { index } = cluster.state;
+  await t.rejects(rollBack(), { code: "usage", message: sentence });
+  await t.rejects(rollBack({}, { ask: async () => "n" }), { code: "interrupted" });
+  const alone = run((session) => rollBackService(session, "shop/web", { detach: true }));
+  await t.rejects(alone, { code: "usage", message: sentence });
+  t.equal(cluster.state.index, index);
+  await rollBack({ yes: true });
+  t.equal(imagesIn("shop"), "web:1");
 });

@@ -72,8 +72,8 @@ t.test("a rollback is suggested only if its revision can be scheduled", async (t
   );
   t.equal(
     suggestsRollback(withCpu(1), { ...withCpu(2), ...pinnedTo("n9") }),
-    false,
-    "a rollback keeps the constraints",
+    true,
+    "a rollback restores the constraints",
   );
   t.equal(suggestsRollback(withCpu(2_000), withCpu(8_000)), true);
   t.equal(

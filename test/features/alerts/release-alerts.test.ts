@@ -104,7 +104,9 @@ t.test("status, history and events blame only the service that failed", async (t
     const key = serviceKey("shop", name);
     const service = shop.state.services.get(key);
     assert(service !== undefined, "the service exists");
-    const blamed = historyView(service).find(({ revision }) => revision === 2)?.failedService;
+    const blamed = historyView(shop.state, service).find(
+      ({ revision }) => revision === 2,
+    )?.failedService;
     return [describeHaltedRollout(key, service, shop.state), blamed];
   };
   t.strictSame(describe("web"), ["the update was rolled back: new tasks failed", undefined]);

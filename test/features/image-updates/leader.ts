@@ -34,10 +34,12 @@ export function specOf(
 export class Leader {
   /** The containers of these images fail. */
   readonly broken = new Set<string>();
+  readonly brokenJobs = new Set<string>();
   readonly world = new FakeCluster(["n1", "n2"], {
     behaviourOf: (image, task) => {
       if (this.broken.has(image)) return "fails";
-      return task.run === undefined ? "serves" : "completes";
+      if (task.run === undefined) return "serves";
+      return this.brokenJobs.has(image) ? "fails" : "completes";
     },
   });
   readonly clock = new VirtualClock(this.world.now);

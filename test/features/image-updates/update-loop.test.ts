@@ -127,6 +127,33 @@ t.test("a bad image is rolled back once, and the next one is deployed", async (t
   t.equal(leader.image("web"), fixed);
 });
 
+t.test("a bad image does not hold back the good one of another service", async (t) => {
+  const { leader, push } = start(t);
+  const web = push("web:1", "a");
+  await leader.deploy(
+    specOf("web", { image: web, ...hourly }, optIn),
+    specOf("vpn", { image: push("vpn:1", "a"), ...hourly }, optIn),
+  );
+  leader.broken.add(push("web:1", "b"));
+  const good = push("vpn:1", "b");
+  await leader.run(4 * hourMs);
+  t.strictSame(leader.updates(), ["rolled_back", "succeeded"]);
+  t.strictSame([leader.image("web"), leader.image("vpn")], [web, good]);
+});
+
+t.test("an image whose job has failed is not tried again", async (t) => {
+  const { leader, push } = start(t);
+  const image = push("web:1", "a");
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
+  await leader.deploy(
+    specOf("web", { image, ...hourly }, optIn),
+    specOf("migrate", { image }, { mode, ...optIn }),
+  );
+  leader.brokenJobs.add(push("web:1", "b"));
+  await leader.run(4 * hourMs);
+  t.strictSame(leader.updates(), ["rolled_back"]);
+});
+
 t.test("without automatic updates, only a service that went back shows a rollback", async (t) => {
   const { leader, push } = start(t);
   const image = push("web:1", "a");

@@ -51,7 +51,9 @@ t.test("history names the changed variable, and no view shows a password", async
   await using kube = await KubeHarness.start();
   for (const value of ["hunter1", "hunter2"])
     await kube.apply(deployment({ env: [{ name: "PASSWORD", value }] }));
-  const [history] = [...kube.cluster.state.services.values()].map((each) => historyView(each));
+  const [history] = [...kube.cluster.state.services.values()].map((each) =>
+    historyView(kube.cluster.state, each),
+  );
   t.strictSame(history?.[0]?.fields, [{ field: "environment PASSWORD", kind: "changed" }]);
   t.notMatch(JSON.stringify([history, viewOf(kube)]), "hunter");
 });

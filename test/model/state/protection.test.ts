@@ -17,7 +17,7 @@ import {
   putSecret,
   volume,
 } from "../../api/server/admission/fixture.ts";
-import { serviceSpec, template, upgrade } from "../../builders.ts";
+import { serviceSpec, template, updateTasks, upgrade } from "../../builders.ts";
 import { withPool } from "../../features/services/pool.ts";
 
 const n1 = nodeId("n1");
@@ -31,6 +31,7 @@ const storeSecret = { ...putSecret(secret.name), goesWithUsers: true } as Comman
 const writeData: Command = { kind: "adopt_storage", name: "shop_data", nodeId: n1 };
 const rollBack: Command = { kind: "roll_back_service", service: db, revision: 1, nowMs: 2 };
 const removeDb: Command = { kind: "remove_services", services: [db] };
+const endRelease = updateTasks({ releases: { done: [db], failures: [], atMs: 3 } });
 const unprotect: Command = { kind: "unprotect_storage", name: "shop_data" };
 
 function spec(settings?: VolumeSettings, fields: Partial<ServiceSpec> = {}, source = "shop_data") {
@@ -89,7 +90,7 @@ for (const [operation, commands] of Object.entries(keeping))
 const ending: Record<string, readonly Command[]> = {
   "a deploy without the keys": [put(spec())],
   "such a deploy after down": [down("shop"), put(spec())],
-  "such a deploy after a rollback": [switchVolume, rollBack, put(spec())],
+  "such a deploy after a rollback": [switchVolume, rollBack, put(spec()), endRelease],
   "volume unprotect": [down("shop"), unprotect],
   "the volume's deletion": [
     down("shop"),

@@ -2,7 +2,7 @@ import t from "tap";
 import { historyView } from "../../../src/api/views/history-view.ts";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
-import type { Command } from "../../../src/model/state/index.ts";
+import { type Command, emptyClusterState } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { endRelease, webAfter } from "./states.ts";
@@ -108,7 +108,7 @@ t.test(
   async (t) => {
     const service = webAfter(put("web:1"), put("web:2"), rollBack());
     const templates = new Map([...service.templates].filter(([revision]) => revision !== 1));
-    matchWhole(t, historyView({ ...service, templates }), [
+    matchWhole(t, historyView(emptyClusterState, { ...service, templates }), [
       { revision: 3, source: 1 },
       { revision: 2, changes: ["image web:1 -> web:2"] },
       { revision: 1, image: "web:1", status: "forgotten" },

@@ -252,7 +252,7 @@ t.test("the steps of `pre_start`", async (t) => {
     deploy(shop, withHooks("web:bad"));
     t.equal(shop.state.services.get(web)?.rollout, "rolled_back");
     t.strictSame(runsOf(shop, first), ["succeeded", "succeeded"]);
-    t.strictSame(imagesOf(shop), oldVersion);
+    t.strictSame(imagesOf(shop), ["web:1", "web:1", "web:1"]);
   });
 
   t.test("stop at the first failure, and cannot be rolled back alone", async (t) => {

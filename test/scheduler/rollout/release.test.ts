@@ -340,8 +340,9 @@ t.test("a new service does not go back by itself to a revision that never worked
   shop.begin(`${app(1)}  queue: {${does("hangs")} image: "queue:1"}`);
   shop.run(1_000);
   shop.deploy(`${app(1)}  queue: {${does("fails")} image: "queue:2"}`);
-  t.equal(shop.outcomes, "succeeded superseded failed");
+  t.equal(shop.outcomes, "succeeded superseded rolled_back");
   t.equal(shop.exceptions, "");
+  t.equal(shop.images("queue"), "");
 });
 
 t.test("a release whose only unfinished member is new goes back with its successor", async (t) => {

@@ -27,7 +27,7 @@ function deploy(...versions: readonly string[]) {
   const history = (options = {}) => {
     const web = shop.state.services.get(key);
     assert(web !== undefined, "web exists");
-    return historyView(web, options);
+    return historyView(shop.state, web, options);
   };
   const submit = (command: Parameters<FakeProject["submit"]>[0]) => {
     shop.submit(command);

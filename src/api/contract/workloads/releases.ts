@@ -19,7 +19,7 @@ const memberViewSchema = z.object({
   previous: z.number().optional(),
   /** Empty if its template is no longer retained. */
   image: z.string(),
-  /** What changed since `previous`. Only for the first 10 updated services, while both templates are retained. */
+  /** What changed since `previous`. Only for the first 100 services, and without a template that is no longer retained. */
   fields: z.array(fieldChangeSchema).optional(),
   isDone: z.boolean(),
   /** A user has since gone back from the version that it got. */
@@ -53,8 +53,10 @@ export const releaseViewSchema = z.object({
   isCurrent: z.literal(true).optional(),
   /** The services that it changed. */
   services: z.array(memberViewSchema),
-  /** Up to 20 of the services that it removed. */
+  /** The services that it removes if it succeeds. */
   removed: z.array(z.string()),
+  /** If it is the newest and went back: who has access again, as sentences. Not for viewers. */
+  regainedAccess: z.array(z.string()).optional(),
 });
 
 const rolledBackSchema = reviewedSchema.extend({
@@ -63,9 +65,11 @@ const rolledBackSchema = reviewedSchema.extend({
   /** The newest release, if the cluster has rolled it back already. Nothing is changed then. */
   undone: z.number().optional(),
   /** The databases that stay on a newer image, each with the revision that the target had. */
-  databases: z.array(z.object({ name: z.string(), revision: z.number() })),
-  /** The services that later releases have removed. They do not come back. */
+  databases: z.array(z.object({ name: z.string(), revision: z.number().optional() })),
+  /** The services that 0.6 has removed since, which do not come back. */
   removed: z.array(z.string()),
+  /** Who regains access, as sentences. `notices` has them too. */
+  regainedAccess: z.array(z.string()).optional(),
 });
 
 const projectParams = z.object({ namespace: namespaceName });
@@ -89,6 +93,8 @@ export const routes = {
       /** By default, the last release that succeeded before the newest one. */
       to: z.int().positive().optional(),
       dryRun: z.boolean().default(false),
+      /** Confirms that a user or a network regains access. Such a rollback is refused otherwise. */
+      regainsAccess: z.literal(true).optional(),
     }),
     response: rolledBackSchema,
   },

@@ -190,14 +190,14 @@ export const routes = {
         .optional(),
     }),
     body: z.strictObject({
-      services: z.array(requestedServiceSchema).min(1).max(1_000),
+      services: z.array(requestedServiceSchema).max(1_000),
       /** Reports the changes without applying them. */
       dryRun: z.boolean(),
       /** Fails if any of the services already exists. */
       onlyNew: z.boolean().optional(),
       /**
-       * Services to remove, which frees their ports, host names and quota for `services`. Nothing
-       * is removed if the request is rejected.
+       * Services to remove when the release has succeeded. One whose ports, host names, storage or
+       * quota `services` need is stopped until then.
        */
       remove: z.array(serviceParams).max(1_000).optional(),
       /** Those of `services` that get new containers even if they are unchanged. */

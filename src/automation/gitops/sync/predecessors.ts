@@ -2,39 +2,8 @@
 // they hold.
 
 import { codeOf } from "../../../lib/index.ts";
-import type { ServiceSpec } from "../../../model/spec/index.ts";
-import { listSharedPorts } from "../../../model/spec/network/port-claims.ts";
-import { boundPorts } from "../../../model/state/admission/resource-uses.ts";
-import { type ClusterState, serviceKeyOf } from "../../../model/state/index.ts";
-import { replicaStorage } from "../../../model/state/volumes/storage-mounts.ts";
 
 const refusalCodes = ["conflict", "forbidden", "invalid", "port_taken", "quota_exceeded"];
-
-/** Whether one of `written` starts to bind a host port of `removed`, or to write to its storage. */
-export function hasSuccessor(
-  state: ClusterState,
-  removed: ServiceSpec | undefined,
-  written: readonly ServiceSpec[],
-): boolean {
-  if (removed === undefined) return false;
-  return written.some((spec) => {
-    const before = state.services.get(serviceKeyOf(spec))?.spec;
-    const competed = before ? listContested(state, removed, before) : [];
-    return listContested(state, removed, spec).some((name) => !competed.includes(name));
-  });
-}
-
-function listContested(state: ClusterState, first: ServiceSpec, second: ServiceSpec): string[] {
-  const storageOf = (spec: ServiceSpec) =>
-    replicaStorage(state, spec, spec.template, 1).flatMap(({ name, isWritten }) =>
-      isWritten ? name : [],
-    );
-  const hostPortsOf = (spec: ServiceSpec) => boundPorts(spec).filter(({ mode }) => mode === "host");
-  const ports = hostPortsOf(first)
-    .flatMap((port) => hostPortsOf(second).flatMap((other) => listSharedPorts(port, other)))
-    .map(({ published, protocol }) => `port ${published}/${protocol}`);
-  return [...ports, ...storageOf(first).filter((name) => storageOf(second).includes(name))];
-}
 
 /**
  * Finds the candidates without whose removal a change is refused, as for a published port, a route

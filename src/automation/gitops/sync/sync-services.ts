@@ -20,13 +20,18 @@ import {
   composeKind,
   type ResourceName,
 } from "../../../model/state/automation/source-inventory.ts";
-import { findOtherManager } from "../../../model/state/automation/source-overlap.ts";
-import { storedValueKey } from "../../../model/state/index.ts";
+import {
+  findOtherManager,
+  listOverlappingSources,
+} from "../../../model/state/automation/source-overlap.ts";
+import { clusterVersionOf, storedValueKey } from "../../../model/state/index.ts";
 import { objectKey } from "../../../model/state/objects/stored-object.ts";
+import { hasSuccessor } from "../../../model/state/releases/orphans.ts";
+import { isRunningMigration } from "../../../model/state/releases/redeploys.ts";
 import { type RenderedCompose, sealedSuffix } from "../render/rendered.ts";
-import { findObstacles, hasSuccessor } from "./predecessors.ts";
+import { findObstacles } from "./predecessors.ts";
 import type { Desired, SyncProgress } from "./sync-progress.ts";
-import { listUndoneServices } from "./undone-services.ts";
+import { listReturnedServices, listUndoneServices } from "./undone-services.ts";
 
 type ServiceSync = Pick<DeployContext, "client" | "signal"> & {
   readonly progress: SyncProgress;
@@ -38,6 +43,8 @@ type DesiredService = Desired & { readonly spec: ServiceSpec };
 
 const maxBuiltImages = 200;
 const warningPrefix = "warning: ";
+/** The cluster version from which a release removes its orphans only when it has succeeded. */
+const deferredRemovalMinVersion = 11;
 
 export async function syncServices(sync: ServiceSync, project: RenderedCompose): Promise<void> {
   const { progress } = sync;
@@ -48,7 +55,8 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
   }));
   const undone = listUndoneServices(progress, project, declared);
   progress.declare(declared);
-  for (const each of undone) progress.invalidate(each);
+  const awaitsRemoval = (each: Desired) => progress.findLive(each)?.service?.spec.awaitsRemoval;
+  for (const each of [...undone, ...declared.filter(awaitsRemoval)]) progress.invalidate(each);
   const only = declared.filter((each) => progress.needsWrite(each)).map(({ name }) => name);
   if (only.length > 0) await updateServices(sync, project, only);
   for (const { spec } of project.services)
@@ -103,7 +111,11 @@ async function updateServices(
   }
   for (const { name, action, details } of changes)
     progress.report({ kind: composeKind, name }, action, details);
-  for (const each of removed) progress.completePrune(each);
+  for (const each of removed) {
+    // It stays in the inventory while its release may still fail.
+    if (!sync.isDryRun && progress.findLive(each)) progress.report(each, "prune");
+    else progress.completePrune(each);
+  }
   for (const notice of notices) progress.warn(notice);
 }
 
@@ -113,13 +125,21 @@ async function findPredecessors(
   planned: readonly DesiredService[],
 ): Promise<readonly ResourceName[]> {
   const { progress } = dryRun;
+  const { state, source } = progress;
   const specs = planned.map(({ spec }) => spec);
+  // Another source may be about to take a service over.
+  const removesAll =
+    clusterVersionOf(state) >= deferredRemovalMinVersion &&
+    listOverlappingSources(state, source.name).length === 0;
+  const goesWithRelease = (old: ResourceName) => {
+    const service = progress.findLive(old)?.service;
+    if (service === undefined) return false;
+    if (removesAll && !isRunningMigration(state, service)) return true;
+    return hasSuccessor(state, service.spec, specs);
+  };
   const { replaced = [], others = [] } = Object.groupBy(
     progress.listRemovable().filter(isService),
-    (old) =>
-      hasSuccessor(progress.state, progress.findLive(old)?.service?.spec, specs)
-        ? "replaced"
-        : "others",
+    (old) => (goesWithRelease(old) ? "replaced" : "others"),
   );
   const { obstacles } = await findObstacles(others, (removed) =>
     applyServices(dryRun, planned, [...replaced, ...removed]),
@@ -177,9 +197,10 @@ export async function pruneServices(sync: ServiceSync): Promise<void> {
   if (listRemoved(progress).length > 0) await progress.save();
   const removed = listRemoved(progress);
   if (removed.length > 0 && !sync.isDryRun) {
-    const services = removed.map(({ name }) => ({ namespace, name }));
-    const body = { services, versions: readVersions(sync, removed) };
-    await client.call("removeServices", { query: { queue: "false" }, body, signal });
+    const remove = removed.map(({ name }) => ({ namespace, name }));
+    // As a release, so that a rollback can bring them back.
+    const body = { services: [], remove, versions: readVersions(sync, removed), dryRun: false };
+    await client.call("applyServices", { query: { queue: "false" }, body, signal });
   }
   for (const each of removed) progress.completePrune(each);
 }
@@ -243,7 +264,10 @@ async function applyServices(
   const { client, progress, namespace, signal, isDryRun } = sync;
   const writes = prepared.filter((each) => progress.needsWrite(each));
   if (writes.length === 0) return { writes, removed: [], changes: [], notices: [] };
-  const removed = predecessors.filter((old) => progress.isStillRemovable(old));
+  const removed = [
+    ...predecessors.filter((old) => progress.isStillRemovable(old)),
+    ...listReturnedServices(progress, namespace, prepared),
+  ];
   const body = {
     services: writes.map((each) => adaptToLive(each, progress)),
     remove: removed.map(({ name }) => ({ namespace, name })),

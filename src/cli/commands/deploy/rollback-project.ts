@@ -4,11 +4,13 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { describeKeptDatabase, listRollbackWarnings } from "../../../lib/rollback-warnings.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { listProjectServices } from "../../project/project-services.ts";
+import { withConfirmedAccess } from "../../rollout/confirm-access.ts";
 import { followDeploy } from "../../rollout/follow-deploy.ts";
 import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
 import { type Session, show } from "../../session/session.ts";
 
-type Options = {
+type Options = YesFlag & {
   readonly to?: string;
   readonly dryRun?: boolean;
   readonly detach?: boolean;
@@ -18,7 +20,7 @@ type Result = RouteResponse<"rollBackProject">;
 
 export async function rollBackProject(
   session: Session,
-  { to, dryRun = false, detach = false, force }: Options,
+  { to, dryRun = false, detach = false, force, yes }: Options,
 ): Promise<void> {
   if (force)
     throw new CliError(
@@ -30,7 +32,13 @@ export async function rollBackProject(
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
     throw new CliError("usage", `"${to}" is not a release. See: skein history -n ${namespace}`);
   const body = { to: to === undefined ? undefined : Number(to), dryRun };
-  const applied = await client.call("rollBackProject", { params: { namespace }, body, signal });
+  const applied = await withConfirmedAccess(session, { yes }, (confirmation) =>
+    client.call("rollBackProject", {
+      params: { namespace },
+      body: { ...body, ...confirmation },
+      signal,
+    }),
+  );
   const { changes, target, undone } = applied;
   if (undone !== undefined) await noteUndone(session, namespace, undone);
   else if (changes.length === 0) session.note(describeNoDifference(namespace, applied));
@@ -74,5 +82,5 @@ async function noteUndone(session: Session, namespace: string, number: number): 
 
 function describeNoDifference(namespace: string, { target, databases }: Result): string {
   const services = databases.length === 0 ? "the services" : "the other services";
-  return `notice: ${services} of ${namespace} have the containers of release ${target} already. Nothing is changed. A rollback does not restore replica counts, placement, routes or published ports: deploy the earlier file for those. To choose another release with --to, see: skein history -n ${namespace}\n`;
+  return `notice: ${services} of ${namespace} are as in release ${target} already. Nothing is changed. To choose another release with --to, see: skein history -n ${namespace}\n`;
 }

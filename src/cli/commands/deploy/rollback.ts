@@ -3,26 +3,28 @@ import { hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { awaitedJobsOf } from "../../../model/spec/index.ts";
 import { describeChanges } from "../../output/format-changes.ts";
+import { withConfirmedAccess } from "../../rollout/confirm-access.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { confirm } from "../../session/confirm.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { resolveService, type Session, show } from "../../session/session.ts";
 import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 
-type Options = QueueFlags & {
-  readonly to?: string;
-  readonly dryRun?: boolean;
-  readonly detach?: boolean;
-  readonly force?: true;
-};
+type Options = QueueFlags &
+  YesFlag & {
+    readonly to?: string;
+    readonly dryRun?: boolean;
+    readonly detach?: boolean;
+    readonly force?: true;
+  };
 
 /** `skein rollback NAME [--to REV]`: returns a service to an earlier revision. */
 export async function rollBack(
   session: Session,
   text: string,
-  { to, dryRun, detach, force, ...flags }: Options,
+  { to, dryRun, detach, force, yes, ...flags }: Options,
 ): Promise<void> {
   if (dryRun)
     throw new CliError(
@@ -37,15 +39,21 @@ export async function rollBack(
   const params = { namespace, name };
   if (to === undefined && rollout === "rolled_back") return await noteUndone(session, params);
   // The cluster refuses to roll back a hook.
-  if (service.spec.hook === undefined) await confirmWaitingDependents(session, service);
+  if (service.spec.hook === undefined) await confirmWaitingDependents(session, service, { yes });
   const { signal } = session;
-  const body = { ...(await chooseRevision(session, params, to)), ...(force && { force }) };
-  const applied = await session.client
-    .call("rollBackService", { params, query: toQueueQuery(flags), body, signal })
-    .catch((error: unknown) => {
-      if (!hasReason(error, "revision_current")) throw error;
-      session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
-    });
+  const body = { ...(await chooseRevision(session, params, { to, yes })), ...(force && { force }) };
+  const query = toQueueQuery(flags);
+  const applied = await withConfirmedAccess(session, { yes }, (confirmation) =>
+    session.client.call("rollBackService", {
+      params,
+      query,
+      body: { ...body, ...confirmation },
+      signal,
+    }),
+  ).catch((error: unknown) => {
+    if (!hasReason(error, "revision_current")) throw error;
+    session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
+  });
   if (applied === undefined) return;
   for (const notice of applied.notices ?? []) session.note(`warning: ${notice}\n`);
   show(session, applied, (changes) => describeChanges(changes, false));
@@ -75,7 +83,7 @@ async function noteUndone(
 async function chooseRevision(
   session: Session,
   params: Pick<ServiceView, "namespace" | "name">,
-  to: string | undefined,
+  { to, yes }: YesFlag & { readonly to: string | undefined },
 ): Promise<{ readonly revision?: number }> {
   const history = await session.client.call("serviceHistory", { params, signal: session.signal });
   const revision =
@@ -86,7 +94,7 @@ async function chooseRevision(
     const key = `${params.namespace}/${params.name}`;
     const which = to ?? revision;
     session.note(`warning: revision ${which} of ${key} ${risk}. See: skein history ${key}\n`);
-    await confirm(session, { question: "Roll back to it anyway?" });
+    await confirm(session, { yes, question: "Roll back to it anyway?" });
   }
   return to === undefined ? {} : { revision };
 }
@@ -98,6 +106,7 @@ async function chooseRevision(
 async function confirmWaitingDependents(
   session: Session,
   { namespace, name, release }: ServiceView,
+  { yes }: YesFlag,
 ): Promise<void> {
   const all = await session.client.call("listServices", {
     query: { namespace },
@@ -122,7 +131,7 @@ async function confirmWaitingDependents(
       : `To roll that back first: skein rollback ${key}`;
     session.note(`warning: the update of ${key} waits for ${name}, and ${outcome}. ${remedy}\n`);
   }
-  if (waiting.length > 0) await confirm(session, { question: `Roll back only ${name}?` });
+  if (waiting.length > 0) await confirm(session, { yes, question: `Roll back only ${name}?` });
 }
 
 /** Longer than the maximum restart backoff of a failing task. */

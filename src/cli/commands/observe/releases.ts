@@ -9,6 +9,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
 const maxListedServices = 5;
+const maxListedFields = 5;
 
 export async function listReleases(
   session: Session,
@@ -51,17 +52,13 @@ function formatAuthor({ by }: ReleaseView): string {
 
 function formatChange({ cause, source, promotedFrom, services, removed }: ReleaseView): string {
   if (cause === "earlier") return "what ran before the first release";
-  const changes = removed.map((name) => `${name} (removed)`);
-  const updated: string[] = [];
-  for (const { name, previous, revision, isStopped, exception } of services) {
-    if (cause === "rollback" && exception === "database") continue;
-    if (cause === "rollback" && isStopped) changes.push(`${name} (stopped)`);
-    else if (previous === revision) changes.push(`${name} (same containers)`);
-    else updated.push(previous === undefined && cause !== "rollback" ? `${name} (new)` : name);
-  }
-  const all = [...updated, ...changes];
-  const more = all.length - maxListedServices;
-  const list = all.slice(0, maxListedServices).join(", ") + (more > 0 ? ` and ${more} more` : "");
+  const changes = services
+    .filter(({ exception }) => cause !== "rollback" || exception !== "database")
+    .map((member) => formatMember(member, cause));
+  const list = formatList(
+    [...changes, ...removed.map((name) => `${name} (removed)`)],
+    maxListedServices,
+  );
   const prefixes = {
     deploy: "",
     secret: "new secret or config: ",
@@ -71,4 +68,19 @@ function formatChange({ cause, source, promotedFrom, services, removed }: Releas
   };
   // A service that is removed later loses its entries.
   return prefixes[cause] + (list || "services that were removed since");
+}
+
+function formatMember(
+  { name, previous, isStopped, fields = [] }: ReleaseView["services"][number],
+  cause: ReleaseView["cause"],
+): string {
+  if (cause === "rollback" && isStopped) return `${name} (stopped)`;
+  if (previous === undefined) return cause === "rollback" ? name : `${name} (new)`;
+  const changed = fields.map(({ field }) => field);
+  return changed.length === 0 ? name : `${name} (${formatList(changed, maxListedFields)})`;
+}
+
+function formatList(items: readonly string[], limit: number): string {
+  const more = items.length - limit;
+  return items.slice(0, limit).join(", ") + (more > 0 ? ` and ${more} more` : "");
 }

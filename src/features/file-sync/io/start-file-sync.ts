@@ -8,6 +8,7 @@ import { abortOnDispose, type Controller, startController } from "../../../lib/i
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, usesOfVolume } from "../../../model/state/index.ts";
 import { isDownStatus } from "../../../model/state/observations.ts";
+import { listFormerSpecs, noReleases } from "../../../model/state/releases/release.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { serviceObject } from "../../events/index.ts";
@@ -62,10 +63,12 @@ export function startFileSync(context: NodeContext, events: EventRecorder) {
 }
 
 /** Returns the blobs of every revision that is running or can be rolled back to. */
-function referencedBlobs({ services }: ClusterState): Iterable<BlobRef> {
-  return services
-    .values()
-    .flatMap(({ templates }) => templates.values())
+function referencedBlobs({ services, releases = noReleases }: ClusterState): Iterable<BlobRef> {
+  const former = releases.values().flatMap(listFormerSpecs);
+  return Iterator.concat(
+    services.values().flatMap(({ templates }) => templates.values()),
+    former.map(({ template }) => template),
+  )
     .flatMap((template) => mountsOf(template))
     .flatMap(({ delivery }) => delivery?.pieces ?? []);
 }

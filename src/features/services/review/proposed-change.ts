@@ -8,6 +8,7 @@ import { namespacesOfAuthor } from "../../../model/state/authority.ts";
 import { servicesThatMayBind } from "../../../model/state/claims/claim-mounts.ts";
 import { boundClaimOf, type PersistentVolume } from "../../../model/state/claims/claims.ts";
 import { toServiceCommand } from "../../../model/state/fsm/apply-objects.ts";
+import { withoutServices } from "../../../model/state/fsm/apply-services.ts";
 import {
   type ClusterState,
   type Command,
@@ -48,6 +49,10 @@ export function proposeChange(
     // A rejection is left to the log, since this node may be behind it.
     after = preview(state, command).state;
   }
+  // A deploy is judged by what remains when its release has succeeded.
+  const removed = commands.flatMap((each) => (each.kind === "put_services" && each.remove) || []);
+  const orphans = removed.filter((key) => after.services.get(key)?.spec.awaitsRemoval);
+  if (orphans.length > 0) after = withoutServices(after, orphans);
   const within = namespacesOfAuthor(before, author);
   const services = new Set(commands.flatMap((command) => listNamedServices(before, command)));
   const volumes = listChangedVolumes({ before, after, within });

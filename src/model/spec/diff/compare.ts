@@ -118,6 +118,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("", amounts);
   set("autoscale", spec.autoscale);
   set("stopped", spec.isStopped);
+  set("removal", spec.awaitsRemoval && "pending");
   set("schedule", spec.schedule);
   set("job", spec.batch);
   set("hook", spec.hook);

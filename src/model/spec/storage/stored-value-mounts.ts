@@ -37,11 +37,13 @@ export function certificateSecretsOf({ https }: Pick<IngressRule, "https">): rea
  * The secrets of a service's certificates and backups. No container gets them, and the current
  * version always applies.
  */
-export function unmountedSecretsOf(spec: ServiceSpec): readonly StoredValueName[] {
+export function unmountedSecretsOf(
+  spec: Pick<ServiceSpec, "ingress" | "volumes">,
+): readonly StoredValueName[] {
   const names = [...spec.ingress.flatMap(certificateSecretsOf), ...backupSecretsOf(spec)];
   return names.map((name) => ({ kind: "secret", name }));
 }
 
-export function backupSecretsOf({ volumes = {} }: ServiceSpec): readonly string[] {
+export function backupSecretsOf({ volumes = {} }: Pick<ServiceSpec, "volumes">): readonly string[] {
   return Object.values(volumes).flatMap(({ backup }) => backup?.secret ?? []);
 }

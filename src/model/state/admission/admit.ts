@@ -68,15 +68,13 @@ export function admit(
             command.remove ? withoutServices(state, command.remove) : state,
           ),
           (spec) =>
-            isRetirement(tenant, spec)
-              ? undefined
-              : (review(spec, `submit ${serviceKeyOf(spec)}`) ??
-                firstDenial(alteredRevisions(state, spec), (old) =>
-                  review(
-                    old,
-                    `change the labels that an earlier revision of ${serviceKeyOf(spec)} reads`,
-                  ),
-                )),
+            review(spec, `submit ${serviceKeyOf(spec)}`) ??
+            firstDenial(alteredRevisions(state, spec), (old) =>
+              review(
+                old,
+                `change the labels that an earlier revision of ${serviceKeyOf(spec)} reads`,
+              ),
+            ),
         ) ??
         checkOwnedCount(
           tenant,
@@ -214,26 +212,6 @@ function checkTemplateSize(state: ClusterState, specs: readonly ServiceSpec[]) {
     `Evaluating the templates of this request exceeds ${describeTemplateLimits()}, at ${serviceKeyOf(oversized)}.`,
     "Use fewer templates, or shorter labels.",
   );
-}
-
-/** A token may remove any service of its own, so it may also take the step before that. */
-function isRetirement(tenant: Tenant, spec: ServiceSpec): boolean {
-  const before = tenant.state.services.get(serviceKeyOf(spec))?.spec;
-  return (
-    before !== undefined && tenant.has(spec.namespace) && sameValue(toRetiredSpec(before), spec)
-  );
-}
-
-/**
- * Returns a spec without tasks, ports and ingress rules, for a service that is about to be
- * replaced.
- */
-export function toRetiredSpec({
-  autoscale: _scaling,
-  schedule: _times,
-  ...spec
-}: ServiceSpec): ServiceSpec {
-  return { ...spec, mode: { kind: "replicated", replicas: 0 }, ports: [], ingress: [] };
 }
 
 /**

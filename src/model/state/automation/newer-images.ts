@@ -1,7 +1,9 @@
 // Which services follow a registry's tag, and which of them have a newer image.
 
+import { serviceKey } from "../../../lib/index.ts";
 import { isDatabase } from "../../spec/database.ts";
 import {
+  awaitedJobsOf,
   containersOf,
   isJobMode,
   neverPulls,
@@ -23,6 +25,8 @@ export const minUpdateIntervalMs = 60_000;
 
 export type FollowedImage = {
   readonly service: Service;
+  /** Finds another service of its project by name. */
+  readonly findPeer: (name: string) => Service | undefined;
   readonly spec: ServiceSpec;
   /** As deployed, with its digest. */
   readonly image: string;
@@ -52,6 +56,7 @@ export function listFollowedImages(state: ClusterState, service: Service): Follo
       const intervalMs = mayUpdate ? refreshAfterMs(pullPolicy) : undefined;
       return {
         service,
+        findPeer: (name) => state.services.get(serviceKey(spec.namespace, name)),
         spec,
         image,
         tag: withoutPin(image),
@@ -80,15 +85,24 @@ export function findNewerImage(
   return { image, update: refused === latest.content ? "refused" : "automatic" };
 }
 
-/** Whether the service's history shows that it has left `newerImage` for the image that it runs. */
-export function wentBackFrom({ service, image }: FollowedImage, newerImage: string): boolean {
+/**
+ * Whether the service has left `newerImage` for the image that it runs, because it or its migration
+ * failed, or because a user went back. The failure of an unrelated service says nothing about it.
+ */
+export function wentBackFrom(followed: FollowedImage, newerImage: string): boolean {
+  const { service, image, findPeer } = followed;
   if (imagesOf(service.spec.template).has(newerImage)) return false;
   const revisionsWith = (wanted: string) =>
     [...service.templates]
       .filter(([, template]) => imagesOf(template).has(wanted))
       .map(([number]) => number);
   // If the other image only came before the running one, its publisher has moved the tag back.
-  return Math.max(...revisionsWith(newerImage)) > Math.min(...revisionsWith(image));
+  const last = Math.max(...revisionsWith(newerImage));
+  if (last <= Math.min(...revisionsWith(image))) return false;
+  const failed = service.revisions?.find(({ revision }) => revision > last)?.failedService;
+  if (failed === undefined || awaitedJobsOf(service.spec).includes(failed)) return true;
+  const templates = [...(findPeer(failed)?.templates.values() ?? [])];
+  return templates.some((template) => imagesOf(template).has(newerImage));
 }
 
 /** One for each of the service's containers that has a newer image. */

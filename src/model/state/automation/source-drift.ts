@@ -46,9 +46,10 @@ export function findDrift(
 }
 
 export function classifyDrift(
-  { applied, isRemoved }: InventoryEntry,
+  entry: InventoryEntry,
   live: LiveResource | undefined,
 ): Drift["kind"] | undefined {
+  const { applied, isRemoved } = entry;
   if (applied === undefined) return undefined;
   if (live === undefined) return isRemoved || applied.isTransient ? undefined : "missing";
   if (live.isLeftOut && !isRemoved) return "rolled_back";
@@ -57,7 +58,10 @@ export function classifyDrift(
     last = { version: live.version, kind: compare(applied, live) };
     comparisons.set(applied, last);
   }
-  if (!isRemoved) return applied.isTransient ? undefined : last.kind;
+  // A rollback may have changed only settings. Correcting those would deploy a part of the commit.
+  const wentBack = live.isRestored || wasSavedRolledBack(entry);
+  const kind = last.kind === "modified" && wentBack ? "rolled_back" : last.kind;
+  if (!isRemoved) return applied.isTransient ? undefined : kind;
   // One that a user has created anew is theirs, unless it is identical, as after a restore.
   return live.createdAtMs === applied.createdAtMs || !last.kind ? "extraneous" : undefined;
 }
@@ -145,7 +149,7 @@ export function wasSavedRolledBack({ kind, applied }: InventoryEntry): boolean {
 /** Whether a service is halted because its project went back, also if that was before a restore. */
 export function isHaltedByRelease(entry: InventoryEntry, live: LiveResource | undefined): boolean {
   const wasLeftOut = wasSavedRolledBack(entry) && entry.applied?.template === noTemplate;
-  return wasLeftOut || live?.isLeftOut === true;
+  return wasLeftOut || live?.isLeftOut === true || live?.service?.spec.awaitsRemoval === true;
 }
 
 function settleEntry(entry: InventoryEntry, live: LiveResource | undefined): InventoryEntry {

@@ -5,7 +5,7 @@ import { hashText } from "../../../lib/text-hash.ts";
 import { mapValueMounts, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
 import { findObject, type StoredObject } from "../objects/stored-object.ts";
-import { isLeftOut } from "../releases/undone-releases.ts";
+import { isLeftOut, isRestored } from "../releases/undone-releases.ts";
 import { storedValueKey } from "../secrets/stored-values.ts";
 import {
   composeKind,
@@ -20,6 +20,8 @@ export type LiveResource = Pick<Service, "version" | "createdAtMs"> & {
   readonly service?: Service | undefined;
   /** The project went back to a release without this service, and has stopped it for that. */
   readonly isLeftOut?: boolean;
+  /** A rollback gave the service the spec that it has. */
+  readonly isRestored?: boolean;
 };
 
 export const restartAnnotation = "kubectl.kubernetes.io/restartedAt";
@@ -37,7 +39,8 @@ export function findLive(
     const service = state.services.get(serviceKey(namespace, resource.name));
     if (service === undefined || service.spec.owner) return undefined;
     const { version, createdAtMs } = service;
-    return { service, version, createdAtMs, isLeftOut: isLeftOut(state, service) };
+    const sides = { isLeftOut: isLeftOut(state, service), isRestored: isRestored(state, service) };
+    return { service, version, createdAtMs, ...sides };
   }
   const object = findObject(state, toObjectName(resource, namespace));
   if (object === undefined || object.deletedAtMs !== undefined) return undefined;

@@ -62,6 +62,7 @@ export function reconcileProtection(
     ...(isDeploy
       ? findDeployEdits(before, command, state)
       : findDroppedCommands(applied.state, state)),
+    ...(command.kind === "update_tasks" ? findRevertedEdits(before, state) : []),
     ...findPersistentVolumeEdits(before, state),
     ...findClaimEdits(before, state),
     ...findDeletedData(before, command, state).map((name) => ({
@@ -185,6 +186,14 @@ function findDeployEdits(
   return specs
     .filter((spec) => !isOneOff(spec))
     .flatMap((spec) => findSpecEdits(state, before.services.get(serviceKeyOf(spec))?.spec, spec));
+}
+
+/** A failed release takes back what it has declared. */
+function findRevertedEdits(previous: ClusterState, state: ClusterState): readonly Edit[] {
+  return diffMaps(previous.services, state.services).flatMap(({ before, after }) => {
+    if (!before || !after || before.spec.volumes === after.spec.volumes) return [];
+    return findSpecEdits(state, before.spec, after.spec);
+  });
 }
 
 function findSpecEdits(

@@ -2,7 +2,7 @@
 
 import { withEntry } from "../../../lib/persistent-map.ts";
 import { withForcedImage } from "../../spec/database-server.ts";
-import { isJobMode, oneOffOrigin, type TaskTemplate } from "../../spec/index.ts";
+import { isJobMode, oneOffOrigin, type ServiceSpec, type TaskTemplate } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterState,
@@ -10,12 +10,17 @@ import {
   type Service,
   serviceKeyOf,
 } from "../cluster-state.ts";
+import { checkAddresses } from "../network/check-addresses.ts";
 import { noteReplacedTargets, withTargetsOf } from "../network/port-targets.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
+import { findRecordedSettings, restoreSpec } from "../releases/recorded-settings.ts";
+import { isHalted, withHalt } from "../releases/release.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
+import { withPresentProtection } from "../volumes/recorded-settings.ts";
+import { dueAfterChange } from "./apply-jobs.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
 /** Number of newest templates to keep, and also the number of rollback targets to keep. */
@@ -23,7 +28,7 @@ export const keptRevisions = 5;
 /** Length of the revision history. */
 const maxRevisionRecords = 20;
 
-/** Restores an older revision's template as a new revision. History is append-only. */
+/** Restores an older revision, with its settings, as a new revision. History is append-only. */
 export function rollBackService(
   state: ClusterState,
   { service: key, revision, force, nowMs, expected }: CommandOf<"roll_back_service">,
@@ -55,7 +60,8 @@ export function rollBackService(
     });
   }
   const record = { index: state.index, atMs: nowMs, cause: "rollback", source: target } as const;
-  const restored = addRevision(markOutgoingRevision(state, service), template, record);
+  const spec = findRevisionSpec(state, service, target);
+  const restored = addRevision(markOutgoingRevision(state, service), template, record, spec);
   const next: Service = {
     ...restored,
     ...(force && { spec: withForcedImage(restored.spec) }),
@@ -63,16 +69,47 @@ export function rollBackService(
     rollout: "normal",
   };
   const services = withEntry(state.services, key, next);
+  const taken = checkAddresses(state, services, [next.spec]);
+  if (taken !== undefined) {
+    const message = `${taken.message} Or roll back the whole project: skein rollback -n ${service.spec.namespace}`;
+    return rejected(state, "port_taken", message);
+  }
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...state, services });
 }
 
-/** Returns the service with a new revision and its history record. */
+/**
+ * The spec that a rollback of one service to a retained revision gives it. The other services stay
+ * as they are, so its dependencies do too.
+ */
+export function findRevisionSpec(
+  state: ClusterState,
+  service: Service,
+  revision: number,
+): ServiceSpec | undefined {
+  const template = service.templates.get(revision);
+  const recorded = findRecordedSettings(state, service, revision);
+  if (template === undefined) return undefined;
+  if (recorded === undefined || service.spec.awaitsRemoval)
+    return { ...withTargetsOf(service, revision), template };
+  const { dependsOn: _earlier, ...settings } = recorded;
+  const { dependsOn } = service.spec;
+  const spec = restoreSpec(
+    state,
+    service,
+    { ...settings, ...(dependsOn && { dependsOn }) },
+    template,
+  );
+  return withPresentProtection(service.spec, withHalt(spec, isHalted(service.spec)));
+}
+
+/** Returns the service with a new revision and its history record. `restored` replaces its spec. */
 export function addRevision(
   service: Service,
   template: Service["spec"]["template"],
   record: Omit<RevisionRecord, "revision">,
+  restored?: ServiceSpec,
 ): Service {
   const revision = service.revision + 1;
   const {
@@ -84,11 +121,15 @@ export function addRevision(
     ...before
   } = service;
   const restart = record.cause === "restart" ? { restartedAtRevision: revision } : {};
-  const spec = record.source === undefined ? service.spec : withTargetsOf(service, record.source);
-  const entry = { revision, ...record, ...noteReplacedTargets(service.spec, spec) };
+  const { source, atMs = 0 } = record;
+  const spec = restored ?? (source === undefined ? service.spec : withTargetsOf(service, source));
+  const { rollback } = service.spec;
+  const replaced = rollback && !sameValue(rollback, spec.rollback) && { rollback };
+  const entry = { revision, ...record, ...replaced, ...noteReplacedTargets(service.spec, spec) };
   const next: Service = {
     ...before,
     ...restart,
+    ...(restored && dueAfterChange(service, restored, atMs)),
     spec: { ...spec, template },
     revision,
     version: record.index,

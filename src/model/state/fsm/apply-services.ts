@@ -15,17 +15,15 @@ import { markFinished } from "../backups/finished-services.ts";
 import { type ClusterState, type Service, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
+import { checkAddresses } from "../network/check-addresses.ts";
 import { noteReplacedTargets } from "../network/port-targets.ts";
-import {
-  checkFrontendPorts,
-  findRecordConflict,
-  findRouteConflict,
-} from "../network/route-conflict.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
 import { findOutrunDatabase } from "../releases/database-revision.ts";
+import { keepOrphans } from "../releases/orphans.ts";
 import { addRedeploys, findInterruptedMigration } from "../releases/redeploys.ts";
+import { isReleased } from "../releases/release.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
@@ -86,15 +84,19 @@ export function putServices(
   }
   const put = markFinished(state, draft.finish(), command.finished ?? []);
   const services = hasReleases ? addRedeploys(state, put, command) : put;
-  const unavailable = checkPortsAllocated(allocated) ?? checkFrontendPorts(state, allocated);
+  const unavailable = checkPortsAllocated(allocated);
   if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
-  const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
+  const conflict = checkAddresses(state, services, allocated);
   if (conflict !== undefined) return rejected(state, "port_taken", conflict.message, conflict);
-  const taken = findRecordConflict(state, specs);
-  if (taken !== undefined) return rejected(state, "port_taken", taken);
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
-  return accepted({ ...removal.state, services });
+  // The checks above are of the project as the release leaves it.
+  const orphans = (remove ?? [])
+    .flatMap((key) => (services.has(key) ? [] : (state.services.get(key) ?? [])))
+    .filter(({ spec }) => hasReleases && !onlyNew && isReleased(spec));
+  if (orphans.length === 0) return accepted({ ...removal.state, services });
+  const kept = keepOrphans(state, services, { specs: allocated, orphans, nowMs });
+  return accepted(withoutServices({ ...state, services: kept }, []));
 }
 
 /** A service that an API object owns is replaced only through that object, and no other is. */

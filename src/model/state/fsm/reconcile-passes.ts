@@ -39,14 +39,14 @@ const passes: readonly Pass[] = [
   (applied, { before }) => reconcileObjects(before, applied),
   // After objects, and before releases, which record whether a service is stopped.
   (applied, { before, cause }) => reconcileRestores(before, cause, applied),
-  // After objects: a service that is removed with its object loses its alerts too.
-  (applied, { before, command }) => reconcileAlerts(before, command, applied),
   // Before stored values: a version is kept for as long as a template refers to it.
   reconcileTemplates,
   // A new current version revises the other services that mount it. The passes below read specs.
   (applied, { before, cause }) => reconcileStoredValues(before, cause, applied),
-  // After stored values, whose revisions are a part of the release.
+  // After stored values, whose revisions are a part of the release. It removes orphans.
   (applied, { before, command }) => recordReleases(before, command, applied),
+  // After objects and releases: a service that either removes loses its alerts too.
+  (applied, { before, command }) => reconcileAlerts(before, command, applied),
   // After objects and stored values, because it allocates for the services as they leave them.
   (applied, { before, cause }) => reconcileAddresses(before, cause, applied),
   // Before claims, protection and owners, which read the records that it creates.

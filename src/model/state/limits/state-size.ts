@@ -8,6 +8,7 @@ import { countIndex } from "../../../lib/map-index.ts";
 import type { ClusterState, Service, Token } from "../cluster-state.ts";
 import { listNamedNamespaces } from "../namespace-scope.ts";
 import type { StoredObject } from "../objects/stored-object.ts";
+import type { Release, Settings } from "../releases/release-record.ts";
 import type { StoredValue, StoredValueName } from "../secrets/stored-values.ts";
 
 /** For the indexes and caches of each object or stored value. It also limits their number. */
@@ -46,6 +47,25 @@ function measureService({ spec, templates }: Service): number {
   return bytes;
 }
 
+function listRecordedSpecs({ members, formerMembers = [] }: Release): readonly Settings[] {
+  return [
+    ...members.flatMap(({ settings, previousSettings }) => [settings, previousSettings]),
+    ...formerMembers.flatMap(({ spec, previous }) => [spec, previous]),
+  ].filter((each) => each !== undefined);
+}
+
+function measureReleases(history: readonly Release[]): number {
+  const measureSpecs = (release: Release) =>
+    sumBy(listRecordedSpecs(release), (part) => partSizes.getOrInsertComputed(part, measure));
+  return sumBy(history, (release) =>
+    partSizes.getOrInsertComputed(release, () => measureSpecs(release)),
+  );
+}
+
+function sumBy<Item>(items: readonly Item[], sizeOf: (item: Item) => number): number {
+  return items.reduce((sum, item) => sum + sizeOf(item), 0);
+}
+
 /** The compressed body counts twice, since a node that serves it also holds the document. */
 function measureObject({ body, labels, owners, record }: StoredObject): number {
   return recordOverheadBytes + 2 * body.length + measure([labels, owners, record]);
@@ -58,6 +78,10 @@ function scopesOf({ namespace }: Pick<Owned, "namespace">): readonly string[] {
 }
 
 const serviceBytes = countIndex(({ spec }: Service) => scopesOf(spec), measureService);
+const releaseBytes = countIndex((history: readonly Release[]) => {
+  const [spec] = history.values().flatMap(listRecordedSpecs);
+  return scopesOf(spec ?? {});
+}, measureReleases);
 const objectBytes = countIndex<StoredObject, string>(scopesOf, measureObject);
 /** The names of volumes and networks stay after their services are removed. */
 const ownedNameBytes = countIndex<Owned, string>(scopesOf, ({ name }) => measure(name));
@@ -98,11 +122,12 @@ export function namespaceOfValue(
 }
 
 function sumScope(
-  { services, objects = none, owners = none, values = none }: ClusterState,
+  { services, releases = none, objects = none, owners = none, values = none }: ClusterState,
   scope: string,
 ): number {
   const indexes = [
     serviceBytes(services),
+    releaseBytes(releases),
     objectBytes(objects),
     ownedNameBytes(owners),
     valueBytesByPrefix(values),

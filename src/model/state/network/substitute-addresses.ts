@@ -21,12 +21,14 @@ export function substituteClusterAddresses(
 ): TaskTemplate {
   return replaceAddresses(template, (written) => {
     if (written === soleSubnet(network?.attachments)) return state.addresses?.range;
-    for (const [key, { spec }] of state.services) {
-      if (spec.namespace !== namespace) continue;
-      const isOwner = spec.network?.attachments?.some(({ address }) => address === written);
-      if (isOwner) return findAllocatedAddress(state, key, spec);
-    }
-    return undefined;
+    const owners = [...state.services].filter(
+      ([, { spec }]) =>
+        spec.namespace === namespace &&
+        spec.network?.attachments?.some(({ address }) => address === written),
+    );
+    // A renamed service has the address beside its stopped predecessor.
+    const [key, owner] = owners.find(([, { spec }]) => !spec.isStopped) ?? owners[0] ?? [];
+    return key && owner && findAllocatedAddress(state, key, owner.spec);
   });
 }
 

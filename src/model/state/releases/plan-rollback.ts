@@ -1,17 +1,23 @@
-// Plans the rollback of a project: one `put_services` with the templates that later releases replaced.
+// Plans the rollback of a project: one `put_services` with the specs that later releases replaced.
 
 import { serviceKey } from "../../../lib/index.ts";
-import { runsOncePerRevision } from "../../spec/service-queries.ts";
+import { isDatabase } from "../../spec/database.ts";
+import { isJobMode, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
+import type { FinishedService } from "../backups/finished-service-schema.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findDeployedRevision, isWithheld } from "../migrations.ts";
+import { findRevisionSpec } from "../fsm/apply-rollback.ts";
+import { imagesOf } from "../image-prefetch.ts";
+import { isWithheld } from "../migrations.ts";
 import { withTargetsOf } from "../network/port-targets.ts";
 import { sameValue } from "../same-value.ts";
+import { withPresentProtection } from "../volumes/recorded-settings.ts";
 import { findDatabaseRevision } from "./database-revision.ts";
 import { listProjectServices } from "./record-releases.ts";
-import { isHalted, releasesOf, withHalt } from "./release.ts";
-import type { Release, ReleaseMember } from "./release-record.ts";
+import { oldSettingsOf, restoreSpec, withoutAddresses } from "./recorded-settings.ts";
+import { findMembers, findRetained, isHalted, releasesOf, withHalt } from "./release.ts";
+import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
 
 export type RollbackRequest = {
   readonly namespace: string;
@@ -26,14 +32,17 @@ export type RollbackRefusal = {
   readonly message: string;
 };
 
+/** `revision` is absent if the database has been removed and created again since the target. */
+type KeptDatabase = { readonly name: string; readonly revision?: number };
+
 export type ReadyRollback = {
   readonly kind: "ready";
   readonly target: number;
   /** Undefined if nothing differs from the target. */
   readonly command: CommandOf<"put_services"> | undefined;
   /** The databases that stay on a newer image, each with the revision that the target had. */
-  readonly databases: readonly { readonly name: string; readonly revision: number }[];
-  /** The services that were removed after the target, with their revisions. */
+  readonly databases: readonly KeptDatabase[];
+  /** The services that 0.6 has removed after the target. Its records lack their specs. */
   readonly removed: readonly string[];
 };
 
@@ -99,41 +108,41 @@ function planReturn(
   const history = releasesOf(state, namespace);
   const later = history.filter(({ number }) => number > target.number);
   const removed = new Set(later.flatMap((release) => release.removed ?? []));
+  // A service that was created again has none of the revisions of its predecessor.
+  const former = Map.groupBy(
+    later.flatMap(({ formerMembers = [] }) => formerMembers),
+    ({ name }) => name,
+  );
+  const live = listProjectServices(state, namespace).map(({ spec }) => spec.name);
   const specs: ServiceSpec[] = [];
   const revisions: Record<string, number> = {};
-  const databases: { readonly name: string; readonly revision: number }[] = [];
-  for (const service of listProjectServices(state, namespace)) {
-    const { name } = service.spec;
-    // A service that was created again has none of the revisions of its predecessor.
-    const found = removed.has(name) ? undefined : findSide(history, target, service);
-    // By default a service gets what it ran last. A release that is named gets its own revisions.
-    const own = findMembers(target, name).find(({ exception }) => !exception);
-    const isNamed = to !== undefined && own !== undefined && !own.isStopped && !removed.has(name);
-    const side = isNamed ? { isHalted: found?.isHalted, revision: own.revision } : found;
-    if (side === undefined) continue;
-    const wanted = side.revision === undefined ? undefined : findRetained(service, side.revision);
-    if (side.revision !== undefined && wanted === undefined) {
-      const message = `Cannot roll back to release ${target.number} of ${namespace}: revision ${side.revision} of ${name} is no longer retained. Deploy that version from its Compose file instead.`;
+  const databases: KeptDatabase[] = [];
+  const finished: FinishedService[] = [];
+  for (const name of new Set([...live, ...former.keys()]).difference(removed)) {
+    const service = state.services.get(serviceKey(namespace, name));
+    const [entry] = former.get(name) ?? [];
+    const step = entry
+      ? planFormer(entry, service)
+      : service &&
+        planService(state, service, findSide(history, target, service, to !== undefined));
+    if (step?.kind === "forgotten") {
+      const message = `Cannot roll back to release ${target.number} of ${namespace}: ${step.version} of ${name} is no longer retained. Deploy that version from its Compose file instead.`;
       return { kind: "refused", code: "conflict", message };
     }
-    const kept = wanted === undefined ? undefined : findDatabaseRevision(state, service, wanted);
-    if (wanted !== undefined && kept !== undefined) databases.push({ name, revision: wanted });
-    const revision = kept ?? wanted;
-    const spec = restoreSpec(service, revision, side.isHalted);
-    const withholdsRun = revision !== service.revision && hasUnfinishedRun(service);
-    if (sameValue(spec, service.spec) && !withholdsRun) continue;
-    specs.push(spec);
-    if (revision !== undefined) revisions[name] = revision;
+    if (step?.database) databases.push({ name, ...step.database });
+    if (step?.spec === undefined) continue;
+    specs.push(step.spec);
+    if (step.revision !== undefined) revisions[name] = step.revision;
+    const hasFinished = entry?.hasFinished || runsOncePerRevision(step.spec);
+    if (service === undefined && hasFinished) finished.push({ namespace, name, atMs: nowMs });
   }
   const command: CommandOf<"put_services"> = {
     kind: "put_services",
     specs,
+    ...(finished.length > 0 && { finished }),
     release: { source: target.number, revisions, databases: databases.map(({ name }) => name) },
     expected: Object.fromEntries(
-      specs.map((spec) => {
-        const version = state.services.get(serviceKey(namespace, spec.name))?.version ?? 0;
-        return [serviceKeyOf(spec), [version]];
-      }),
+      specs.map(serviceKeyOf).map((key) => [key, [state.services.get(key)?.version ?? 0]]),
     ),
     nowMs,
   };
@@ -146,67 +155,109 @@ function planReturn(
   };
 }
 
-const membersByName = new WeakMap<Release, ReadonlyMap<string, readonly ReleaseMember[]>>();
+/** What a rollback does to one service. */
+type Step =
+  | { readonly kind: "forgotten"; readonly version: string }
+  | {
+      readonly kind: "ready";
+      /** Undefined if it stays as it is. */
+      readonly spec?: ServiceSpec | undefined;
+      /** The revision whose template `spec` has. */
+      readonly revision?: number | undefined;
+      readonly database?: Omit<KeptDatabase, "name">;
+    };
 
-function findMembers(release: Release, name: string): readonly ReleaseMember[] {
-  const group = ({ members }: Release) => Map.groupBy(members, (member) => member.name);
-  return membersByName.getOrInsertComputed(release, group).get(name) ?? [];
+/** `entry` is the first after the target, of a service that was removed since. */
+function planFormer({ isNew, previous }: FormerMember, successor: Service | undefined): Step {
+  if (isNew) return successor ? leaveOut(successor) : { kind: "ready" };
+  if (previous === undefined) return { kind: "forgotten", version: "its version" };
+  if (successor === undefined) return { kind: "ready", spec: previous };
+  const { spec: current } = successor;
+  const hasOtherImage = !imagesOf(current.template).isSubsetOf(imagesOf(previous.template));
+  if (hasOtherImage && !isJobMode(current.mode) && isDatabase(current.template))
+    return { kind: "ready", database: {} };
+  return ifChanged(successor, withPresentProtection(current, previous));
+}
+
+function planService(state: ClusterState, service: Service, side: Side | undefined): Step {
+  if (side === undefined) return { kind: "ready" };
+  if (side.revision === undefined) return leaveOut(service);
+  const wanted = findRetained(service, side.revision);
+  if (wanted === undefined) return { kind: "forgotten", version: `revision ${side.revision}` };
+  const kept = findDatabaseRevision(state, service, wanted);
+  if (kept !== undefined) {
+    const stays = findRevisionSpec(state, service, kept) ?? service.spec;
+    const spec = kept === service.revision ? service.spec : stays;
+    const step = ifChanged(service, withSideHalt(spec, side.isHalted), kept);
+    return { ...step, database: { revision: wanted } };
+  }
+  const { spec: current, templates } = service;
+  const template = templates.get(wanted) ?? current.template;
+  const keepsTemplate = sameValue(template, current.template);
+  const settings = side.settings ?? (keepsTemplate ? current : withTargetsOf(service, wanted));
+  const restored = withPresentProtection(current, restoreSpec(state, service, settings, template));
+  // Only the stops that a release has made are its to take back. A file can suspend a schedule.
+  const isStoppedByUser = current.isStopped === true && !current.awaitsRemoval;
+  const shouldHalt = side.isHalted ?? (restored.schedule ? undefined : isStoppedByUser);
+  return ifChanged(service, withSideHalt(restored, shouldHalt), wanted);
+}
+
+/** Stops a service that the target lacks. It keeps its data and its logs. */
+function leaveOut(service: Service): Step {
+  return ifChanged(service, withoutAddresses(withSideHalt(service.spec, true)));
+}
+
+/** Stopping a job would interrupt its run. It gets a revision that does not run instead. */
+function withSideHalt(spec: ServiceSpec, shouldHalt: boolean | undefined): ServiceSpec {
+  if (runsOncePerRevision(spec) || shouldHalt === undefined) return spec;
+  return shouldHalt === isHalted(spec) ? spec : withHalt(spec, shouldHalt);
+}
+
+function ifChanged(service: Service, spec: ServiceSpec, revision?: number) {
+  const withholdsRun = revision !== service.revision && hasUnfinishedRun(service);
+  const isChanged = withholdsRun || !sameValue(spec, service.spec);
+  return { kind: "ready", spec: isChanged ? spec : undefined, revision } as const;
 }
 
 /** What a service was at a release. */
 type Side = {
   /** Undefined if the release lacked the service. */
   readonly revision: number | undefined;
+  /** Undefined if only 0.6 has recorded the releases since. */
+  readonly settings: Settings | undefined;
   /** Undefined if no release has decided that, so that a user's `stop` or `start` stays. */
   readonly isHalted: boolean | undefined;
 };
 
-/** Returns undefined for a service that no later release has changed. */
+/**
+ * By default a service gets what it ran last, and a release that is named gets its own specs.
+ * Returns undefined for a service that neither concerns.
+ */
 function findSide(
   history: readonly Release[],
   target: Release,
   { spec, revision }: Service,
+  isNamed: boolean,
 ): Side | undefined {
   const listEntries = (releases: readonly Release[]): readonly ReleaseMember[] =>
     releases.flatMap((release) => findMembers(release, spec.name));
   const end = history.indexOf(target) + 1;
-  if (end === history.length) {
-    // Only a change to a single service can have left the newest release.
-    const [own] = listEntries([target]);
-    if (own === undefined || own.exception !== undefined) return undefined;
-    return { revision: own.revision, isHalted: undefined };
-  }
   const later = listEntries(history.slice(end));
+  const wasStopped = listEntries(history.slice(0, end)).at(-1)?.isStopped;
+  const isStoppedSince = later.some(({ isStopped }) => isStopped);
+  const isHalted = isStoppedSince ? false : undefined;
+  const recorded = later.map(oldSettingsOf).find((settings) => settings !== undefined);
+  const own = listEntries([target]).find(({ exception }) => !exception);
+  // Only a change to a single service can have left the newest release.
+  const isNewest = end === history.length;
+  if (own !== undefined && (isNewest || (isNamed && !own.isStopped)))
+    return { revision: own.revision, settings: own.settings ?? recorded, isHalted };
   if (later.length === 0) return undefined;
   // An entry that kept its containers may name a revision that had failed. Of the others the first
   // counts, since a takeover does not carry `previous` for every member.
   const replacement = later.find((each) => each.previous !== each.revision || each.isStopped);
-  const atTarget = replacement ? replacement.previous : revision;
-  const wasStopped = listEntries(history.slice(0, end)).at(-1)?.isStopped;
-  if (atTarget === undefined || wasStopped) return { revision: atTarget, isHalted: true };
-  const isStoppedSince = later.some(({ isStopped }) => isStopped);
-  return { revision: atTarget, isHalted: isStoppedSince ? false : undefined };
-}
-
-/** Of the revisions that restarts and rollbacks gave one template, only the newest may be retained. */
-function findRetained(service: Service, revision: number): number | undefined {
-  if (service.templates.has(revision)) return revision;
-  const deployed = findDeployedRevision(service, revision);
-  return service.templates.keys().find((each) => findDeployedRevision(service, each) === deployed);
-}
-
-function restoreSpec(
-  service: Service,
-  revision: number | undefined,
-  shouldHalt: boolean | undefined,
-): ServiceSpec {
-  let { spec } = service;
-  const template = revision === undefined ? undefined : service.templates.get(revision);
-  if (revision !== undefined && template !== undefined && !sameValue(template, spec.template))
-    spec = { ...withTargetsOf(service, revision), template };
-  // Stopping a job would interrupt its run. It gets a revision that does not run instead.
-  if (runsOncePerRevision(spec) || shouldHalt === undefined) return spec;
-  return shouldHalt === isHalted(spec) ? spec : withHalt(spec, shouldHalt);
+  if (wasStopped) return { revision: undefined, settings: undefined, isHalted: true };
+  return { revision: replacement ? replacement.previous : revision, settings: recorded, isHalted };
 }
 
 /** Whether a job would still run for its current revision, or hold back others by its failure. */

@@ -1,38 +1,37 @@
 // The pass of `apply` that records a release for each namespace in which a deploy or a new secret
-// value has changed services, and that drops the entries of removed services.
+// value has changed services, and that removes the orphans of the releases that have succeeded.
 
 import { serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
-import { diffMaps, editMap } from "../../../lib/persistent-map.ts";
-import { oneOffOrigin } from "../../spec/one-off.ts";
-import type { ServiceSpec } from "../../spec/service-spec.ts";
+import { diffMaps, editMap, withEntry } from "../../../lib/persistent-map.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
+import { releaseRemovedAddresses } from "../fsm/apply-owners.ts";
 import { templatesBefore } from "../fsm/apply-rollback.ts";
+import { withoutServices } from "../fsm/apply-services.ts";
 import type { Command } from "../fsm/command.ts";
 import { isMigration, isWithheld } from "../migrations.ts";
+import { sameValue } from "../same-value.ts";
+import { pruneStoredValues } from "../secrets/prune-stored-values.ts";
+import { withFormerMembers, withoutMembers } from "./former-members.ts";
 import { orderMigrations } from "./migration-order.ts";
+import { oldSettingsOf, settingsOf } from "./recorded-settings.ts";
 import {
   completeIfDone,
   findMembership,
   isAtRelease,
   isHalted,
-  isOpen,
+  isReleased,
   isUpdate,
+  noReleases,
   releasesOf,
 } from "./release.ts";
 import type { Release, ReleaseMember, Releases } from "./release-record.ts";
 
 export const maxReleases = 20;
-const maxRemovedNames = 20;
 /** Otherwise one stuck service would let a failure undo the deploys of weeks. */
 const maxTakeoverAgeMs = 30 * 60_000;
-
-/** Kubernetes workloads have their own rollouts, and a one-off command is no part of a project. */
-function isReleased(spec: ServiceSpec): boolean {
-  return spec.owner === undefined && (spec.hook !== undefined || oneOffOrigin(spec) === undefined);
-}
 
 const servicesByProject = groupIndex(
   ({ spec }: Service) => (isReleased(spec) ? [spec.namespace] : []),
@@ -52,7 +51,6 @@ type Change = {
   readonly command: Deploy;
   readonly namespace: string;
   readonly changed: readonly Service[];
-  readonly removed: readonly string[];
 };
 
 type OldSide = Pick<ReleaseMember, "previous" | "sinceMs">;
@@ -66,29 +64,66 @@ export function recordReleases(
   if (outcome.kind === "rejected") return applied;
   const isDeploy =
     command.kind === "put_value" || (command.kind === "put_services" && !command.onlyNew);
-  const differences = [...diffMaps(before.services, after.services)].filter(
-    (each) => each.after === undefined || (isDeploy && isReleased(each.after.spec)),
-  );
-  if (differences.length === 0) return applied;
-  const releases = editMap<string, readonly Release[]>(after.releases ?? new Map());
-  const byNamespace = Map.groupBy(differences, ({ key }) => splitServiceKey(key).namespace);
-  for (const [namespace, group] of byNamespace) {
-    const removed: string[] = [];
-    const changed: Service[] = [];
-    for (const each of group) {
-      if (each.after === undefined) removed.push(splitServiceKey(each.key).name);
-      else if (each.after.version === after.index) changed.push(each.after);
-    }
-    let history = withoutMembers(releasesOf(after, namespace), new Set(removed));
-    if (isDeploy && changed.length + removed.length > 0) {
-      removed.sort(compareText);
-      history = addRelease(history, { before, after, command, namespace, changed, removed });
-    }
+  const recorded = isDeploy ? addReleases(before, after, command) : after;
+  const state = dropRemovedMembers(before, removeOrphans(before, recorded));
+  // The records keep the stored values that a rollback needs.
+  return state === after ? applied : { outcome, state: pruneStoredValues(after, state) };
+}
+
+function addReleases(before: ClusterState, after: ClusterState, command: Deploy): ClusterState {
+  const services = diffMaps(before.services, after.services)
+    .flatMap((difference) => difference.after ?? [])
+    .filter(({ spec, version }) => isReleased(spec) && version === after.index);
+  if (services.length === 0) return after;
+  const releases = editMap(after.releases ?? noReleases);
+  for (const [namespace, changed] of Map.groupBy(services, ({ spec }) => spec.namespace)) {
+    const change = { before, after, command, namespace, changed };
+    releases.set(namespace, addRelease(releasesOf(after, namespace), change));
+  }
+  return withReleases(after, releases.finish());
+}
+
+/** Removes the services that have waited for a release that has just succeeded. */
+function removeOrphans(before: ClusterState, after: ClusterState): ClusterState {
+  let state = after;
+  for (const change of diffMaps(before.releases ?? noReleases, after.releases ?? noReleases)) {
+    const { key: namespace, before: earlier = [], after: history = [] } = change;
+    const names = history
+      .filter((release) => release.outcome === "succeeded" && !earlier.includes(release))
+      .flatMap((release) => listOrphans(after, namespace, release));
+    if (names.length === 0) continue;
+    const kept = withFormerMembers(state, namespace, new Set(names));
+    const keys = names.map((name) => serviceKey(namespace, name));
+    state = releaseRemovedAddresses(state, withoutServices(state, keys));
+    state = withReleases(state, withEntry(state.releases ?? noReleases, namespace, kept));
+  }
+  return state;
+}
+
+function listOrphans(state: ClusterState, namespace: string, release: Release): readonly string[] {
+  const names = release.members.map(({ name }) => name);
+  return names.filter((name) => {
+    const key = serviceKey(namespace, name);
+    const isMarked = state.services.get(key)?.spec.awaitsRemoval;
+    return isMarked && findMembership(state, key)?.release === release;
+  });
+}
+
+/** A namespace keeps its releases until its last service is removed. */
+function dropRemovedMembers(before: ClusterState, after: ClusterState): ClusterState {
+  const removed = diffMaps(before.services, after.services)
+    .filter((difference) => difference.after === undefined)
+    .map(({ key }) => splitServiceKey(key));
+  if (removed.length === 0 || after.releases === undefined) return after;
+  const releases = editMap(after.releases);
+  for (const [namespace, group] of Map.groupBy(removed, (each) => each.namespace)) {
+    const names = new Set(group.map(({ name }) => name));
+    const history = withoutMembers(releasesOf(after, namespace), names);
     const isInUse = history.length > 0 && listProjectServices(after, namespace).length > 0;
     if (isInUse) releases.set(namespace, history);
     else releases.delete(namespace);
   }
-  return { outcome, state: withReleases(after, releases.finish()) };
+  return withReleases(after, releases.finish());
 }
 
 function withReleases({ releases: _old, ...state }: ClusterState, releases: Releases) {
@@ -103,7 +138,7 @@ export function withReleaseAuthor(
 ): ClusterState {
   if (after.releases === undefined || after.releases === before.releases) return after;
   const releases = editMap(after.releases);
-  for (const { key, after: history } of diffMaps(before.releases ?? new Map(), after.releases)) {
+  for (const { key, after: history } of diffMaps(before.releases ?? noReleases, after.releases)) {
     const last = history?.at(-1);
     if (history === undefined || last?.index !== after.index) continue;
     releases.set(key, history.with(-1, { ...last, ...(by && { by }), ...(commit && { commit }) }));
@@ -111,25 +146,8 @@ export function withReleaseAuthor(
   return { ...after, releases: releases.finish() };
 }
 
-/** An unfinished migration stays in its open release, or removing it would let the others start. */
-function withoutMembers(history: readonly Release[], removed: ReadonlySet<string>) {
-  if (removed.size === 0) return history;
-  return history.map((release): Release => {
-    const members: ReleaseMember[] = [];
-    for (const member of release.members) {
-      const { previous: _gone, ...rest } = member;
-      if (!removed.has(member.name)) members.push(member);
-      else if (isOpen(release) && member.precedes && !member.isDone) members.push(rest);
-    }
-    const hasLostWork = members.length < release.members.length && isOpen(release);
-    const isAbandoned = hasLostWork && members.every(({ isDone }) => isDone);
-    const outcome = isAbandoned && release.outcome === "active" ? "superseded" : release.outcome;
-    return { ...release, members, outcome };
-  });
-}
-
 function addRelease(history: readonly Release[], change: Change): readonly Release[] {
-  const { after, command, namespace, changed, removed } = change;
+  const { after, command, namespace, changed } = change;
   const { nowMs: atMs } = command;
   const submitted = command.kind === "put_services" ? command.specs : [];
   const names = new Set(
@@ -166,8 +184,8 @@ function addRelease(history: readonly Release[], change: Change): readonly Relea
     ...(promotedFrom && { promotedFrom }),
     ...(commit && { commit }),
     members,
-    ...(removed.length > 0 && { removed: removed.slice(0, maxRemovedNames) }),
     ...(awaits.length > 0 && { awaits }),
+    ...(earlier.some(({ outcome }) => outcome === "succeeded") && { hasOldSide: true }),
     outcome: "active",
   };
   const taken = new Set(members.map(({ name }) => name));
@@ -196,10 +214,9 @@ function chooseCause(command: Deploy): Release["cause"] {
 }
 
 /** A record for the services that were deployed before there were records. */
-function recordEarlierState({ before, namespace, changed }: Change): readonly Release[] {
+function recordEarlierState({ before, namespace }: Change): readonly Release[] {
   const existing = listProjectServices(before, namespace);
-  const hasUpdate = changed.some(({ spec }) => existing.some((old) => old.spec.name === spec.name));
-  if (!hasUpdate) return [];
+  if (existing.length === 0) return [];
   const last = existing.reduce((a, b) => (a.version > b.version ? a : b));
   const { version: index, updatedAtMs: atMs } = last;
   return [{ number: 1, index, atMs, cause: "earlier", members: [], outcome: "succeeded" }];
@@ -238,11 +255,16 @@ function listMembers(
       takenOver.set(name, isRestored ? { previous: revision, sinceMs: command.nowMs } : member);
     }
   }
-  for (const service of changed) {
+  for (const service of [...changed, ...listStrandedOrphans(change, superseded)]) {
     const { name } = service.spec;
     const member = buildMember(change, service, takenOver.get(name));
+    const earlier = members.get(name);
     const keepsContainers = member.previous === member.revision;
-    if (!keepsContainers || !members.has(name)) members.set(name, member);
+    const continues = earlier !== undefined || takenOver.has(name);
+    const progress = keepsContainers && earlier ? earlier : member;
+    // An orphan need not complete the update that it had begun.
+    const done = service.spec.awaitsRemoval && ({ isDone: true } as const);
+    members.set(name, withSettings(change, service, { ...progress, ...done }, continues));
   }
   for (const name of origin?.databases ?? []) {
     const revision = after.services.get(serviceKey(namespace, name))?.revision;
@@ -251,6 +273,38 @@ function listMembers(
     members.set(name, { ...unchanged, isDone: true, exception: "database" });
   }
   return [...members.values()].sort((a, b) => compareText(a.name, b.name));
+}
+
+/** The orphans whose own release will not remove them any more. They go with this one. */
+function listStrandedOrphans(
+  { after, namespace }: Change,
+  superseded: readonly Release[],
+): readonly Service[] {
+  return listProjectServices(after, namespace).filter(({ spec, version }) => {
+    if (!spec.awaitsRemoval || version === after.index) return false;
+    const release = findMembership(after, serviceKey(namespace, spec.name))?.release;
+    return release?.outcome !== "active" || superseded.includes(release);
+  });
+}
+
+/** `continues`: the member was taken over, and goes back to what its earlier release replaced. */
+function withSettings(
+  { before }: Change,
+  { spec }: Service,
+  { previousSettings: _outdated, ...member }: ReleaseMember,
+  continues: boolean,
+): ReleaseMember {
+  const key = serviceKey(spec.namespace, spec.name);
+  const settings = settingsOf(spec);
+  const old = before.services.get(key)?.spec;
+  if (old === undefined || member.previous === undefined) return { ...member, settings };
+  const earlier = findMembership(before, key);
+  // What a rollback restores is the old side.
+  const inherits = old.awaitsRemoval || (continues && earlier?.release.cause !== "rollback");
+  const inherited = inherits && earlier ? oldSettingsOf(earlier.member) : undefined;
+  const previousSettings = inherited ?? settingsOf(old);
+  if (sameValue(previousSettings, settings)) return { ...member, settings };
+  return { ...member, settings, previousSettings };
 }
 
 /**

@@ -88,7 +88,8 @@ function markRestored(before: ClusterState, after: Services, command: Put): Serv
   for (const spec of specs) {
     const key = serviceKeyOf(spec);
     let service = services.get(key);
-    if (service === undefined) continue;
+    // A service that returns from its removal has no earlier revision.
+    if (service === undefined || !before.services.has(key)) continue;
     const skipsRun = runsOncePerRevision(spec) && ({ skipsRun: true } as const);
     if (skipsRun && service.revision === before.services.get(key)?.revision) {
       const record = { index, atMs: nowMs, cause: "rollback" } as const;
@@ -98,10 +99,12 @@ function markRestored(before: ClusterState, after: Services, command: Put): Serv
     const record = service.revisions?.at(-1);
     if (!service.revisions || record?.index !== index) continue;
     const source = release?.revisions?.[spec.name];
+    const rollback = before.services.get(key)?.spec.rollback;
     const revisions = service.revisions.with(-1, {
       ...record,
       cause: "rollback",
       ...(source && { source }),
+      ...(rollback && !sameValue(rollback, spec.rollback) && { rollback }),
       ...skipsRun,
     });
     services.set(key, { ...service, revisions });

@@ -6,7 +6,11 @@ import type {
   releaseCauses,
   releaseOutcomes,
 } from "../../reasons/release-codes.ts";
+import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { Actor } from "../audit-record.ts";
+
+/** A spec without its template, which the service keeps under the revision's number. */
+export type Settings = Omit<ServiceSpec, "template">;
 
 /** The services of a release that wait for one of its migrations without `depends_on`. */
 export type MigrationScope = {
@@ -22,6 +26,10 @@ export type ReleaseMember = {
   readonly revision: number;
   /** The revision to go back to. Absent if it is new, and equal to `revision` if no container changes. */
   readonly previous?: number;
+  /** What the release gave it. Absent in the records of 0.6. */
+  readonly settings?: Settings;
+  /** The settings to go back to, if they differ. */
+  readonly previousSettings?: Settings;
   /** When it left `previous`, by the proposer's wall clock. That may have been in a superseded release. */
   readonly sinceMs: number;
   /** All its tasks have served for the monitor period, or its run has succeeded. */
@@ -30,6 +38,20 @@ export type ReleaseMember = {
   readonly isStopped?: true;
   readonly exception?: ReleaseException;
   readonly precedes?: MigrationScope;
+};
+
+/** The entry of a service that this or a later release has removed. */
+export type FormerMember = {
+  readonly name: string;
+  /** The project lacked it before this release. */
+  readonly isNew?: true;
+  /** This release was to remove it. */
+  readonly isRemoved?: true;
+  /** Its specs before and after the release, if their templates were still retained. */
+  readonly previous?: ServiceSpec;
+  readonly spec?: ServiceSpec;
+  /** `previous` had completed its work, and does not run again when it returns. */
+  readonly hasFinished?: true;
 };
 
 export type Release = {
@@ -48,10 +70,14 @@ export type Release = {
   readonly commit?: string;
   /** Sorted by name. A service that is removed later loses its entry, as it loses its revisions. */
   readonly members: readonly ReleaseMember[];
-  /** The first few services that it removed. They do not come back. */
+  /** The entries that `members` has lost to the removals of releases. */
+  readonly formerMembers?: readonly FormerMember[];
+  /** Only in the records of 0.6, which lack the specs: the first few services that it removed. */
   readonly removed?: readonly string[];
   /** The runs of migrations that were active when it began. */
   readonly awaits?: readonly { readonly job: string; readonly run: number }[];
+  /** An earlier release has succeeded, so that a failure has a project to go back to. */
+  readonly hasOldSide?: true;
   readonly outcome: (typeof releaseOutcomes)[number];
   /** The member that failed. */
   readonly failedService?: string;

@@ -1,16 +1,23 @@
 // Finds the releases of a namespace, and where a service stands in its own.
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { oneOffOrigin } from "../../spec/one-off.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { findDeployedRevision } from "../migrations.ts";
-import type { Release, ReleaseMember } from "./release-record.ts";
+import type { Release, ReleaseMember, Releases, Settings } from "./release-record.ts";
 
 export type Membership = { readonly release: Release; readonly member: ReleaseMember };
 
 type State = Pick<ClusterState, "releases">;
 
+export const noReleases: Releases = new Map();
 const none: readonly Release[] = [];
+
+/** Kubernetes workloads have their own rollouts, and a one-off command is no part of a project. */
+export function isReleased(spec: ServiceSpec): boolean {
+  return spec.owner === undefined && (spec.hook !== undefined || oneOffOrigin(spec) === undefined);
+}
 
 export function releasesOf({ releases }: State, namespace: string): readonly Release[] {
   return releases?.get(namespace) ?? none;
@@ -33,6 +40,26 @@ function indexMembers(history: readonly Release[]): ReadonlyMap<string, Membersh
   return memberships;
 }
 
+const membersByName = new WeakMap<Release, ReadonlyMap<string, readonly ReleaseMember[]>>();
+
+export function findMembers(release: Release, name: string): readonly ReleaseMember[] {
+  const group = ({ members }: Release) => Map.groupBy(members, (member) => member.name);
+  return membersByName.getOrInsertComputed(release, group).get(name) ?? [];
+}
+
+/** The specs of removed services that a rollback can restore. What they refer to must be kept. */
+export function listFormerSpecs(history: readonly Release[]): readonly ServiceSpec[] {
+  const members = history.flatMap(({ formerMembers = [] }) => formerMembers);
+  return members.flatMap(({ previous }) => previous ?? []);
+}
+
+/** Of the revisions that restarts and rollbacks gave one template, only the newest may be retained. */
+export function findRetained(service: Service, revision: number): number | undefined {
+  if (service.templates.has(revision)) return revision;
+  const deployed = findDeployedRevision(service, revision);
+  return service.templates.keys().find((each) => findDeployedRevision(service, each) === deployed);
+}
+
 /** Whether the scheduler still follows a release. */
 export function isOpen({ outcome }: Release): boolean {
   return outcome === "active" || outcome === "failed";
@@ -51,7 +78,7 @@ export function isAtRelease(service: Service, { revision }: ReleaseMember): bool
 }
 
 /** Whether a service is stopped, or its schedule suspended. */
-export function isHalted({ schedule, isStopped }: ServiceSpec): boolean {
+export function isHalted({ schedule, isStopped }: Settings): boolean {
   return (schedule ? schedule.isSuspended : isStopped) === true;
 }
 

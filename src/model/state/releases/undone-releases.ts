@@ -5,7 +5,7 @@ import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { isWithheld } from "../migrations.ts";
 import { listOwedRuns } from "./redeploys.ts";
-import { findMembership, isHalted, type Membership, releasesOf } from "./release.ts";
+import { findMembership, isHalted, isUpdate, type Membership, releasesOf } from "./release.ts";
 import type { Release } from "./release-record.ts";
 
 type State = Pick<ClusterState, "services" | "releases">;
@@ -29,6 +29,13 @@ export function isLeftOut(state: ClusterState, service: Service): boolean {
   if (isHalted(spec)) return findLastDeploy(state, serviceKeyOf(spec))?.member.isStopped === true;
   const hasRun = service.runs?.some(({ revision }) => revision === service.revision);
   return isWithheld(service) && !hasRun && listOwedRuns(state, [spec]).length > 0;
+}
+
+/** Whether a rollback of its project, by a user or by itself, has changed a service's settings. */
+export function isRestored(state: State, { spec }: Service): boolean {
+  const { release, member } = findLastDeploy(state, serviceKeyOf(spec)) ?? {};
+  if (member?.previousSettings === undefined || member.exception !== undefined) return false;
+  return release?.outcome === "rolled_back" || release?.cause === "rollback";
 }
 
 /** The release with which a service has gone back to its current revision by itself. */
@@ -56,14 +63,27 @@ export function listUnresolvedReleases(state: State, namespace: string): readonl
   const resolved = history.findLastIndex(
     ({ outcome, cause }) => outcome === "succeeded" && cause !== "secret",
   );
-  return history.slice(resolved + 1).filter(
-    (release) =>
-      release.outcome === "rolled_back" &&
-      release.members.some(({ name }) => {
-        const service = state.services.get(serviceKey(namespace, name));
-        // The old file lacks a new job, so nothing would clear its state.
-        if (service?.rollout !== "rolled_back" || runsOncePerRevision(service.spec)) return false;
-        return !service.spec.isStopped && findUndoneRelease(state, service) === release;
-      }),
+  return history
+    .slice(resolved + 1)
+    .filter(
+      (release) => release.outcome === "rolled_back" && isUnresolved(state, namespace, release),
+    );
+}
+
+function isUnresolved(state: State, namespace: string, release: Release): boolean {
+  const members = release.members.flatMap((member) => {
+    const service = state.services.get(serviceKey(namespace, member.name));
+    return service ? { member, service } : [];
+  });
+  const isUndone = (service: Service) =>
+    service.rollout === "rolled_back" && findUndoneRelease(state, service) === release;
+  // The old file lacks a new service or job, so only the others can show that it was deployed.
+  const updated = members.filter(
+    ({ member, service }) =>
+      isUpdate(member) && !member.exception && !runsOncePerRevision(service.spec),
   );
+  if (updated.length > 0)
+    return updated.some(({ service }) => !service.spec.isStopped && isUndone(service));
+  const failed = members.find(({ member }) => member.name === release.failedService);
+  return failed !== undefined && (failed.member.isStopped === true || isUndone(failed.service));
 }

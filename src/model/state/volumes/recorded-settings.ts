@@ -36,7 +36,21 @@ export function withUndeclaredProtection(state: ClusterState, spec: ServiceSpec)
   return withoutInheritedCommands(result, spec);
 }
 
-/** A rollback restores only the template. This makes the volume settings fit its mounts. */
+/**
+ * Gives an earlier spec the copies and backups that its volumes have now. They belong to the data,
+ * and a shorter retention would delete backups.
+ */
+export function withPresentProtection(present: ServiceSpec, earlier: ServiceSpec): ServiceSpec {
+  const mounted = mountedSources(present);
+  let result = earlier;
+  for (const source of mountedSources(earlier).keys()) {
+    if (mounted.has(source))
+      result = withVolumeProtection(result, source, present.volumes?.[source]);
+  }
+  return result;
+}
+
+/** Makes the volume settings fit the mounts that a rollback has restored. */
 export function withProtectionAfterRollback(
   state: ClusterState,
   previous: ServiceSpec,

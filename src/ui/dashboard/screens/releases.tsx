@@ -92,6 +92,11 @@ function Release({ namespace, release, open, setOpen }: ReleaseProps) {
           {by && ` by ${describeActor(by)}`}
           {commit && ` from commit ${commit.replace(/^([\da-f]{12})[\da-f]+/, "$1")}`}
         </p>
+        {release.regainedAccess?.map((text) => (
+          <p key={text}>
+            <StatusText phrase={{ text, tone: "warning" }} />
+          </p>
+        ))}
       </div>
       <Members namespace={namespace} release={release} />
       <div class="actions">
@@ -121,7 +126,7 @@ function Release({ namespace, release, open, setOpen }: ReleaseProps) {
 }
 
 function Members({ namespace, release }: Pick<ReleaseProps, "namespace" | "release">) {
-  const { services, removed } = release;
+  const { services, removed, outcome } = release;
   const [limit, setLimit] = useState(maxMembers);
   return (
     <ul class="members">
@@ -144,7 +149,7 @@ function Members({ namespace, release }: Pick<ReleaseProps, "namespace" | "relea
       })}
       {removed.map((name) => (
         <li key={name}>
-          {name} <del>removed</del>
+          {name} <del>{outcome === "succeeded" ? "removed" : "to be removed"}</del>
         </li>
       ))}
       {services.length > limit && (

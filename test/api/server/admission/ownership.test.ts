@@ -2,7 +2,6 @@ import t from "tap";
 import { foreignOwnerNotices } from "../../../../src/features/services/foreign-owners.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
-import { toRetiredSpec } from "../../../../src/model/state/admission/admit.ts";
 import {
   newClaims,
   ownersOf,
@@ -142,13 +141,6 @@ t.test(
     t.match(fixture.admin(down("shop")).commit(byName), /not for the volume shop_etc/);
   },
 );
-
-t.test("a token may retire an admin's privileged service, but not change it", async (t) => {
-  const privileged = web({ engine: { privileged: true } });
-  const fixture = new AdmissionFixture().admin(put(privileged));
-  t.match(fixture.commit(put({ ...toRetiredSpec(privileged), labels: { a: "b" } })), /^forbidden/);
-  t.equal(fixture.commit(put(toRetiredSpec(privileged))), "");
-});
 
 t.test("a command that admission does not list is for admins", async (t) => {
   t.match(new AdmissionFixture().commit(assign(host, "shop")), /^forbidden.*set_owners/);

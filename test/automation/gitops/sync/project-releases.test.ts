@@ -182,3 +182,51 @@ t.test("after a restore, what went back is not healed, and joins the next commit
   t.strictSame(imagesOf(shop), ["cache:2", "job:3", "report:2", "web:3", "worker:2"]);
   t.strictSame(shop.drift, []);
 });
+
+const routed = (path: string) => `x-ingress: [{host: shop.test, path: ${path}, port: 80}]`;
+const routesOf = ({ kube }: SyncedCluster) =>
+  [...kube.cluster.state.services.values()].flatMap(({ spec }) =>
+    spec.ingress.map(({ path }) => `${spec.name} ${path}`),
+  );
+
+t.test("self-healing does not deploy the settings of a commit that went back", async (t) => {
+  await using shop = await SyncedCluster.start();
+  await commit(shop, { ...first, worker: `worker:1 ${routed("/old")}` });
+  const second = { web: "web:fails", worker: `worker:1 ${routed("/new")}` };
+  await commit(shop, second);
+  t.strictSame(await sync(shop, project(second), { corrects: "modified" }), []);
+  t.strictSame(routesOf(shop), ["worker /old"]);
+  await commit(shop, { ...second, web: "web:3" });
+  t.strictSame(routesOf(shop), ["worker /new"]);
+});
+
+t.test(
+  "a renamed service returns after a failure or rollback, until the next commit",
+  async (t) => {
+    await using shop = await SyncedCluster.start();
+    const { cluster } = shop.kube;
+    await commit(shop, { web: `web:1 ${routed("/")}`, worker: "worker:1" });
+    await commit(shop, { app: `app:fails ${routed("/")}` });
+    t.strictSame(imagesOf(shop), ["app:fails halted", "web:1", "worker:1"]);
+    t.strictSame(routesOf(shop), ["web /"]);
+    for (const _ of ["deploys", "repeats"]) await commit(shop, { app: `app:2 ${routed("/")}` });
+    t.strictSame(imagesOf(shop), ["app:2"]);
+    const plan = planRollback(cluster.state, { namespace: "shop", nowMs: cluster.now });
+    assert(plan.kind === "ready" && plan.command !== undefined, "the project can go back");
+    cluster.submit(plan.command);
+    shop.kube.run(60_000);
+    t.strictSame(imagesOf(shop), ["app:2 halted", "web:1", "worker:1"]);
+    await commit(shop, { app: `app:3 ${routed("/")}` });
+    t.strictSame(imagesOf(shop), ["app:3"]);
+  },
+);
+
+t.test("a revert keeps the service that the commit before it was removing", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const old = { web: `web:1 ${routed("/")}`, worker: "worker:1" };
+  await commit(shop, old);
+  await sync(shop, project({ app: `app:hangs ${routed("/")}` }));
+  await commit(shop, old);
+  t.strictSame(imagesOf(shop), ["web:1", "worker:1"]);
+  t.strictSame(routesOf(shop), ["web /"]);
+});

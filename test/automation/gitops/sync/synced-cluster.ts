@@ -8,7 +8,8 @@ import type { SyncRequest } from "../../../../src/automation/gitops/sync/sync-re
 import { requireSource } from "../../../../src/automation/gitops/update-source.ts";
 import { namespaceHandlers } from "../../../../src/features/services/namespace-handlers.ts";
 import { serviceHandlers } from "../../../../src/features/services/service-handlers.ts";
-import { parseSourceAuthor } from "../../../../src/model/state/authority.ts";
+import { nodeId } from "../../../../src/lib/index.ts";
+import { parseSourceAuthor, resolveActor } from "../../../../src/model/state/authority.ts";
 import { automationsOf, toUpdateCommand } from "../../../../src/model/state/automation/records.ts";
 import type { SourceSpec, SourceStatus } from "../../../../src/model/state/automation/source.ts";
 import { exportInventory, findDrift } from "../../../../src/model/state/automation/source-drift.ts";
@@ -223,6 +224,7 @@ export class SyncedCluster implements AsyncDisposable {
     };
     const outcome = await store.submit({ propose }, command, {
       authority: parseSourceAuthor(author),
+      asker: resolveActor(cluster.state, { self: nodeId("n1"), author }),
       signal,
     });
     cluster.state = store.state.get();

@@ -203,19 +203,20 @@ t.test("a rollback leaves a service that a user has stopped", async (t) => {
   t.equal(shop.service("worker").spec.template.image, "worker:1");
 });
 
-t.test("a removed service is named, and not stopped if it exists again", async (t) => {
+t.test("a service that was removed and created again gets its earlier spec", async (t) => {
   const shop = new Shop(pair(1));
   const remove = [serviceKey("shop", "worker")];
   shop.submit({ kind: "put_services", specs: [], remove, nowMs: shop.now });
   shop.deploy(pair(2));
-  t.strictSame(shop.rollBack(1).removed, ["worker"]);
-  t.equal(shop.images, "web:1 worker:2");
+  t.strictSame(shop.rollBack(1).removed, []);
+  t.equal(shop.images, "web:1 worker:1");
 });
 
-t.test("a release that only scaled leaves nothing to restore", async (t) => {
+t.test("a release that only scaled is taken back", async (t) => {
   const shop = new Shop(pair(1), pair(2), `web: {image: "web:2", scale: 2}`);
   t.has(shop.prepare(), { target: 2 });
-  t.equal(shop.prepare().command, undefined);
+  shop.rollBack();
+  t.strictSame(shop.service("web").spec.mode, { kind: "replicated", replicas: 1 });
 });
 
 t.test("a rollback restores the container port behind a published port", async (t) => {

@@ -15,10 +15,11 @@ import {
   type ResourceName,
   toObjectName,
 } from "../../../../model/state/automation/source-inventory.ts";
+import { hasSuccessor } from "../../../../model/state/releases/orphans.ts";
 import type { RenderedObjects } from "../../render/rendered.ts";
 import { awaitWorkloads } from "../await-workloads.ts";
 import { compareWaves, type DesiredObject, runOnceKinds } from "../desired-objects.ts";
-import { findObstacles, hasSuccessor } from "../predecessors.ts";
+import { findObstacles } from "../predecessors.ts";
 import { selectWrites } from "../select-writes.ts";
 import type { SyncProgress } from "../sync-progress.ts";
 import { ObjectWriter, type WriteScope } from "./object-writer.ts";

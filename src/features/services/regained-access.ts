@@ -1,0 +1,52 @@
+// Says who regains access by a rollback, before a user starts one or after a release has gone back.
+
+import { ApiError } from "../../api/contract/problem.ts";
+import { serviceKey } from "../../lib/index.ts";
+import { editMap } from "../../lib/persistent-map.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { applySpec } from "../../model/state/fsm/apply-services.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import type { Release } from "../../model/state/releases/release-record.ts";
+import { describeGainedAccess } from "./review/gained-access.ts";
+
+/** Undefined if nobody gains access when the services get these specs. */
+export function describeRegainedAccess(before: ClusterState, specs: readonly ServiceSpec[]) {
+  return describe(before, withSpecs(before, specs));
+}
+
+/** @throws ApiError if the rollback admits somebody again, and its request does not confirm that. */
+export function checkRegainedAccess(
+  sentences: readonly string[] | undefined,
+  { regainsAccess }: { readonly regainsAccess?: true | undefined },
+): void {
+  if (sentences === undefined || regainsAccess) return;
+  const message = ["This rollback also restores access:", ...sentences].join("\n  ");
+  throw new ApiError("conflict", message, { reason: "access_regained" });
+}
+
+/** Who has access again after a release that has just gone back by itself. */
+export function describeAccessAfterFailure(
+  after: ClusterState,
+  namespace: string,
+  { members }: Release,
+) {
+  const abandoned = members.flatMap(({ name, settings }) => {
+    const template = after.services.get(serviceKey(namespace, name))?.spec.template;
+    return settings && template ? { ...settings, template } : [];
+  });
+  return describe(withSpecs(after, abandoned), after);
+}
+
+function describe(before: ClusterState, after: ClusterState): string[] | undefined {
+  const sentences = describeGainedAccess({ before, after });
+  return sentences.length > 0 ? [...sentences] : undefined;
+}
+
+function withSpecs(state: ClusterState, specs: readonly ServiceSpec[]): ClusterState {
+  const services = editMap(state.services);
+  for (const spec of specs) {
+    const key = serviceKeyOf(spec);
+    services.set(key, applySpec(services.get(key), spec, { state, nowMs: 0 }));
+  }
+  return { ...state, services: services.finish() };
+}

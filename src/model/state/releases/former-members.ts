@@ -1,0 +1,78 @@
+// Follows the removal of services in the records of their releases.
+
+import { serviceKey } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../spec/service-spec.ts";
+import { listFinishedServices } from "../backups/finished-services.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { withTargetsOf } from "../network/port-targets.ts";
+import { oldSettingsOf } from "./recorded-settings.ts";
+import { findRetained, isOpen, releasesOf } from "./release.ts";
+import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
+
+/** An unfinished migration stays in its open release, or removing it would let the others start. */
+export function withoutMembers(history: readonly Release[], removed: ReadonlySet<string>) {
+  return history.map((release): Release => {
+    const members: ReleaseMember[] = [];
+    for (const member of release.members) {
+      const { previous: _gone, ...rest } = member;
+      if (!removed.has(member.name)) members.push(member);
+      else if (isOpen(release) && member.precedes && !member.isDone) members.push(rest);
+    }
+    const hasLostWork = members.length < release.members.length && isOpen(release);
+    const isAbandoned = hasLostWork && members.every(({ isDone }) => isDone);
+    const outcome = isAbandoned && release.outcome === "active" ? "superseded" : release.outcome;
+    return { ...release, members, outcome };
+  });
+}
+
+/**
+ * Returns the releases of a namespace with whole specs for the orphans that are about to be removed,
+ * because their templates and revision numbers go with them.
+ */
+export function withFormerMembers(
+  state: ClusterState,
+  namespace: string,
+  orphans: ReadonlySet<string>,
+): readonly Release[] {
+  const leftOut = new Set<string>();
+  return releasesOf(state, namespace).map((release) => {
+    const added: FormerMember[] = [];
+    for (const member of release.members) {
+      const { name, isStopped } = member;
+      const service = state.services.get(serviceKey(namespace, name));
+      if (service === undefined || !orphans.has(name)) continue;
+      added.push(toFormerMember(state, service, member, leftOut.has(name)));
+      if (isStopped) leftOut.add(name);
+      else leftOut.delete(name);
+    }
+    if (added.length === 0) return release;
+    return { ...release, formerMembers: [...(release.formerMembers ?? []), ...added] };
+  });
+}
+
+function toFormerMember(
+  state: ClusterState,
+  service: Service,
+  member: ReleaseMember,
+  wasLeftOut: boolean,
+): FormerMember {
+  const isNew = member.previous === undefined || wasLeftOut;
+  const previous = isNew ? undefined : findSpec(service, member.previous, oldSettingsOf(member));
+  const isRemoved = member.settings?.awaitsRemoval === true;
+  const spec = isRemoved ? undefined : findSpec(service, member.revision, member.settings);
+  const hasFinished = previous !== undefined && listFinishedServices(state, [previous]).length > 0;
+  return {
+    name: member.name,
+    ...(isNew && { isNew }),
+    ...(isRemoved && { isRemoved }),
+    ...(previous && { previous }),
+    ...(spec && { spec }),
+    ...(hasFinished && { hasFinished }),
+  };
+}
+
+function findSpec(service: Service, revision = 0, settings?: Settings): ServiceSpec | undefined {
+  const template = service.templates.get(findRetained(service, revision) ?? 0);
+  if (template === undefined) return undefined;
+  return { ...(settings ?? withTargetsOf(service, revision)), template };
+}

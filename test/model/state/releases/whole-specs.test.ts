@@ -1,0 +1,295 @@
+// Releases restore whole specs and removed services: the real compiler, state machine and scheduler.
+
+import t from "tap";
+import { imageUses } from "../../../../src/features/images/image-uses.ts";
+import { assert, serviceKey } from "../../../../src/lib/index.ts";
+import { defaultBackup } from "../../../../src/model/spec/storage/protection-defaults.ts";
+import { apply } from "../../../../src/model/state/fsm/apply.ts";
+import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
+import { type Command, pinValueVersions } from "../../../../src/model/state/index.ts";
+import { measureNamespace } from "../../../../src/model/state/limits/state-size.ts";
+import { planRollback } from "../../../../src/model/state/releases/plan-rollback.ts";
+import { isHalted, releasesOf } from "../../../../src/model/state/releases/release.ts";
+import { listUnresolvedReleases } from "../../../../src/model/state/releases/undone-releases.ts";
+import { describeService } from "../../../../src/proxy/discovery/describe-services.ts";
+import { parseValid } from "../../../compose/parse.ts";
+import { FakeCluster } from "../../../scheduler/fake-cluster.ts";
+
+/** Each service is its image, and may have more keys after a space. */
+type File = Readonly<Record<string, string>>;
+
+const keyOf = (name: string) => serviceKey("shop", name);
+const route = (path = "/", more = "") =>
+  `x-ingress: [{host: shop.test, path: ${path}, port: 80, ${more}}]`;
+const data = 'volumes: ["data:/data"]';
+
+/** The tag `bad` fails, and `slow` never becomes ready. */
+class Shop extends FakeCluster {
+  constructor(...files: readonly File[]) {
+    super(["n1", "n2"], {
+      behaviourOf: (image, task) => {
+        if (image.endsWith(":bad")) return task.run === undefined ? "crashes" : "fails";
+        if (image.endsWith(":slow")) return "hangs";
+        return task.run === undefined && !image.startsWith("seed") ? "serves" : "completes";
+      },
+    });
+    for (const file of files) this.up(file);
+  }
+
+  /** As `up --remove-orphans`. */
+  toCommand(file: File, namespace = "shop"): Command {
+    const lines = Object.entries(file).map(([name, text]) => {
+      const [image, ...keys] = text.split(" ");
+      return `  ${name}: {image: "${image}", ${keys.join(" ")}}`;
+    });
+    const rest = "volumes: {data: {}}\nsecrets: {key: {file: ./key}}";
+    const { services } = parseValid(`name: ${namespace}\nservices:\n${lines.join("\n")}\n${rest}`);
+    const specs = services.map((spec) => pinValueVersions(this.state, spec));
+    const remove = [...this.state.services]
+      .filter(([, { spec }]) => spec.namespace === namespace)
+      .filter(([, { spec }]) => !specs.some(({ name }) => name === spec.name))
+      .map(([key]) => key);
+    return { kind: "put_services", specs, remove, nowMs: this.now };
+  }
+
+  up(file: File, ms = 50_000): void {
+    this.submit(this.toCommand(file));
+    this.run(ms, undefined, 1_000);
+    this.state = decodeState(encodeState(this.state)).state;
+  }
+
+  rollBack(to?: number): void {
+    const plan = planRollback(this.state, { namespace: "shop", to, nowMs: this.now });
+    assert(plan.kind === "ready" && plan.command !== undefined, JSON.stringify(plan));
+    this.submit(plan.command);
+    this.run(20_000, undefined, 1_000);
+  }
+
+  spec(name: string) {
+    return this.state.services.get(keyOf(name))?.spec;
+  }
+
+  /** The specs of the services that run, or that hold an address. */
+  get specs() {
+    const all = [...this.state.services.values()].map(({ spec }) => spec);
+    const present = all.filter((spec) => !isHalted(spec) || spec.ingress[0] || spec.ports[0]);
+    return Object.fromEntries(present.map((spec) => [spec.name, spec]));
+  }
+
+  get release() {
+    return releasesOf(this.state, "shop").at(-1);
+  }
+
+  get exceptions() {
+    const members = this.release?.members.filter(({ exception }) => exception) ?? [];
+    return members.map(({ name, exception }) => `${name}: ${exception}`);
+  }
+
+  taskIds(name: string) {
+    return this.running(keyOf(name)).map(({ id }) => id);
+  }
+
+  countStarts(name: string): number {
+    const created = this.commands.flatMap(({ create }) => create);
+    return created.filter(({ service }) => service === keyOf(name)).length;
+  }
+}
+
+const first = {
+  web: `web:1 ${route("/", "allow: [10.0.0.0/8]")}, scale: 2`,
+  cache: 'cache:1 ports: ["7000:7000"]',
+  report: 'report:1 x-schedule: "@yearly"',
+};
+
+/** Each is the change of a release, with the image that either works or fails. */
+const changes: Record<string, (tag: string) => File> = {
+  "a route's path and networks": (tag) => ({ ...first, web: `web:${tag} ${route("/app")}` }),
+  "a new service with a route": (tag) => ({ ...first, api: `api:${tag} ${route("/api")}` }),
+  "the settings of other services": (tag) => ({
+    web: first.web.replace("web:1", `web:${tag}`),
+    cache: 'cache:1 ports: ["7001:7000"], scale: 3',
+    report: 'report:1 x-schedule: "@monthly"',
+  }),
+  "a port that moves": (tag) => ({
+    ...first,
+    web: `web:${tag} ports: ["7000:80"]`,
+    cache: "cache:1",
+  }),
+  "a rename": (tag) => ({ app: `web:${tag} ${route()}`, cache: first.cache, report: first.report }),
+  "removed services": (tag) => ({ web: `web:${tag} ${route()}` }),
+};
+
+for (const [name, change] of Object.entries(changes)) {
+  t.test(`${name} is taken back`, async (t) => {
+    const shop = new Shop(first);
+    const before = shop.specs;
+    shop.up(change("bad"));
+    t.equal(shop.release?.outcome, "rolled_back");
+    t.strictSame(shop.specs, before, "by a failure");
+    t.equal(shop.serving(keyOf("web")).length, 2);
+    t.equal(listUnresolvedReleases(shop.state, "shop").length, 1, "which raises an alert");
+    shop.up(change("slow"), 2_000);
+    shop.up(change("bad"));
+    t.strictSame(shop.specs, before, "by the failure of the release that supersedes it");
+    shop.up(change("2"));
+    const after = shop.specs;
+    t.strictSame(after, new Shop(change("2")).specs, "after it gave what a new cluster gets");
+    const number = shop.release?.number;
+    shop.rollBack();
+    t.strictSame(shop.specs, before, "by a rollback");
+    shop.rollBack(number);
+    t.strictSame(shop.specs, after, "which can be undone");
+    shop.up(first);
+    shop.up(change("slow"), 2_000);
+    shop.up(first);
+    t.strictSame(shop.specs, before, "by the old file, in the middle of the release");
+  });
+}
+
+t.test("an orphan runs on until its release has succeeded", async (t) => {
+  const shop = new Shop(first);
+  const tasks = shop.taskIds("cache");
+  shop.up({ web: "web:bad" });
+  t.strictSame(shop.taskIds("cache"), tasks);
+  shop.up({ web: "web:2" }, 1_000);
+  t.strictSame(shop.taskIds("cache"), tasks);
+  shop.run(30_000);
+  t.strictSame(Object.keys(shop.specs), ["web"]);
+});
+
+const reserves = "deploy: {resources: {reservations: {memory: 100m}}}";
+const contested = {
+  "a volume": [data, data],
+  "a host port": ["ports: [{target: 80, published: 81, mode: host}]"],
+  "the host's network": ["network_mode: host"],
+  "its name": ["", "networks: {default: {aliases: [old]}}"],
+  "reserved memory": [reserves],
+};
+for (const [what, [old, next = old]] of Object.entries(contested)) {
+  t.test(`an orphan makes way for a successor that needs ${what}, and returns`, async (t) => {
+    const shop = new Shop({ old: `old:1 ${old}` });
+    const before = shop.specs;
+    shop.up({ next: `next:bad ${next}` }, 5_000);
+    t.strictSame(shop.taskIds("old"), []);
+    t.ok(describeService(shop.state, keyOf("old")).isRemoved, "its names are free");
+    shop.run(70_000);
+    t.strictSame(shop.specs, before);
+    t.equal(shop.serving(keyOf("old")).length, 1);
+    t.ok(describeService(shop.state, keyOf("next")).isRemoved);
+  });
+}
+
+t.test("an orphan makes way if both would exceed the quota", async (t) => {
+  const shop = new Shop({ old: "old:1" });
+  shop.submit({ kind: "set_quota", namespace: "shop", quota: { tasks: 1, services: 1 } });
+  shop.up({ next: "next:slow" }, 5_000);
+  shop.submit({ kind: "steer_service", service: keyOf("old"), action: "start", nowMs: shop.now });
+  shop.run(5_000);
+  t.strictSame(shop.taskIds("old"), []);
+});
+
+t.test("an orphan does not return to the files that its successor has upgraded", async (t) => {
+  const shop = new Shop({ db: `postgres:16 ${data}`, web: "web:1" });
+  shop.up({ pg: `postgres:17 ${data}`, web: "web:bad depends_on: [pg]" });
+  t.strictSame(shop.exceptions, ["db: taken", "pg: database"]);
+  t.strictSame(shop.taskIds("db"), []);
+  shop.up({ pg: `postgres:17 ${data}`, web: "web:2" });
+  t.notOk(shop.spec("db"));
+});
+
+t.test("a failed release leaves out an address that another project has taken", async (t) => {
+  const published = 'ports: ["7000:80", "7001:80"]';
+  const shop = new Shop({ web: `web:1 ${route()}, ${published}` });
+  shop.up({ web: "web:bad" }, 0);
+  shop.submit(shop.toCommand({ web: 'web:1 ports: ["7000:80"]' }, "blog"));
+  shop.run(70_000);
+  t.strictSame(shop.exceptions, ["web: taken"]);
+  const { ingress = [], ports = [] } = shop.spec("web") ?? {};
+  t.strictSame([ingress.length, ...ports.map((port) => port.published)], [1, 7001]);
+});
+
+t.test("a port does not return without the route that kept it private", async (t) => {
+  const shop = new Shop({ web: `web:1 ${route("/", "allow: [10.0.0.0/8]")}, ports: ["7000:80"]` });
+  shop.up({ web: "web:bad" }, 0);
+  shop.submit(shop.toCommand({ web: `web:1 ${route()}` }, "blog"));
+  shop.run(70_000);
+  t.strictSame(shop.spec("web")?.ports, []);
+});
+
+t.test("going back keeps a user's later scale and stop", async (t) => {
+  const shop = new Shop({ web: "web:1", worker: "worker:1" });
+  shop.up({ web: "web:2", worker: "worker:2 scale: 2" });
+  shop.submit({ kind: "scale_service", service: keyOf("web"), replicas: 4, nowMs: shop.now });
+  shop.submit({ kind: "steer_service", service: keyOf("worker"), action: "stop", nowMs: shop.now });
+  shop.rollBack();
+  t.has(shop.spec("web"), { mode: { replicas: 4 }, template: { image: "web:1" } });
+  t.has(shop.spec("worker"), { mode: { replicas: 1 }, isStopped: true });
+});
+
+t.test("a failure restores backups, and a rollback never weakens them", async (t) => {
+  const shop = new Shop();
+  const body = { kind: "sealed", key: "", box: "" } as const;
+  const value = { kind: "secret", name: "shop_key" } as const;
+  shop.submit({ kind: "put_value", value, version: 1, body, goesWithUsers: true, nowMs: 0 });
+  const deploy = (tag: string, isBackedUp: boolean) => {
+    const command = shop.toCommand({ web: `web:${tag} ${data}` });
+    assert(command.kind === "put_services", "it is a deploy");
+    const backup = { ...defaultBackup, repository: "/mnt/backup", secret: "shop_key" };
+    const volumes = isBackedUp ? { volumes: { shop_data: { backup } } } : {};
+    shop.submit({ ...command, specs: command.specs.map((spec) => ({ ...spec, ...volumes })) });
+    shop.run(70_000);
+  };
+  const isBackedUp = () =>
+    shop.state.storage?.get("shop_data")?.protection?.backup !== undefined &&
+    shop.state.values?.has("secret shop_key");
+  deploy("1", false);
+  deploy("2", true);
+  deploy("bad", false);
+  t.ok(isBackedUp());
+  shop.rollBack(1);
+  t.equal(shop.spec("web")?.template.image, "web:1");
+  t.ok(shop.spec("web")?.volumes?.["shop_data"]?.backup);
+});
+
+t.test("a removed service returns with the version, image and secret of the release", async (t) => {
+  const shop = new Shop();
+  const body = { kind: "sealed", key: "", box: "" } as const;
+  const value = { kind: "secret", name: "shop_key" } as const;
+  shop.submit({ kind: "put_value", value, version: 1, body, goesWithUsers: true, nowMs: 0 });
+  shop.up({ web: "web:1", worker: "worker:1 secrets: [key]" });
+  const before = shop.specs;
+  shop.up({ web: "web:1", worker: "worker:2" });
+  const bytes = measureNamespace(shop.state, "shop");
+  shop.up({ web: "web:1" });
+  t.ok(measureNamespace(shop.state, "shop") > bytes, "its records count for the limits");
+  t.strictSame(imageUses(shop.state).get("worker:1")?.rollbacks, ["shop/worker"]);
+  shop.rollBack(1);
+  t.strictSame(shop.specs, before);
+  shop.submit({ kind: "remove_services", services: [...shop.state.services.keys()] });
+  t.equal(shop.state.values, undefined, "the secret goes with the project");
+});
+
+t.test("finished work that returns does not run again", async (t) => {
+  const awaits = "depends_on: {migrate: {condition: service_completed_successfully}}";
+  const shop = new Shop({ migrate: "job:1", web: `web:1 ${awaits}`, seed: `seed:1 ${data}` });
+  shop.up({ app: `app:bad ${data}` });
+  shop.up({ app: "app:1" });
+  shop.rollBack(1);
+  t.equal(shop.serving(keyOf("web")).length, 1);
+  t.strictSame([shop.countStarts("migrate"), shop.countStarts("seed")], [1, 1]);
+});
+
+t.test("the rollback of one service restores its settings, unless they are taken", async (t) => {
+  const shop = new Shop(first);
+  const before = shop.spec("web");
+  const command = { kind: "roll_back_service", service: keyOf("web"), nowMs: 0 } as const;
+  shop.up({ ...first, web: `web:2 ${route("/app")}` });
+  shop.submit(command);
+  t.strictSame(shop.spec("web"), before);
+  shop.run(40_000);
+  shop.up({ ...first, web: "web:3", front: `front:1 ${route()}` });
+  t.match(apply(shop.state, shop.state.index + 1, command).outcome, {
+    code: "port_taken",
+    message: /service shop\/front has it.*skein rollback -n shop$/,
+  });
+});
