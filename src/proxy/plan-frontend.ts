@@ -2,13 +2,10 @@
 
 import type { ServiceKey } from "../lib/index.ts";
 import { redirectsToHttps, requiresHttps } from "../model/state/certificates/views.ts";
-import {
-  findFrontend,
-  findFrontendPort,
-  listPublishedPorts,
-} from "../model/state/frontends/frontend.ts";
+import { findFrontend, findFrontendPort } from "../model/state/frontends/frontend.ts";
 import { routeToNode, serviceKeyOf, statusOf } from "../model/state/index.ts";
-import { createFrontendClientFinder } from "../model/state/network/port-clients.ts";
+import { exposureOf } from "../model/state/network/exposure.ts";
+import { findClients } from "../model/state/network/port-clients.ts";
 import {
   externalClient,
   findDeniedDirection,
@@ -50,11 +47,11 @@ export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePla
   if (frontend === undefined)
     return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
   const { record } = frontend;
-  const findClients = createFrontendClientFinder(inputs, frontend);
   const discovery = planFrontendEntry(inputs, key);
-  const ports = listPublishedPorts(record)
-    .filter(isRoutedPort)
-    .map((port) => {
+  const ports = exposureOf(inputs.state, key)
+    .ports.filter(({ port }) => isRoutedPort(port))
+    .map((exposed) => {
+      const { port } = exposed;
       const backend = planFrontendBackend(inputs, key, port.target, {
         clients: [externalClient],
         affinity: record.isSticky && "address",
@@ -63,7 +60,7 @@ export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePla
         discovery?.tasks.find(({ id }) => id === taskId)?.closed?.includes(port.target),
       );
       return {
-        ...planPortRoute(port, backend, findClients(port)),
+        ...planPortRoute(port, backend, findClients(inputs, exposed)),
         ...(isClosed && { isClosed }),
       };
     });

@@ -27,7 +27,8 @@ import {
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
-import { createClientFinder, createTaskClientFinder } from "../model/state/network/port-clients.ts";
+import { exposureOf } from "../model/state/network/exposure.ts";
+import { findClients, listHostPortClients } from "../model/state/network/port-clients.ts";
 import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
 import { isDownStatus } from "../model/state/observations.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
@@ -115,13 +116,12 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
   if (service === undefined) return discovery && { key, ports: [], hostRoutes: [], discovery };
   const { spec } = service;
   const planBackend = createBackendPlanner(inputs, key, service);
-  const findClients = createClientFinder(inputs, service);
-  const ports = spec.ports
-    .filter((port) => isRoutedPort(port) && findClients(port)?.length !== 0)
-    .map((port) => {
-      const backend = planBackend(port.target, port.isSticky && "address", port);
-      return planPortRoute(port, backend, findClients(port));
-    });
+  const ports = exposureOf(state, key).ports.flatMap((exposed) => {
+    const { port } = exposed;
+    const allow = findClients(inputs, exposed);
+    if (!isRoutedPort(port) || allow?.length === 0) return [];
+    return planPortRoute(port, planBackend(port.target, port.isSticky && "address", port), allow);
+  });
   const hostRoutes = spec.ingress.map((rule) => {
     const { host, path, port, options } = rule;
     return {
@@ -214,7 +214,7 @@ export function planHostModeHttpPorts(inputs: RoutingInputs): readonly PortRoute
             .map(({ endpoint }) => endpoint)
             .filter(({ target }) => target === port.target);
           const service = state.services.get(task.service);
-          const allow = service && createTaskClientFinder(inputs, service, [port])(port);
+          const allow = service && listHostPortClients(inputs, service, [port])[0]?.allow;
           return {
             ...planPortRoute(port, { service: task.service, endpoints }, allow),
             isNarrow: true,

@@ -25,17 +25,14 @@ export function isRelayedPort({ appProtocol, address, proxyProtocol }: PortSpec)
 }
 
 /** Lists the routes of a service on which proxies parse HTTP and can therefore count requests. */
-export function listHttpRouteNames({
-  ingress,
-  ports,
-}: {
-  readonly ingress: readonly HostRule[];
-  readonly ports: readonly PortSpec[];
-}): readonly string[] {
+export function listHttpRouteNames(
+  routes: readonly HostRule[],
+  ports: readonly PortSpec[],
+): readonly string[] {
   const isParsed = (port: PortSpec) =>
     port.isH2c ? !port.proxyProtocol : port.appProtocol !== "tcp" && !isRelayedPort(port);
   return [
-    ...ingress.map(hostRouteName),
+    ...routes.map(hostRouteName),
     ...ports
       .filter((port) => isRoutedPort(port) && isParsed(port))
       .map(({ address, published = 0 }) => portRouteName(address, published)),

@@ -1,10 +1,6 @@
 // Port 9200 is private only for a search server, but an upgrade alone does not open it.
 
-import {
-  listLimitedFrontendPorts,
-  listLimitedPorts,
-} from "../../src/model/state/network/private-ports.ts";
-import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
+import { listExposures } from "../../src/model/state/network/exposure.ts";
 import { manifest } from "../features/kubernetes/routes/fixture.ts";
 import { testParity } from "./table.ts";
 import type { Workload } from "./workload.ts";
@@ -23,11 +19,8 @@ async function publish(web: Workload, image: string, build = "1"): Promise<void>
 }
 
 function listPrivate({ cluster: { state } }: Workload): readonly number[] {
-  const frontends = [...recordsOf(state, "frontend").values()];
-  return [
-    ...frontends.flatMap((each) => listLimitedFrontendPorts(state, each)),
-    ...state.services.values().flatMap((each) => listLimitedPorts(state, each)),
-  ]
+  return listExposures(state)
+    .flatMap(({ ports }) => ports.filter(({ limit }) => limit))
     .flatMap(({ port: { published = 0 } }) => (published < 30_000 ? published : []))
     .sort((a, b) => a - b);
 }

@@ -1,15 +1,6 @@
-import { listCandidateFrontends } from "../../model/state/frontends/select-pods.ts";
-import {
-  type ClusterState,
-  type Observations,
-  type Service,
-  serviceKeyOf,
-} from "../../model/state/index.ts";
-import {
-  isClosed,
-  listLimitedFrontendPorts,
-  listLimitedPorts,
-} from "../../model/state/network/private-ports.ts";
+import type { ClusterState, Observations, Service } from "../../model/state/index.ts";
+import { isClosed } from "../../model/state/network/private-ports.ts";
+import { listPortsLeadingTo } from "../../model/state/network/published-ports.ts";
 import type { ServiceView } from "../contract/index.ts";
 
 /** Lists the fixed ports that lead to a service, and that are not open to everyone. */
@@ -17,14 +8,11 @@ export function listPrivatePorts(
   { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
   service: Service,
 ): NonNullable<ServiceView["privatePorts"]> {
-  const ofFrontends = listCandidateFrontends(state, serviceKeyOf(service.spec)).flatMap(
-    (frontend) => listLimitedFrontendPorts(state, frontend),
-  );
   const ports: NonNullable<ServiceView["privatePorts"]> = [];
-  for (const limited of [...listLimitedPorts(state, service), ...ofFrontends]) {
-    const { protocol, published } = limited.port;
-    if (published === undefined) continue;
-    ports.push({ protocol, published, isClosed: isClosed(limited, observations.reports.values()) });
+  for (const exposed of listPortsLeadingTo(state, service)) {
+    const { protocol, published } = exposed.port;
+    if (published === undefined || exposed.limit === undefined) continue;
+    ports.push({ protocol, published, isClosed: isClosed(exposed, observations.reports.values()) });
   }
   return ports;
 }

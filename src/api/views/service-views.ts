@@ -14,7 +14,6 @@ import {
 import { isExemptFromUpdate } from "../../model/spec/pods/pod-update.ts";
 import { listNewerImages } from "../../model/state/automation/newer-images.ts";
 import { isCompletedReplica, listCompletedSlots } from "../../model/state/finished-work.ts";
-import { listPortsPublishedFor } from "../../model/state/frontends/select-pods.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -112,7 +111,7 @@ export function serviceView(
         areRevisionsEquivalent(service, task.revision, service.revision),
     ).length + (spec.isStopped ? 0 : listCompletedSlots(service).length);
   const isUpdated = createUpdatedTest(facts, service, desired);
-  const servicePorts = listPortsPublishedFor(state, service);
+  const servicePorts = spec.template.sandbox ? [...listPublishedPortsOf(state, service)] : [];
   const privatePorts = listPrivatePorts(facts, service);
   const newerImages = listNewerImages(state, service);
   const isPaused = service.pausedAtRevision !== undefined;

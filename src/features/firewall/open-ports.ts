@@ -1,16 +1,15 @@
 import type { FirewallPort } from "../../api/contract/index.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { isLoopback } from "../../model/spec/index.ts";
-import { type PortClaim, portsConflict } from "../../model/spec/network/port-claims.ts";
-import { publishedByFrontends } from "../../model/state/frontends/frontend.ts";
+import type { PortClaim } from "../../model/spec/network/port-claims.ts";
 import {
   type ClusterState,
   compareText,
   type Observations,
   statusOf,
 } from "../../model/state/index.ts";
-import { createClientFinder, listPrivateClients } from "../../model/state/network/port-clients.ts";
-import { isClosed, listLimitedFrontendPorts } from "../../model/state/network/private-ports.ts";
+import { listExposures } from "../../model/state/network/exposure.ts";
+import { findClients } from "../../model/state/network/port-clients.ts";
 import { listAllPublishedPorts } from "../../model/state/network/published-ports.ts";
 import { listTaskHostPorts } from "../../model/state/network/task-host-ports.ts";
 import { listAllRules } from "../../model/state/routes/backends.ts";
@@ -53,10 +52,7 @@ export function needsOpenPorts(state: ClusterState, namespace: string): boolean 
   const isIncluded = (key: string) => key.startsWith(`${namespace}/`);
   return (
     listAllRules(state).some(({ key }) => isIncluded(key)) ||
-    listAllPublishedPorts(state).some(({ key }) => isIncluded(key)) ||
-    state.services
-      .entries()
-      .some(([key, { spec }]) => isIncluded(key) && spec.template.hostPorts.length > 0)
+    listExposures(state).some(({ key, ports }) => isIncluded(key) && ports.length > 0)
   );
 }
 
@@ -67,20 +63,11 @@ function listHostModePorts(inputs: PortInputs): readonly FirewallPort[] {
     .flatMap((port) => toOpenPorts(port, port.task.service, port.allow));
 }
 
+/** The proxy enforces a manifest's own list, since it may see the clients behind a load balancer. */
 function listIngressModePorts(inputs: PortInputs): readonly FirewallPort[] {
-  const { state } = inputs;
-  const ofServices = [...state.services].flatMap(([key, service]) => {
-    const findClients = createClientFinder(inputs, service);
-    return service.spec.ports.flatMap((port) => toOpenPorts(port, key, findClients(port)));
-  });
-  const ofFrontends = publishedByFrontends(state).flatMap(({ key, frontend, port }) => {
-    const limited = listLimitedFrontendPorts(state, frontend).find((each) =>
-      portsConflict(each.port, port),
-    );
-    if (limited === undefined) return toOpenPorts(port, key, undefined);
-    return isClosed(limited, [inputs]) ? [] : toOpenPorts(port, key, listPrivateClients(state));
-  });
-  return [...ofServices, ...ofFrontends];
+  return listAllPublishedPorts(inputs.state).flatMap((exposed) =>
+    toOpenPorts(exposed.port, exposed.key, exposed.limit && findClients(inputs, exposed)),
+  );
 }
 
 function toOpenPorts(

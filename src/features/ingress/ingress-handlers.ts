@@ -16,7 +16,6 @@ import {
 import { formatBalancing } from "../../api/views/format-balancing.ts";
 import { withSecretsHidden } from "../../api/views/hide-secrets.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
-import { listPrivatePorts } from "../../api/views/private-ports.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import { mask } from "../../model/reasons/mask.ts";
@@ -37,7 +36,8 @@ import {
   taskName,
   tasksOf,
 } from "../../model/state/index.ts";
-import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
+import { isClosed } from "../../model/state/network/private-ports.ts";
+import { listPortsLeadingTo } from "../../model/state/network/published-ports.ts";
 import { describeObject, findObject } from "../../model/state/objects/stored-object.ts";
 import { activeRules } from "../../model/state/routes/active-rules.ts";
 import { isPlaceholder } from "../../model/state/routes/placeholders.ts";
@@ -202,9 +202,9 @@ function explainFailingFrontend(facts: ClusterFacts, port: number): Outcome | un
 function explainPublishedPort(facts: ClusterFacts, url: URL, port: number) {
   const { state, observations } = facts;
   const claims = [...state.services].flatMap(([key, service]) =>
-    [...listPublishedPortsOf(state, service), ...service.spec.template.hostPorts]
-      .filter((each) => isHttpPort(each, port))
-      .map(({ address }) => ({ key, service, address })),
+    listPortsLeadingTo(state, service)
+      .filter((each) => isHttpPort(each.port, port))
+      .map((exposed) => ({ key, service, exposed, address: exposed.port.address })),
   );
   const host = url.hostname.replace(/^\[|\]$/g, "").replace(/^localhost$/, "127.0.0.1");
   // A host name is not resolved here, so it matches any address.
@@ -216,11 +216,8 @@ function explainPublishedPort(facts: ClusterFacts, url: URL, port: number) {
     return refused(
       `No route matches, and ${first.key} publishes port ${port} only on ${first.address}. Use that address.`,
     );
-  const { key, service, address } = claim;
-  const limit = listPrivatePorts(facts, service).find(
-    ({ protocol, published }) => protocol === "tcp" && published === port,
-  );
-  if (limit?.isClosed)
+  const { key, service, address, exposed } = claim;
+  if (isClosed(exposed, observations.reports.values()))
     return refused(
       `No route matches, and port ${port} of ${key} is closed: it would bypass a restricted route, or all networks of the service are internal.`,
     );
@@ -228,7 +225,7 @@ function explainPublishedPort(facts: ClusterFacts, url: URL, port: number) {
     const status = statusOf(observations, task);
     return task.desired === "running" && status !== undefined && isServing(status);
   });
-  const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}${limit ? " for private networks" : ""}`;
+  const prefix = `No route matches, so it goes to ${key}, which publishes port ${port}${address === undefined ? "" : ` on ${address}`}${exposed.limit ? " for private networks" : ""}`;
   return isReady || isScaledToZero(service)
     ? served(`${prefix}. See: skein why ${key}`)
     : refused(`${prefix} and has no ready replica. See: skein why ${key}`);

@@ -20,7 +20,6 @@ import {
   substituteClusterAddresses,
   tasksOf,
 } from "../../model/state/index.ts";
-import { createClientFinder } from "../../model/state/network/port-clients.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import type { DiscoveryService } from "./discovery-table.ts";
 import { listPeerNames, listPeerReferences } from "./peer-references.ts";
@@ -226,13 +225,13 @@ function describeSpec(
   service: Service,
 ): Pick<ServiceDescription, "dnsServers" | "published" | "openings"> {
   const { spec } = service;
-  const { template, ports } = spec;
+  const { template } = spec;
   const resolved = template.engine?.dnsServers && substituteClusterAddresses(state, spec, template);
   // Loopback means the container or the engine's resolver, but the proxy would query the host.
   const dnsServers =
     resolved?.engine?.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
   return {
     ...(dnsServers.length > 0 && { dnsServers }),
-    ...planPublishedRanges(ports, createClientFinder({ state }, service)),
+    ...planPublishedRanges(state, keyOf(service)),
   };
 }

@@ -2,7 +2,7 @@
 
 import type { ServiceKey } from "../../lib/index.ts";
 import { networkName, podAttachments } from "../../model/spec/network/network-names.ts";
-import { findFrontend, listPublishedPorts } from "../../model/state/frontends/frontend.ts";
+import { findFrontend } from "../../model/state/frontends/frontend.ts";
 import type { FrontendRecord } from "../../model/state/frontends/frontend-record.ts";
 import {
   findPodHostname,
@@ -11,7 +11,6 @@ import {
   selectPods,
 } from "../../model/state/frontends/select-pods.ts";
 import { taskAddress } from "../../model/state/index.ts";
-import { createFrontendClientFinder } from "../../model/state/network/port-clients.ts";
 import { listClosedPorts } from "./closed-ports.ts";
 import {
   type DiscoveryService,
@@ -70,10 +69,7 @@ export function planFrontendEntry(
       ...(isSticky && { isSticky }),
       ...(affinityTimeoutMs && { affinityTimeoutMs }),
     },
-    ...planPublishedRanges(
-      listPublishedPorts(record),
-      createFrontendClientFinder({ state }, frontend),
-    ),
+    ...planPublishedRanges(state, key),
     ...(tiers && { tiers }),
     places: [],
     tasks,

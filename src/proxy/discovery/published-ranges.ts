@@ -1,22 +1,20 @@
-import { codeOf } from "../../lib/index.ts";
+import { codeOf, type ServiceKey } from "../../lib/index.ts";
 import { filterIndex } from "../../lib/map-index.ts";
-import type { PortSpec } from "../../model/spec/index.ts";
-import type { FindClients } from "../../model/state/network/port-clients.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import { exposureOf } from "../../model/state/network/exposure.ts";
+import { findClients } from "../../model/state/network/port-clients.ts";
 import type { DiscoveryService, IpProtocol, PublishedRange } from "./discovery-table.ts";
 
 type Published = Pick<DiscoveryService, "published" | "openings">;
 
 /** Plans the published ports that are forwarded like service connections: UDP and large ranges. */
-export function planPublishedRanges(
-  ports: readonly PortSpec[],
-  findClients: FindClients,
-): Published {
+export function planPublishedRanges(state: ClusterState, key: ServiceKey): Published {
   const all: PublishedRange[] = [];
-  for (const each of ports) {
-    const { mode, protocol, address, published: port, target, count } = each;
+  for (const exposed of exposureOf(state, key).ports) {
+    const { mode, protocol, address, published: port, target, count } = exposed.port;
     if (mode !== "ingress" || port === undefined) continue;
     if (protocol === "tcp" && count === undefined) continue;
-    const allow = findClients(each);
+    const allow = findClients({ state }, exposed);
     if (allow?.length === 0) continue;
     all.push({
       protocol,

@@ -3,7 +3,9 @@ import { planOpenPorts } from "../../../src/features/firewall/open-ports.ts";
 import { explainUrl } from "../../../src/features/ingress/ingress-handlers.ts";
 import { assert, serviceKey } from "../../../src/lib/index.ts";
 import { AllowList } from "../../../src/model/spec/network/allow-list.ts";
-import { createClientFinder } from "../../../src/model/state/network/port-clients.ts";
+import { serviceKeyOf } from "../../../src/model/state/index.ts";
+import { exposureOf } from "../../../src/model/state/network/exposure.ts";
+import { findClients } from "../../../src/model/state/network/port-clients.ts";
 import { planRoutes } from "../../../src/proxy/index.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
@@ -109,9 +111,10 @@ t.test("in the range of Tailscale and carrier NAT, only nodes reach a private po
   );
   const service = state.services.get(serviceKey("shop", "web"));
   assert(service !== undefined, "web is deployed");
-  const findClients = createClientFinder({ state: { ...state, nodes } }, service);
-  const admitted = service.spec.ports.map((port) => {
-    const clients = new AllowList(findClients(port) ?? ["0.0.0.0/0"]);
+  const node = { state: { ...state, nodes } };
+  const admitted = exposureOf(state, serviceKeyOf(service.spec)).ports.map((exposed) => {
+    const { port } = exposed;
+    const clients = new AllowList(findClients(node, exposed) ?? ["0.0.0.0/0"]);
     return [port.published, ["100.64.0.1", "100.64.0.9"].filter((each) => clients.has(each))];
   });
   t.strictSame(Object.fromEntries(admitted), {

@@ -1,8 +1,8 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import { serviceKeyOf } from "../../../src/model/state/index.ts";
+import { listExposures } from "../../../src/model/state/network/exposure.ts";
 import { withFormerRoutes } from "../../../src/model/state/network/legacy-former-routes.ts";
-import { listLimitedPorts } from "../../../src/model/state/network/private-ports.ts";
 import { listTaskHostPorts } from "../../../src/model/state/network/task-host-ports.ts";
 import { toServices } from "../../parity/workload.ts";
 import { KubeHarness } from "../kubernetes/harness.ts";
@@ -18,8 +18,8 @@ function put(routes: readonly object[], ports: readonly (string | object)[] = []
 }
 
 function listLimited({ cluster: { state } }: KubeHarness) {
-  return [...state.services.values()]
-    .flatMap((service) => listLimitedPorts(state, service))
+  return listExposures(state)
+    .flatMap(({ ports }) => ports.filter(({ limit }) => limit))
     .map(({ port }) => `${port.published}:${port.target}`);
 }
 

@@ -150,7 +150,11 @@ t.test("listHttpRouteNames lists only routes on which HTTP is parsed", async (t)
     { published: 5432, target: 5432, app_protocol: "tcp" },
   ];
   const spec = web(`ports: ${JSON.stringify(ports)}\nx-ingress: [{host: a.test, port: 80}]`);
-  t.strictSame(listHttpRouteNames(spec).toSorted(), ["10.0.0.1:8081", ":8080", "a.test/"]);
+  t.strictSame(listHttpRouteNames(spec.ingress, spec.ports).toSorted(), [
+    "10.0.0.1:8081",
+    ":8080",
+    "a.test/",
+  ]);
 });
 
 t.test("traceparent and X-Request-Id pass through the proxy", async (t) => {

@@ -17,14 +17,14 @@ import {
   objectKey,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
-import { listRestrictedRules } from "../../../model/state/routes/backends.ts";
+import { listRestrictedRules, type OwnedRoute } from "../../../model/state/routes/backends.ts";
 import { isPlaceholder } from "../../../model/state/routes/placeholders.ts";
 import {
   allowedByClasses,
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
-import { createRouteFinder, opensRoute, type Route } from "../../services/review/opened-routes.ts";
+import { createRouteFinder, opensRoute } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import type { GuardContext, ObjectCommand } from "../resource.ts";
@@ -54,7 +54,7 @@ export async function keepRestricted(
     refuse(context.findings, `the ${describeObject(stored)}`);
 }
 
-function isServedBy({ rule }: Route, object: ObjectName): boolean {
+function isServedBy({ rule }: OwnedRoute, object: ObjectName): boolean {
   return rule.object !== undefined && objectKey(rule.object) === objectKey(object);
 }
 
@@ -81,7 +81,7 @@ async function closeOpened(
   if (restricted.length === 0) return;
   const after = preview(before, command).state;
   const findRoute = createRouteFinder(after);
-  const opened: Route[] = [];
+  const opened: OwnedRoute[] = [];
   for (const old of restricted) {
     const next = findRoute(old.rule);
     if (next === undefined || !opensRoute(after, old, next)) continue;

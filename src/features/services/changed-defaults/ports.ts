@@ -7,7 +7,6 @@ import { namesAddress } from "../../../model/spec/network/public-ports.ts";
 import type { FrontendPort } from "../../../model/state/frontends/frontend-record.ts";
 import { resolveTargetPort } from "../../../model/state/frontends/select-pods.ts";
 import { serviceKeyOf } from "../../../model/state/index.ts";
-import { listOwnPorts } from "../../../model/state/network/private-ports.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
 import { type ChangedDefault, type PreviousCluster, readObjects } from "./changed-default.ts";
 
@@ -84,7 +83,9 @@ async function listOwnersOfPort9200(cluster: PreviousCluster): Promise<readonly 
   const specs = others
     .filter((spec) => !spec.keepsPortsOpen && !isInternal(spec))
     .filter((spec) =>
-      listOwnPorts(spec).some((port) => port.target === searchPort && !namesAddress(spec, port)),
+      [...spec.ports, ...spec.template.hostPorts].some(
+        (port) => port.target === searchPort && !namesAddress(spec, port),
+      ),
     );
   const frontends = (await readObjects(cluster)).filter(({ object, record }) => {
     if (record?.type !== "frontend") return false;

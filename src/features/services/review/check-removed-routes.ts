@@ -1,11 +1,16 @@
 // Refuses a file that keeps a private port and drops the restricted route that makes it private.
 
-import type { PortSpec } from "../../../model/spec/index.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
+import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
 import { coversTarget, portsConflict } from "../../../model/spec/network/port-claims.ts";
-import { formatPublicEntry, namesAddress } from "../../../model/spec/network/public-ports.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../../../model/state/index.ts";
+import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
+import { serviceKeyOf } from "../../../model/state/index.ts";
+import {
+  type ExposedPort,
+  type Exposure,
+  exposureOf,
+} from "../../../model/state/network/exposure.ts";
 import { bypasses, listPortRoutes } from "../../../model/state/network/port-routes.ts";
-import { listLimitedPorts, listOwnPorts } from "../../../model/state/network/private-ports.ts";
 import { isProjectRollback } from "../../../model/state/releases/release-commands.ts";
 import type { Finding } from "./finding.ts";
 import { listClientSpecs, type ProposedChange } from "./proposed-change.ts";
@@ -15,13 +20,13 @@ export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
   if (commands.some(isProjectRollback)) return [];
   const keys = listClientSpecs(change).map(serviceKeyOf);
   const removed = commands.flatMap((each) => (each.kind === "put_services" && each.remove) || []);
-  const earlier = [...keys, ...removed].flatMap((key) => before.services.get(key) ?? []);
+  const earlier = [...keys, ...removed].map((key) => exposureOf(before, key));
   const findings: Finding[] = [];
   for (const key of keys) {
     const service = after.services.get(key);
     if (service === undefined) continue;
-    for (const port of listPublicByDefault(after, service)) {
-      const route = findEarlierRoute(before, earlier, service, port);
+    for (const { port } of exposureOf(after, key).ports.filter(isPublicByDefault)) {
+      const route = findEarlierRoute(earlier, key, port);
       if (route === undefined) continue;
       // The route itself is now open, which needs a confirmation of its own.
       const routes = listPortRoutes(after, service);
@@ -33,15 +38,8 @@ export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
   return findings;
 }
 
-function listPublicByDefault(state: ClusterState, service: Service): readonly PortSpec[] {
-  const { spec } = service;
-  if (spec.keepsPortsOpen) return [];
-  const limited = listLimitedPorts(state, service)
-    .filter(({ limit }) => !("isFormer" in limit))
-    .map(({ port }) => port);
-  return listOwnPorts(spec).filter(
-    (port) => port.protocol === "tcp" && !limited.includes(port) && !namesAddress(spec, port),
-  );
+function isPublicByDefault({ namesClients, limit }: ExposedPort): boolean {
+  return !namesClients && (limit === undefined || "isFormer" in limit);
 }
 
 /**
@@ -49,18 +47,17 @@ function listPublicByDefault(state: ClusterState, service: Service): readonly Po
  * changed. A port that passes to another service, as in a rename, has kept both.
  */
 function findEarlierRoute(
-  state: ClusterState,
-  services: readonly Service[],
-  { spec }: Service,
+  exposures: readonly Exposure[],
+  key: ServiceKey,
   port: PortSpec,
 ): string | undefined {
-  for (const service of services) {
-    const isSameService = serviceKeyOf(service.spec) === serviceKeyOf(spec);
-    const wasPublic = (other: PortSpec) =>
-      other.published === port.published && other.target === port.target;
-    if (isSameService && listPublicByDefault(state, service).some(wasPublic)) return undefined;
-    for (const { port: old, limit } of listLimitedPorts(state, service)) {
-      if (limit.kind !== "route" || limit.isFormer) continue;
+  if (port.protocol !== "tcp") return undefined;
+  const isSamePort = (other: ExposedPort) => formatPortSpec(other.port) === formatPortSpec(port);
+  for (const { key: owner, ports } of exposures) {
+    const isSameService = owner === key;
+    if (isSameService && ports.filter(isPublicByDefault).some(isSamePort)) return undefined;
+    for (const { port: old, limit } of ports) {
+      if (limit?.kind !== "route" || limit.isFormer) continue;
       const keepsPublished = portsConflict(port, old);
       const keepsTarget = coversTarget(port, old.target) || coversTarget(old, port.target);
       if (keepsPublished && keepsTarget) return limit.route;

@@ -9,9 +9,13 @@ import { allowedSourcesOf, listPublishedPorts } from "../../../model/state/front
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
-import { listRestrictedRules } from "../../../model/state/routes/backends.ts";
+import {
+  listRestrictedRules,
+  type OwnedRoute,
+  type Route,
+} from "../../../model/state/routes/backends.ts";
 import type { Users } from "../../../model/state/routes/users-secrets.ts";
-import { createRouteFinder, isPlaceholderRoute, type Route } from "./opened-routes.ts";
+import { createRouteFinder, isPlaceholderRoute } from "./opened-routes.ts";
 
 type StateChange = {
   readonly before: ClusterState;
@@ -75,7 +79,7 @@ export function listNewUsers(old: Users, next: Users): readonly string[] {
 }
 
 /** Without an old list nobody was kept out, and a list that is dropped has its own sentence. */
-function listNewRouteUsers(old: Route["rule"], next: Route["rule"]): readonly string[] {
+function listNewRouteUsers(old: Route, next: Route): readonly string[] {
   if (old.options?.users === undefined || next.options?.users === undefined) return [];
   if (next.usersSecret === undefined) return listNewUsers(old.options.users, next.options.users);
   if (sameValue(old.usersSecret, next.usersSecret)) return [];
@@ -108,7 +112,7 @@ function listChangedRoutes({ before, after, within }: StateChange) {
   });
 }
 
-function indexRestricted(state: ClusterState): ReadonlyMap<string, Route> {
+function indexRestricted(state: ClusterState): ReadonlyMap<string, OwnedRoute> {
   return new Map(listRestrictedRules(state).map((route) => [hostRouteName(route.rule), route]));
 }
 

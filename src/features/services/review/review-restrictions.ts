@@ -5,16 +5,10 @@ import { servingPorts } from "../../../api/views/ingress-urls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { coversPort, isLoopback, type PortSpec } from "../../../model/spec/index.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import { portsConflict } from "../../../model/spec/network/port-claims.ts";
-import { namesAddress } from "../../../model/spec/network/public-ports.ts";
+import { coversTarget } from "../../../model/spec/network/port-claims.ts";
 import { hasNewerRestriction } from "../../../model/spec/network/restrictions.ts";
 import { requiresHttps } from "../../../model/state/certificates/views.ts";
-import {
-  allowedSourcesOf,
-  findFrontend,
-  listPublishedPorts,
-} from "../../../model/state/frontends/frontend.ts";
-import { listCandidateFrontends } from "../../../model/state/frontends/select-pods.ts";
+import { findFrontend } from "../../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   memberStatus,
@@ -23,13 +17,13 @@ import {
   tasksOf,
   templateOf,
 } from "../../../model/state/index.ts";
+import { type ExposedPort, exposureOf } from "../../../model/state/network/exposure.ts";
+import { isClosed } from "../../../model/state/network/private-ports.ts";
 import {
-  isClosed,
-  listLimitedFrontendPorts,
-  listLimitedPorts,
-} from "../../../model/state/network/private-ports.ts";
-import { listPublishedPortsOf } from "../../../model/state/network/published-ports.ts";
-import { findServiceBackend, listRestrictedRules } from "../../../model/state/routes/backends.ts";
+  findServiceBackend,
+  listRestrictedRules,
+  type OwnedRoute,
+} from "../../../model/state/routes/backends.ts";
 import type { ProtectionDeps } from "../protection/review.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { describeGainedAccess } from "./gained-access.ts";
@@ -38,7 +32,6 @@ import {
   isPlaceholderRoute,
   isRestricted,
   opensRoute,
-  type Route,
 } from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
@@ -65,7 +58,7 @@ export function reviewRestrictions(
   ];
 }
 
-function indexRoutes(change: ProposedChange, state: ClusterState): ReadonlyMap<string, Route> {
+function indexRoutes(change: ProposedChange, state: ClusterState): ReadonlyMap<string, OwnedRoute> {
   const visible = listRestrictedRules(state)
     .filter(({ key }) => isVisible(change, splitServiceKey(key)))
     .filter((route) => !isPlaceholderRoute(state, route));
@@ -73,16 +66,16 @@ function indexRoutes(change: ProposedChange, state: ClusterState): ReadonlyMap<s
 }
 
 function listDiffering(
-  routes: ReadonlyMap<string, Route>,
-  others: ReadonlyMap<string, Route>,
-): readonly Route[] {
+  routes: ReadonlyMap<string, OwnedRoute>,
+  others: ReadonlyMap<string, OwnedRoute>,
+): readonly OwnedRoute[] {
   return [...routes].flatMap(([id, route]) =>
     sameValue(route.rule.options, others.get(id)?.rule.options) ? [] : route,
   );
 }
 
 /** An older manifest can open a route unnoticed, also by leaving its path to a broader route. */
-function reviewOpened(change: ProposedChange, replaced: readonly Route[]): readonly Finding[] {
+function reviewOpened(change: ProposedChange, replaced: readonly OwnedRoute[]): readonly Finding[] {
   const { after } = change;
   if (replaced.length === 0) return [];
   const findRoute = createRouteFinder(after);
@@ -97,7 +90,11 @@ function reviewOpened(change: ProposedChange, replaced: readonly Route[]): reado
 }
 
 /** Returns why a Compose service may not open its route. */
-function checkOpening(change: ProposedChange, old: Route, next: Route): string | undefined {
+function checkOpening(
+  change: ProposedChange,
+  old: OwnedRoute,
+  next: OwnedRoute,
+): string | undefined {
   // The Kubernetes API has checked its objects, whose annotations only it can read.
   if (old.rule.object !== undefined) return undefined;
   if (!opensRoute(change.after, old, next)) return undefined;
@@ -129,7 +126,10 @@ function describeStaleNodes({ after, observations }: ProposedChange): readonly s
   ];
 }
 
-function describeMissingHttps(routes: readonly Route[], deps: ProtectionDeps): readonly string[] {
+function describeMissingHttps(
+  routes: readonly OwnedRoute[],
+  deps: ProtectionDeps,
+): readonly string[] {
   if (servingPorts(deps.facts(), "https").length > 0) return [];
   return routes
     .filter(({ rule }) => requiresHttps(rule))
@@ -141,7 +141,7 @@ function describeMissingHttps(routes: readonly Route[], deps: ProtectionDeps): r
 
 function describeAuthenticator(
   { after, observations }: ProposedChange,
-  { key, rule }: Route,
+  { key, rule }: OwnedRoute,
 ): readonly string[] {
   // Without reports, only faults of the configuration remain. Replicas may be about to change.
   const cluster = { state: after, observations: { ...observations, reports: new Map() }, nowMs: 0 };
@@ -159,63 +159,36 @@ function describeAuthenticator(
  */
 function reviewPorts(
   change: ProposedChange,
-  { key, rule }: Route,
+  { key, rule }: OwnedRoute,
   deps: ProtectionDeps,
 ): readonly Finding[] {
-  const { after: state } = change;
+  const { after: state, observations } = change;
   const isIngressPort = (port: PortSpec, scheme: "http" | "https") =>
     servingPorts(deps.facts(), scheme).some((number) => coversPort(port, number));
-  return listUnrestrictedPorts(state, key).flatMap((port): Finding[] => {
-    const { target, count = 1, published } = port;
-    const { port: routed = target } = rule;
-    const isSameTarget = target <= routed && routed < target + count;
+  return listUnrestrictedPorts(state, key).flatMap((exposed): Finding[] => {
+    const { port } = exposed;
+    const { target, published } = port;
+    const isSameTarget = coversTarget(port, rule.port ?? target);
     const isProxyPort =
       isIngressPort(port, "https") || (isSameTarget && isIngressPort(port, "http"));
     if (!isProxyPort) return [];
     // A file or backup with only a password stays valid. An object cannot be refused here.
     const isAlwaysRefused = hasNewerRestriction(rule) && rule.object === undefined;
-    if (!isAlwaysRefused && isClosedPort(change, key, port)) return [];
+    if (!isAlwaysRefused && isClosed(exposed, observations.reports.values())) return [];
     const message = `The published port ${published ?? target} of ${key} bypasses the restrictions of ${hostRouteName(rule)}. Stop publishing it: a route needs no published port.`;
-    return !hasNewerRestriction(rule) && staysPublic(state, key, port)
+    const staysPublic = exposed.namesClients || rule.object !== undefined;
+    return !hasNewerRestriction(rule) && staysPublic
       ? [{ kind: "warning", message }]
       : [{ kind: "error", code: "conflict", message }];
   });
 }
 
-function isClosedPort(
-  { after: state, observations }: ProposedChange,
-  key: ServiceKey,
-  port: PortSpec,
-): boolean {
-  const frontend = findFrontend(state, key);
-  const service = state.services.get(key) ?? findServiceBackend(state, key);
-  const frontends = service ? listCandidateFrontends(state, serviceKeyOf(service.spec)) : [];
-  const limited = [
-    ...(service ? listLimitedPorts(state, service) : []),
-    ...(frontend ? [frontend] : frontends).flatMap((each) => listLimitedFrontendPorts(state, each)),
-  ];
-  return limited.some(
-    (each) => isClosed(each, observations.reports.values()) && portsConflict(each.port, port),
-  );
-}
-
-/** Whether the port's entry asks for everyone, or an upgrade must leave the port as it is. */
-function staysPublic(state: ClusterState, key: ServiceKey, port: PortSpec): boolean {
-  const spec = state.services.get(key)?.spec;
-  if (spec === undefined) return true;
-  return spec.keepsPortsOpen === true || namesAddress(spec, port);
-}
-
-function listUnrestrictedPorts(state: ClusterState, key: ServiceKey): readonly PortSpec[] {
-  const isOpen = ({ protocol, address }: PortSpec) => protocol === "tcp" && !isLoopback(address);
-  const frontend = findFrontend(state, key);
-  if (frontend !== undefined)
-    return allowedSourcesOf(state, frontend)
-      ? []
-      : listPublishedPorts(frontend.record).filter(isOpen);
-  const service = state.services.get(key) ?? findServiceBackend(state, key);
-  if (service === undefined) return [];
-  return [...listPublishedPortsOf(state, service), ...service.spec.template.hostPorts].filter(
-    isOpen,
+/** Lists the ports of a route's owner that strangers can reach, unless a default limits them. */
+function listUnrestrictedPorts(state: ClusterState, key: ServiceKey): readonly ExposedPort[] {
+  const standIn = findServiceBackend(state, key);
+  const { ports } = exposureOf(state, standIn ? serviceKeyOf(standIn.spec) : key);
+  return ports.filter(
+    ({ port, allow }) =>
+      allow === undefined && port.protocol === "tcp" && !isLoopback(port.address),
   );
 }

@@ -10,19 +10,15 @@ import {
   findServiceBackend,
   listAllRules,
   listRestrictedRules,
+  type OwnedRoute,
 } from "../../../model/state/routes/backends.ts";
 import { findAuthenticator, isPathPrefix, stripTrailingSlash } from "../../../proxy/index.ts";
-import {
-  createRouteFinder,
-  isPlaceholderRoute,
-  isRestricted,
-  type Route,
-} from "./opened-routes.ts";
+import { createRouteFinder, isPlaceholderRoute, isRestricted } from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
 type Bypass = {
-  readonly open: Route;
-  readonly restricted: Route;
+  readonly open: OwnedRoute;
+  readonly restricted: OwnedRoute;
   /** `subpath` takes paths away from the restricted route. `backend` reaches the same pages. */
   readonly kind: "subpath" | "backend";
 };
@@ -56,14 +52,14 @@ function describeBypass({ open, restricted, kind }: Bypass): string {
 
 /** Lists at most one bypass for each open route. Only routes of one namespace are compared. */
 function listBypasses(change: ProposedChange, state: ClusterState): readonly Bypass[] {
-  const namespaceOf = ({ key }: Route) => splitServiceKey(key).namespace;
+  const namespaceOf = ({ key }: OwnedRoute) => splitServiceKey(key).namespace;
   const restrictedRoutes = listRestrictedRules(state)
     .filter((route) => isRestricted(route) && !isPlaceholderRoute(state, route))
     .filter(({ key }) => isVisible(change, splitServiceKey(key)));
   const byNamespace = Map.groupBy(restrictedRoutes, namespaceOf);
   if (byNamespace.size === 0) return [];
   const findRoute = createRouteFinder(state);
-  const isServedBy = ({ rule }: Route, path: string) => {
+  const isServedBy = ({ rule }: OwnedRoute, path: string) => {
     const route = findRoute({ host: rule.host, path });
     if (route === undefined || isRestricted(route)) return false;
     return hostRouteName(route.rule) === hostRouteName(rule);
@@ -86,14 +82,18 @@ function listBypasses(change: ProposedChange, state: ClusterState): readonly Byp
 }
 
 /** A route with an `allow` for everyone is open on purpose, and a redirect serves nothing. */
-function isOpenByDefault({ rule: { path, options = {} } }: Route): boolean {
+function isOpenByDefault({ rule: { path, options = {} } }: OwnedRoute): boolean {
   if (listRestrictions(options).length > 0) return false;
   if (options.redirect !== undefined || options.redirectParts !== undefined) return false;
   return !isPathPrefix(acmePath, path);
 }
 
 /** Returns the path of `open` if `restricted` would otherwise get its requests. */
-function findSubpath(state: ClusterState, open: Route, restricted: Route): string | undefined {
+function findSubpath(
+  state: ClusterState,
+  open: OwnedRoute,
+  restricted: OwnedRoute,
+): string | undefined {
   const { host, path, isExact } = restricted.rule;
   if (isExact || host !== open.rule.host || !isPathPrefix(path, open.rule.path)) return undefined;
   // Users must reach the authenticator's own pages to sign in.
@@ -106,8 +106,8 @@ function findSubpath(state: ClusterState, open: Route, restricted: Route): strin
 /** Returns a path on the host of `open` that the replicas cannot tell from one of `restricted`. */
 function findPathToSamePages(
   state: ClusterState,
-  open: Route,
-  restricted: Route,
+  open: OwnedRoute,
+  restricted: OwnedRoute,
 ): string | undefined {
   if (resolveKey(state, open.key) !== resolveKey(state, restricted.key)) return undefined;
   if (resolvePort(state, open) !== resolvePort(state, restricted)) return undefined;
@@ -120,7 +120,7 @@ function findPathToSamePages(
 }
 
 /** The route's path as its replicas receive it. */
-function forwardedPrefix({ rule: { path, options } }: Route): string {
+function forwardedPrefix({ rule: { path, options } }: OwnedRoute): string {
   if (options?.rewrite !== undefined) return options.rewrite;
   return options?.stripsPrefix ? "/" : path;
 }
@@ -132,7 +132,7 @@ function resolveKey(state: ClusterState, key: ServiceKey): ServiceKey {
 }
 
 /** An Ingress can give a frontend's port by name or by number. */
-function resolvePort(state: ClusterState, { key, rule }: Route): number | string | undefined {
+function resolvePort(state: ClusterState, { key, rule }: OwnedRoute): number | string | undefined {
   if (rule.backendPort === undefined) return rule.port;
   const frontend = findFrontend(state, key);
   if (frontend === undefined) return rule.backendPort;

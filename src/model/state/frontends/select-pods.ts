@@ -2,7 +2,6 @@
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
-import type { PortSpec } from "../../spec/index.ts";
 import type { Labels } from "../../spec/pods/label-selector.ts";
 import type { SandboxSpec } from "../../spec/pods/sandbox-spec.ts";
 import {
@@ -17,7 +16,7 @@ import { isIdentityLabel, podHostname, podIdentity } from "../objects/pod-identi
 import { recordsOf } from "../objects/stored-object.ts";
 import type { PodIdentity, Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { compareFrontends, type Frontend, listPublishedPorts } from "./frontend.ts";
+import { compareFrontends, type Frontend } from "./frontend.ts";
 import type { FrontendPort } from "./frontend-record.ts";
 
 export type SelectedPod = PodIdentity & { readonly task: Task; readonly sandbox: SandboxSpec };
@@ -44,20 +43,6 @@ export function resolveTargetPort(
 ): number | undefined {
   if (typeof target === "number") return target;
   return ports.find((each) => each.name === target && each.protocol === protocol)?.port;
-}
-
-/** The ports that frontends publish for a service, with its pods' ports as their targets. */
-export function listPortsPublishedFor(state: ClusterState, { spec }: Service): PortSpec[] {
-  const { sandbox } = spec.template;
-  if (sandbox === undefined) return [];
-  return listCandidateFrontends(state, serviceKeyOf(spec)).flatMap(({ record }) =>
-    record.ports.flatMap((port) => {
-      const target = resolveTargetPort(port, sandbox);
-      return target === undefined
-        ? []
-        : listPublishedPorts({ ...record, ports: [port] }).map((each) => ({ ...each, target }));
-    }),
-  );
 }
 
 /** The host name that a pod has in a frontend's DNS zone, if it asks for one. */

@@ -33,7 +33,7 @@ export function moveFormerRoutesToSpecs(state: ClusterState): ClusterState {
 export function findFormerRoute(
   routes: readonly FormerRoute[] | undefined,
   port: PortSpec,
-  backendPorts: readonly PortSpec[] = [port],
+  backendPorts: readonly PortSpec[],
 ): FormerRoute | undefined {
   if (port.protocol !== "tcp") return undefined;
   return routes?.find(

@@ -3,66 +3,45 @@
 import type { PortSpec } from "../../spec/index.ts";
 import { parseAddressRanges } from "../../spec/network/address-ranges.ts";
 import { AllowList } from "../../spec/network/allow-list.ts";
-import { formatPortSpec } from "../../spec/network/port-claims.ts";
-import type { ClusterState, Service } from "../cluster-state.ts";
-import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { splitAddress } from "../node-routes.ts";
 import { findActiveAddress } from "./address-holders.ts";
-import {
-  isClosed,
-  isProxyPort,
-  type LimitedPort,
-  listLimitedFrontendPorts,
-  listLimitedPorts,
-  listOwnPorts,
-  type ProxyPorts,
-} from "./private-ports.ts";
+import { type ExposedPort, exposeServicePorts, exposureOf } from "./exposure.ts";
+import { isClosed, isProxyPort, type ProxyPorts } from "./private-ports.ts";
 
-/** Returns a port's clients as CIDR networks: undefined for everyone, and empty for nobody. */
-export type FindClients = (port: PortSpec) => readonly string[] | undefined;
+/** CIDR networks: undefined for everyone, and empty for nobody. */
+type Clients = readonly string[] | undefined;
 
 type NodeInputs = ProxyPorts & { readonly state: ClusterState };
 
-export function createClientFinder(node: NodeInputs, service: Service): FindClients {
-  return toFinder(node, listLimitedPorts(node.state, service));
+export function findClients(node: NodeInputs, exposed: ExposedPort): Clients {
+  if (exposed.limit === undefined) return exposed.allow;
+  return isClosed(exposed, [node]) ? [] : listPrivateClients(node.state);
 }
 
 /**
- * For the host ports of a task, which may be of an earlier revision. The routes that restricted them
- * may be gone, so each also follows its successor in the current spec, and is private without one.
+ * Lists the host ports of a task, which may be of an earlier revision. The routes that restricted
+ * them may be gone, so each also follows its successor in the current spec, and is private without one.
  */
-export function createTaskClientFinder(
+export function listHostPortClients(
   node: NodeInputs,
   service: Service,
   ports: readonly PortSpec[],
-): FindClients {
-  const findOwn = toFinder(node, listLimitedPorts(node.state, service, ports));
-  const findCurrent = createClientFinder(node, service);
-  return (port) => {
-    const successor = listOwnPorts(service.spec).find((each) => isSameEntry(each, port));
-    if (successor !== undefined) return findOwn(port) ?? findCurrent(successor);
-    return isProxyPort(port, [node]) ? [] : (findOwn(port) ?? listPrivateClients(node.state));
-  };
+): readonly { readonly port: PortSpec; readonly allow: Clients }[] {
+  const { state } = node;
+  return exposeServicePorts(state, service, ports).map((exposed) => {
+    const { port } = exposed;
+    const own = findClients(node, exposed);
+    const current = exposureOf(state, serviceKeyOf(service.spec)).ports;
+    const successor = current.find((each) => isSameEntry(each.port, port));
+    if (successor !== undefined) return { port, allow: own ?? findClients(node, successor) };
+    return { port, allow: isProxyPort(port, [node]) ? [] : (own ?? listPrivateClients(state)) };
+  });
 }
 
 function isSameEntry(a: PortSpec, b: PortSpec): boolean {
   if (a.protocol !== b.protocol || a.published !== b.published) return false;
   return a.published !== undefined || a.target === b.target;
-}
-
-export function createFrontendClientFinder(node: NodeInputs, frontend: Frontend): FindClients {
-  const findClients = toFinder(node, listLimitedFrontendPorts(node.state, frontend));
-  const allowed = allowedSourcesOf(node.state, frontend);
-  return (port) => findClients(port) ?? allowed;
-}
-
-function toFinder(node: NodeInputs, limited: readonly LimitedPort[]): FindClients {
-  const byPort = new Map(limited.map((each) => [formatPortSpec(each.port), each]));
-  return (port) => {
-    const found = byPort.size > 0 ? byPort.get(formatPortSpec(port)) : undefined;
-    if (found === undefined) return undefined;
-    return isClosed(found, [node]) ? [] : listPrivateClients(node.state);
-  };
 }
 
 const privateNetworks = toNetworks("private");

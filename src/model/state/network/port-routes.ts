@@ -6,12 +6,8 @@ import { coversPort, coversTarget } from "../../spec/network/port-claims.ts";
 import { turnsClientsAway } from "../../spec/network/restrictions.ts";
 import { forwardsToReplicas } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { type Frontend, findFrontend, listPublishedPorts } from "../frontends/frontend.ts";
-import {
-  listCandidateServices,
-  resolveTargetPort,
-  selectsService,
-} from "../frontends/select-pods.ts";
+import { findFrontend } from "../frontends/frontend.ts";
+import { selectsService } from "../frontends/select-pods.ts";
 import {
   listFrontendKeys,
   listHeldPorts,
@@ -21,39 +17,13 @@ import {
 
 export const httpsPort = 443;
 
-export type PortRoute = {
+type PortRoute = {
   readonly name: string;
   /** The container port. A route that names a missing port may mean any of them. */
   readonly port: number | undefined;
   /** Whether it turns some clients away. */
   readonly isRestricted: boolean;
 };
-
-/** A published port, and where it leads. */
-type Exposure = {
-  readonly port: PortSpec;
-  /** Each has the port again, with a container port of that service as its target. */
-  readonly backends: readonly { readonly service: Service; readonly port: PortSpec }[];
-};
-
-/** Lists the exposures of all or some ports of a frontend. */
-export function listFrontendExposures(
-  state: ClusterState,
-  frontend: Frontend,
-  ports = frontend.record.ports,
-): readonly Exposure[] {
-  return ports.flatMap((own) =>
-    listPublishedPorts({ ...frontend.record, ports: [own] }).map((port) => {
-      const backends = listCandidateServices(state, frontend).flatMap((service) => {
-        if (!selectsService(state, frontend, service)) return [];
-        const { sandbox } = service.spec.template;
-        const target = sandbox && resolveTargetPort(own, sandbox);
-        return target === undefined ? [] : { service, port: { ...port, target } };
-      });
-      return { port, backends };
-    }),
-  );
-}
 
 /** Lists the routes and placeholders that lead to a service. */
 export function listPortRoutes(state: ClusterState, service: Service): readonly PortRoute[] {

@@ -1,4 +1,4 @@
-// Finds the published ports that are not open to everyone, and why.
+// Decides which published ports are not open to everyone, and why.
 
 import { countIndex } from "../../../lib/map-index.ts";
 import { mayBeSearchServer } from "../../spec/database.ts";
@@ -6,28 +6,33 @@ import type { PortSpec, ServiceSpec } from "../../spec/index.ts";
 import { findDatabaseName, searchPort } from "../../spec/network/database-ports.ts";
 import { networkName } from "../../spec/network/network-names.ts";
 import { coversPort } from "../../spec/network/port-claims.ts";
-import { namesAddress } from "../../spec/network/public-ports.ts";
-import { limitsClients } from "../../spec/network/restrictions.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { allowedSourcesOf, type Frontend } from "../frontends/frontend.ts";
 import { clusterVersionOf } from "../fsm/cluster-version.ts";
-import { findFormerRoute, withFormerRoutes } from "./legacy-former-routes.ts";
-import {
-  bypasses,
-  httpsPort,
-  listFrontendExposures,
-  listPortRoutes,
-  type PortRoute,
-} from "./port-routes.ts";
+import { findFormerRoute } from "./legacy-former-routes.ts";
+import { bypasses, httpsPort, listPortRoutes } from "./port-routes.ts";
 
-type PortLimit =
+export type PortLimit =
   /** These two leave the port open to this cluster and private networks, but see {@link isClosed}. */
   | { readonly kind: "database"; readonly database: string }
   | { readonly kind: "route"; readonly route: string; readonly isFormer?: true }
   /** All networks of the service are internal, so the port is open to nobody. */
   | { readonly kind: "internal" };
 
-export type LimitedPort = { readonly port: PortSpec; readonly limit: PortLimit };
+export type DeclaredPort = {
+  readonly port: PortSpec;
+  /** Each has the port again, with a container port of that service as its target. */
+  readonly backends: readonly { readonly service: Service; readonly port: PortSpec }[];
+  /** Whether its manifest or class says who its clients are, so that it needs no default. */
+  readonly namesClients: boolean;
+  /** The container port that a frontend's pods are likely to have, even before they exist. */
+  readonly expectedTarget?: number;
+};
+
+type PortOwner = Pick<ServiceSpec, "formerRoutes" | "keeps9200Private"> & {
+  readonly isInternal?: boolean;
+  /** A service's ports, among which a range in mode `host` has an entry for each number. */
+  readonly siblings?: readonly PortSpec[];
+};
 
 /** The ports on which a node's proxy serves routes. */
 export type ProxyPorts = {
@@ -43,8 +48,11 @@ const versionOf06 = 10;
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
  * gives its clients a private address, so a private port there would still lead around the route.
  */
-export function isClosed({ port, limit }: LimitedPort, proxies: Iterable<ProxyPorts>): boolean {
-  return limit.kind === "route" ? isProxyPort(port, proxies) : limit.kind === "internal";
+export function isClosed(
+  { port, limit }: { readonly port: PortSpec; readonly limit: PortLimit | undefined },
+  proxies: Iterable<ProxyPorts>,
+): boolean {
+  return limit?.kind === "route" ? isProxyPort(port, proxies) : limit?.kind === "internal";
 }
 
 /** The usual ports count even if the proxies have moved. */
@@ -58,64 +66,30 @@ export function isProxyPort(port: PortSpec, proxies: Iterable<ProxyPorts>): bool
   );
 }
 
-/** Lists the ports that a spec publishes without a frontend. */
-export function listOwnPorts({ ports, template }: ServiceSpec): readonly PortSpec[] {
-  return [...ports, ...template.hostPorts];
-}
-
-/** Lists the limited ones among a service's own ports: by default, those of its current spec. */
-export function listLimitedPorts(
+export function findLimit(
   state: ClusterState,
-  service: Service,
-  ports = listOwnPorts(service.spec),
-): readonly LimitedPort[] {
-  const { spec } = service;
-  if (ports.length === 0 || spec.keepsPortsOpen) return [];
-  // On the host's network, the program chooses its own addresses.
-  if (spec.template.networkMode !== undefined) return [];
-  const isInternal = hasOnlyInternalNetworks(state, spec);
-  const routes = listPortRoutes(state, service);
-  const { formerRoutes } = withFormerRoutes(state, spec);
-  const limited: LimitedPort[] = [];
-  for (const port of ports) {
-    if (isInternal) limited.push({ port, limit: { kind: "internal" } });
-    if (isInternal || namesAddress(spec, port)) continue;
-    const limit =
-      findDatabase(port, () => isSearchServer(state, spec, [spec]), ports) ??
-      findBypassedRoute(port, routes) ??
-      toFormerLimit(findFormerRoute(formerRoutes, port));
-    if (limit !== undefined) limited.push({ port, limit });
+  { port, backends, namesClients, expectedTarget }: DeclaredPort,
+  { isInternal, formerRoutes, keeps9200Private, siblings }: PortOwner,
+): PortLimit | undefined {
+  if (isInternal) return { kind: "internal" };
+  if (namesClients) return undefined;
+  const isSearch = () =>
+    keeps9200Private === true ||
+    clusterVersionOf(state) <= versionOf06 ||
+    backends.some(({ service }) => mayBeSearchServer(service.spec.template));
+  const expected = expectedTarget && findDatabase({ ...port, target: expectedTarget }, isSearch);
+  if (expected) return expected;
+  for (const backend of backends) {
+    const database = findDatabase(backend.port, isSearch, siblings);
+    if (database !== undefined) return database;
+    const bypassed = listPortRoutes(state, backend.service).find(
+      (route) => route.isRestricted && bypasses(backend.port, route),
+    );
+    if (bypassed !== undefined) return { kind: "route", route: bypassed.name };
   }
-  return limited;
-}
-
-/** Like {@link listLimitedPorts}, for a frontend that does not say who its clients are. */
-export function listLimitedFrontendPorts(
-  state: ClusterState,
-  frontend: Frontend,
-): readonly LimitedPort[] {
-  const { record } = frontend;
-  if (record.isPublic || record.keepsPortsOpen || record.allow) return [];
-  if (limitsClients(allowedSourcesOf(state, frontend))) return [];
-  const limited: LimitedPort[] = [];
-  for (const own of record.ports) {
-    for (const exposure of listFrontendExposures(state, frontend, [own])) {
-      const { port, backends } = exposure;
-      const specs = backends.map(({ service }) => service.spec);
-      const isSearch = () => isSearchServer(state, record, specs);
-      // A target with a name is known only from the pods, which may come later.
-      const target = typeof own.target === "number" ? own.target : own.port;
-      let limit = findDatabase({ ...port, target }, isSearch);
-      for (const backend of backends) {
-        limit ??= findDatabase(backend.port, isSearch);
-        limit ??= findBypassedRoute(backend.port, listPortRoutes(state, backend.service));
-      }
-      const backendPorts = backends.map((each) => each.port);
-      limit ??= toFormerLimit(findFormerRoute(record.formerRoutes, port, backendPorts));
-      if (limit !== undefined) limited.push({ port, limit });
-    }
-  }
-  return limited;
+  const backendPorts = backends.map((backend) => backend.port);
+  const former = findFormerRoute(formerRoutes, port, backendPorts);
+  return former && { kind: "route", route: former.name, isFormer: true };
 }
 
 /** A number in the middle of a range, as of a media server, is a database's only by chance. */
@@ -134,24 +108,6 @@ function findDatabase(
   return hasSibling(-1) && hasSibling(1) ? undefined : { kind: "database", database };
 }
 
-function isSearchServer(
-  state: ClusterState,
-  owner: Pick<ServiceSpec, "keeps9200Private">,
-  backends: readonly ServiceSpec[],
-): boolean {
-  if (owner.keeps9200Private || clusterVersionOf(state) <= versionOf06) return true;
-  return backends.some(({ template }) => mayBeSearchServer(template));
-}
-
-function findBypassedRoute(port: PortSpec, routes: readonly PortRoute[]): PortLimit | undefined {
-  const route = routes.find((each) => each.isRestricted && bypasses(port, each));
-  return route && { kind: "route", route: route.name };
-}
-
-function toFormerLimit(route: { readonly name: string } | undefined): PortLimit | undefined {
-  return route && { kind: "route", route: route.name, isFormer: true };
-}
-
 const internalNetworks = countIndex(({ spec }: Service) =>
   (spec.network?.attachments ?? [])
     .filter(({ isInternal }) => isInternal)
@@ -159,8 +115,12 @@ const internalNetworks = countIndex(({ spec }: Service) =>
 );
 
 /** A service that joins an external network does not repeat that the network is internal. */
-function hasOnlyInternalNetworks(state: ClusterState, { namespace, network }: ServiceSpec) {
-  return network?.attachments?.every(
+export function hasOnlyInternalNetworks(
+  state: ClusterState,
+  { namespace, network }: ServiceSpec,
+): boolean {
+  if (network?.attachments === undefined) return false;
+  return network.attachments.every(
     (attachment) =>
       attachment.isInternal ||
       (attachment.isExternal &&

@@ -1,28 +1,42 @@
-// Lists the ports that every node publishes, whether a service's spec declares them or a frontend
-// does. Ports in `host` mode belong to tasks, and are in their templates.
+// Lists published ports, whether a service's spec declares them or a frontend does.
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import type { PortSpec } from "../../spec/index.ts";
-import type { ClusterState, Service } from "../cluster-state.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { publishedByFrontends } from "../frontends/frontend.ts";
-import { listPortsPublishedFor } from "../frontends/select-pods.ts";
 import { activeRules } from "../routes/active-rules.ts";
+import { listFrontendKeys } from "../routes/backends.ts";
 import { hasWebhookRules } from "../routes/webhook-rules.ts";
 import { selectFromServices } from "../service-indexes.ts";
+import { type ExposedPort, exposureOf, listExposures } from "./exposure.ts";
 
-/** The published ports that lead to a service. Their targets are container ports. */
-export function listPublishedPortsOf(state: ClusterState, service: Service): readonly PortSpec[] {
-  return [...service.spec.ports, ...listPortsPublishedFor(state, service)];
+/** The ports of any owner and mode that lead to a service. Their targets are its container ports. */
+export function listPortsLeadingTo(state: ClusterState, { spec }: Service): readonly ExposedPort[] {
+  const key = serviceKeyOf(spec);
+  const ports: ExposedPort[] = [];
+  for (const owner of [key, ...listFrontendKeys(state, key)]) {
+    for (const exposed of exposureOf(state, owner).ports) {
+      const backend = exposed.backends.find(({ service }) => serviceKeyOf(service.spec) === key);
+      if (backend !== undefined) ports.push({ ...exposed, port: backend.port });
+    }
+  }
+  return ports;
 }
 
-/** Every published port, with the key of the service or frontend that holds it. */
+/** The ports that every node publishes for a service. Those in mode `host` belong to its tasks. */
+export function listPublishedPortsOf(state: ClusterState, service: Service): readonly PortSpec[] {
+  return listPortsLeadingTo(state, service)
+    .map(({ port }) => port)
+    .filter(({ mode }) => mode === "ingress");
+}
+
+/** The ports that every node publishes, each with the key of its owner. */
 export function listAllPublishedPorts(
   state: ClusterState,
-): readonly { readonly key: ServiceKey; readonly port: PortSpec }[] {
-  const declared = [...state.services].flatMap(([key, { spec }]) =>
-    spec.ports.map((port) => ({ key, port })),
+): readonly (ExposedPort & { readonly key: ServiceKey })[] {
+  return listExposures(state).flatMap(({ key, ports }) =>
+    ports.filter(({ port }) => port.mode === "ingress").map((exposed) => ({ ...exposed, key })),
   );
-  return [...declared, ...publishedByFrontends(state)];
 }
 
 const selectDeclared = selectFromServices(({ spec }) =>

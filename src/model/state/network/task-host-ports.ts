@@ -6,7 +6,7 @@ import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { type Observations, statusOf } from "../observations.ts";
 import { isFinal, type Task, type TaskStatus } from "../task.ts";
 import { tasksOnNode } from "../task-indexes.ts";
-import { createTaskClientFinder, listPrivateClients } from "./port-clients.ts";
+import { listHostPortClients, listPrivateClients } from "./port-clients.ts";
 import type { ProxyPorts } from "./private-ports.ts";
 
 type TaskHostPort = Pick<PortSpec, "protocol" | "address"> & {
@@ -50,8 +50,7 @@ function listPortsOf(
     ({ hostPort, protocol }) =>
       !ports.some((port) => port.published === hostPort && port.protocol === protocol),
   );
-  const findClients = createTaskClientFinder(inputs, service, ports);
-  return ports.flatMap((port) => {
+  return listHostPortClients(inputs, service, ports).flatMap(({ port, allow }) => {
     const { protocol, address } = port;
     const numbers =
       port.published === undefined
@@ -59,7 +58,6 @@ function listPortsOf(
             .filter((each) => each.target === port.target && each.protocol === protocol)
             .map(({ hostPort }) => hostPort)
         : [port.published];
-    const allow = findClients(port);
     return numbers.map((published) => ({ protocol, address, published, task, allow }));
   });
 }

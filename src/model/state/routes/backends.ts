@@ -59,34 +59,51 @@ export function listFrontendKeys(state: ClusterState, key: ServiceKey): readonly
 }
 
 /** One destination of a host and path. A rule that splits its traffic has several. */
-type Route = HostRule & {
-  readonly options?: RouteTarget["options"];
-  /** The port that a route record names. */
-  readonly backendPort?: number | string | undefined;
-};
+export type Route = HostRule &
+  Partial<Pick<ActiveRule, "object" | "isExact" | "usersSecret">> & {
+    readonly options?: RouteTarget["options"];
+    /** The container port, which a service's own rule names. */
+    readonly port?: number | undefined;
+    /** The frontend's port, which the rule of an object names. */
+    readonly backendPort?: number | string | undefined;
+    /** Its place among the targets of an object's rule. */
+    readonly targetIndex?: number;
+  };
 
-type ServiceRoute = Route & {
-  /** The container port. Undefined if the rule names a port that its frontend or pods lack. */
-  readonly port: number | undefined;
-};
+/** A route, and the service or frontend behind it. That need not exist. */
+export type OwnedRoute = { readonly key: ServiceKey; readonly rule: Route };
 
-/** Lists the rules that lead to a service: its own, and those through all or some frontends. */
+/** Lists the routes that name a service or frontend. */
+export function listRoutesTo(state: ClusterState, key: ServiceKey): readonly Route[] {
+  const own = state.services.get(key)?.spec.ingress;
+  if (own !== undefined) return own;
+  return (rulesByBackend(activeRules(state)).get(key) ?? [])
+    .flatMap(splitTargets)
+    .flatMap((route) => (route.key === key ? route.rule : []));
+}
+
+function splitTargets(rule: ActiveRule): readonly OwnedRoute[] {
+  return rule.targets.map(({ options, backend }, targetIndex) => ({
+    key: backendKeyOf(rule, { backend }),
+    rule: { ...rule, options, backendPort: backend?.port, targetIndex },
+  }));
+}
+
+/**
+ * Lists the routes that lead to a service: its own, and those through all or some frontends. Each
+ * has the container port, unless it names a port that its frontend or pods lack.
+ */
 export function listRulesOf(
   state: ClusterState,
   { spec }: Service,
   through?: readonly ServiceKey[],
-): readonly ServiceRoute[] {
-  const byBackend = rulesByBackend(activeRules(state));
-  if (byBackend.size === 0) return spec.ingress;
-  const routes: ServiceRoute[] = [...spec.ingress];
+): readonly Route[] {
+  if (activeRules(state).size === 0) return spec.ingress;
+  const routes: Route[] = [...spec.ingress];
   for (const key of through ?? listFrontendKeys(state, serviceKeyOf(spec))) {
-    for (const rule of new Set(byBackend.get(key))) {
-      for (const target of rule.targets) {
-        if (backendKeyOf(rule, target) !== key) continue;
-        const port = findContainerPort(findFrontend(state, key), spec, target);
-        routes.push({ ...rule, options: target.options, port });
-      }
-    }
+    const frontend = findFrontend(state, key);
+    for (const route of listRoutesTo(state, key))
+      routes.push({ ...route, port: findContainerPort(frontend, spec, route.backendPort) });
   }
   return routes;
 }
@@ -119,7 +136,7 @@ export function listHeldPorts(
       const name = rule ? hostRouteName(rule) : describeObject(placeholder);
       for (const backend of heldBackends) {
         if (frontendKey(placeholder.namespace, backend.name) !== key) continue;
-        held.push({ name, port: findContainerPort(findFrontend(state, key), spec, { backend }) });
+        held.push({ name, port: findContainerPort(findFrontend(state, key), spec, backend.port) });
       }
     }
   }
@@ -129,47 +146,35 @@ export function listHeldPorts(
 function findContainerPort(
   frontend: Frontend | undefined,
   { template }: ServiceSpec,
-  { backend }: RouteTarget,
+  wanted: Route["backendPort"],
 ): number | undefined {
-  if (backend === undefined) return undefined;
-  if (frontend === undefined) return typeof backend.port === "number" ? backend.port : undefined;
-  const port = findFrontendPort(frontend.record, backend.port);
+  if (wanted === undefined) return undefined;
+  if (frontend === undefined) return typeof wanted === "number" ? wanted : undefined;
+  const port = findFrontendPort(frontend.record, wanted);
   return port && template.sandbox && resolveTargetPort(port, template.sandbox);
 }
 
-/** Lists every rule in force, with the key of its service or frontend. That need not exist. */
-export function* listAllRules(
-  state: ClusterState,
-): Generator<{ readonly key: ServiceKey; readonly rule: Route }> {
+/** Lists every route in force. */
+export function* listAllRules(state: ClusterState): Generator<OwnedRoute> {
   for (const [key, { spec }] of state.services) {
     for (const rule of spec.ingress) yield { key, rule };
   }
-  for (const rule of activeRules(state).values()) {
-    for (const target of rule.targets) yield toKeyedRoute(rule, target);
-  }
+  for (const rule of activeRules(state).values()) yield* splitTargets(rule);
   for (const rule of listWebhookRules(state)) yield { key: webhookBackend, rule };
 }
 
-function toKeyedRoute(rule: ActiveRule, target: RouteTarget) {
-  const { options, backend } = target;
-  return {
-    key: backendKeyOf(rule, target),
-    rule: { ...rule, options, backendPort: backend?.port },
-  };
-}
-
-const isRestricted = ({ options }: RouteTarget) => listRestrictions(options).length > 0;
+const isRestricted = ({ options }: Pick<Route, "options">) => listRestrictions(options).length > 0;
 const restrictedServices = filterIndex<ServiceKey, Service>(({ spec }) =>
   spec.ingress.some(isRestricted),
 );
 const restrictedRules = filterIndex(({ targets }: ActiveRule) => targets.some(isRestricted));
 
 /** Like {@link listAllRules}, but visits only the rules that have a restriction. */
-export function* listRestrictedRules(state: ClusterState): ReturnType<typeof listAllRules> {
+export function* listRestrictedRules(state: ClusterState): Generator<OwnedRoute> {
   for (const [key, { spec }] of restrictedServices(state.services)) {
     for (const rule of spec.ingress.filter(isRestricted)) yield { key, rule };
   }
   for (const rule of restrictedRules(activeRules(state)).values()) {
-    for (const target of rule.targets.filter(isRestricted)) yield toKeyedRoute(rule, target);
+    yield* splitTargets(rule).filter((route) => isRestricted(route.rule));
   }
 }

@@ -2,15 +2,11 @@
 
 import t from "tap";
 import type { ClusterState } from "../../../../src/model/state/index.ts";
-import {
-  listLimitedFrontendPorts,
-  listLimitedPorts,
-} from "../../../../src/model/state/network/private-ports.ts";
+import { listExposures } from "../../../../src/model/state/network/exposure.ts";
 import {
   exportObjects,
   toRestoreCommand,
 } from "../../../../src/model/state/objects/object-backup.ts";
-import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
 import { SyncedCluster } from "../../../automation/gitops/sync/synced-cluster.ts";
 import { KubeHarness } from "../harness.ts";
 import { backendOf, createPlanner, ingress, manifest, rule } from "./fixture.ts";
@@ -51,12 +47,10 @@ function balancer(targetPort: number | string = 8080, annotations = {}) {
 
 /** Lists the limited ones of the balancer's port and the host port. */
 function listPrivate(state: ClusterState) {
-  return [
-    ...recordsOf(state, "frontend")
-      .values()
-      .flatMap((each) => listLimitedFrontendPorts(state, each)),
-    ...state.services.values().flatMap((each) => listLimitedPorts(state, each)),
-  ].flatMap(({ port: { published = 0 } }) => (published < 30_000 ? published : []));
+  return listExposures(state)
+    .flatMap(({ ports }) => ports.filter(({ limit }) => limit))
+    .flatMap(({ port: { published = 0 } }) => (published < 30_000 ? published : []))
+    .sort();
 }
 
 async function start(...objects: readonly ReturnType<typeof manifest>[]) {

@@ -68,13 +68,11 @@ t.test("a service on the HTTP port gets the requests that match no ingress host"
 t.test("address-specific ports are not planned as ports of all addresses", async (t) => {
   const { ports } = web('ports: ["127.0.0.1:53:53", "127.0.0.1:53:53/udp"]');
   const observations = { members: new Map(), reports: new Map() };
-  const routes = planRoutes({
-    state: stateAfter(put({ ports })),
-    observations,
-    self: nodeId("n1"),
-  });
+  const state = stateAfter(put({ ports }));
+  const routes = planRoutes({ state, observations, self: nodeId("n1") });
   t.strictSame(routes.publishedPorts, []);
-  t.strictSame(Object.keys(planPublishedRanges(ports, () => undefined)), ["openings"]);
+  const ranges = [...state.services.keys()].map((key) => planPublishedRanges(state, key));
+  t.strictSame(ranges.flatMap(Object.keys), ["openings"]);
 });
 
 t.test(

@@ -16,7 +16,7 @@ import {
   isPrivateRange,
   privateRangeKeyword,
 } from "../../../../model/state/network/address-range.ts";
-import { listLimitedPorts } from "../../../../model/state/network/private-ports.ts";
+import { exposeServicePorts } from "../../../../model/state/network/exposure.ts";
 import { isIsolated, resolveTaskPolicy } from "../../../../model/state/policies/task-policy.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
@@ -153,7 +153,9 @@ function findUnfilteredPorts({ self, state, names }: WarningInputs): readonly No
   const hasLimitedPort = (task: Task) => {
     const service = state.services.get(task.service);
     const ports = templateOf(state, task)?.hostPorts ?? [];
-    return service !== undefined && listLimitedPorts(state, service, ports).length > 0;
+    return (
+      service !== undefined && exposeServicePorts(state, service, ports).some(({ limit }) => limit)
+    );
   };
   const services = tasksOnNode(state, self)
     .filter(({ desired, result }) => desired === "running" && result === undefined)
