@@ -101,7 +101,8 @@ function runCase({ file, names }: Case, end: VersionEnd) {
     TAP_GREP: filters.join("\n"),
   };
   return new Promise<{ hasFailed: boolean; output: string }>((resolve) => {
-    execFile(process.execPath, [file], { cwd: root, env, timeout }, (error, stdout, stderr) =>
+    // tap names its fixture folder after the arguments, and both versions may run at once.
+    execFile(process.execPath, [file, end], { cwd: root, env, timeout }, (error, stdout, stderr) =>
       resolve({ hasFailed: error !== null, output: stdout + stderr }),
     );
   });
