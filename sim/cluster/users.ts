@@ -2,6 +2,7 @@ import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
+import { listReruns } from "../../src/model/state/reruns.ts";
 import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
 import type { SimHost } from "./host.ts";
@@ -166,8 +167,12 @@ export class Users {
     switch (action) {
       case "update":
       case "bad_update":
-      case "redeploy":
         return { kind: "put_services", specs: [this.#next(service, action)], nowMs };
+      case "redeploy": {
+        const specs = [this.#next(service, action)];
+        const rerun = listReruns(this.#cluster.committed, specs, "finished");
+        return { kind: "put_services", specs, ...(rerun.length > 0 && { rerun }), nowMs };
+      }
       case "scale":
         return { kind: "scale_service", service: key, replicas: this.#specs.replicas(), nowMs };
       case "rollback":

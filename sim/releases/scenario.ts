@@ -5,6 +5,7 @@ import type { Command } from "../../src/model/state/index.ts";
 import { planRollback } from "../../src/model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../src/model/state/releases/release.ts";
 import type { Release } from "../../src/model/state/releases/release-record.ts";
+import { listReruns } from "../../src/model/state/reruns.ts";
 import {
   spec as backupSpec,
   secret,
@@ -99,8 +100,9 @@ export class ReleaseScenario {
     const remove = [...cluster.state.services]
       .filter(([, { spec }]) => !side.has(spec.name))
       .map(([key]) => key);
+    const rerun = listReruns(cluster.state, specs, "finished");
     const nowMs = cluster.wallMs;
-    this.#submit({ kind: "put_services", specs, restart, remove, nowMs }, { specs, side });
+    this.#submit({ kind: "put_services", specs, restart, rerun, remove, nowMs }, { specs, side });
   }
 
   #submit(command: Command, deploy: Omit<Deploy, "release">): void {

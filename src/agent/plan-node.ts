@@ -322,10 +322,13 @@ function checkPresentContainer(
   if (lacksNetwork) return describeMissingNetwork(container.name);
   const health = healthOf(id);
   if (health?.health !== "unhealthy" || hasStartGrace(record, health)) return undefined;
-  // A database may be replaying its log, and would have to begin again after every restart.
-  const mayBeRecovering = health.wasHealthyForMs === 0 && input.writesData?.(task) === true;
+  // A database that replays its log would have to begin again after every restart. So would a
+  // seed that has inherited the check of a server.
+  const mayComplete = input.mayComplete?.(task)?.includes(container.name) === true;
+  const mayBeWorking =
+    health.wasHealthyForMs === 0 && (mayComplete || input.writesData?.(task) === true);
   const isKept =
-    !health.isPermanent && (mayBeRecovering || isKeptUnhealthy(input, task, container.template));
+    !health.isPermanent && (mayBeWorking || isKeptUnhealthy(input, task, container.template));
   return isKept ? undefined : describeUnhealthyStop(container.name, health);
 }
 

@@ -1,6 +1,7 @@
 import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
+import { runsOncePerRevision } from "../model/spec/service-queries.ts";
 import { findRestoreOfService } from "../model/state/backups/restores.ts";
 import { isCompletedReplica, listCompletedSlots } from "../model/state/finished-work.ts";
 import {
@@ -19,6 +20,7 @@ import {
 import { isInScope } from "../model/state/releases/migration-order.ts";
 import { isAtRelease, isHalted, isOpen } from "../model/state/releases/release.ts";
 import type { Release } from "../model/state/releases/release-record.ts";
+import { stopCodeOf } from "../model/state/stored-reasons.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
 import { isUnderWay } from "./jobs/running-migration.ts";
 import type { PlanDraft } from "./plan-draft.ts";
@@ -28,7 +30,8 @@ import { isAwaitedByPeer } from "./store-turns.ts";
 
 /**
  * Returns what blocks the first start of a service's newest revision, if anything: a `depends_on`
- * condition, or a migration of its release. Once the revision has had a task, nothing blocks it.
+ * condition, or a migration of its release. Once the revision has had a task, nothing blocks it
+ * until a deploy runs it again.
  */
 export function findUnmetDependency(
   draft: PlanDraft,
@@ -39,7 +42,7 @@ export function findUnmetDependency(
   const release = findUnfinishedRelease(draft, service);
   const runs = release ? (release.awaits ?? []) : listRunsOfUndoneRelease(draft, service);
   if (dependsOn.length + runs.length === 0 && release === undefined) return undefined;
-  const isStarted = draft.hasTask(key, (task) => isCurrentRevision(service, task));
+  const isStarted = draft.hasTask(key, (task) => isOfCurrentStart(service, task));
   if (isStarted || hasServedBeforeIdle(service)) return undefined;
   const earlier = findEarlierMigration(draft, service, runs);
   if (earlier !== undefined) return earlier;
@@ -50,6 +53,11 @@ export function findUnmetDependency(
     if (!isAwaitedByPeer(draft, key, dependencyKey(service, each))) return unmet;
   }
   return undefined;
+}
+
+function isOfCurrentStart(service: Service, task: Task): boolean {
+  if (!isCurrentRevision(service, task) || stopCodeOf(task) === "runs_again") return false;
+  return !runsOncePerRevision(service.spec) || task.run === newestRun(service)?.number;
 }
 
 /** The open release in which a service has yet to do its part. */
@@ -167,6 +175,7 @@ export function dependencyRestartIndex(draft: PlanDraft, service: Service): numb
 function findLastUpdateIndex({ revisions = [] }: Service): number {
   const isVoid = (position: number) =>
     revisions[position]?.skipsRun ||
+    revisions[position]?.isRerun ||
     revisions[position]?.hasNotRun ||
     (revisions[position]?.cause === "failed" && revisions[position - 1]?.hasNotRun);
   return revisions.findLast((_record, position) => !isVoid(position))?.index ?? 0;

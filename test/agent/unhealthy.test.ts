@@ -150,6 +150,14 @@ t.test("a task with data is not restarted until it has been healthy", async (t) 
   t.equal(status().restarts, 1, "one that hangs later is restarted");
 });
 
+t.test("nor is a seed that has the health check of a server", async (t) => {
+  await using harness = new AgentHarness({ template: { healthCheck } });
+  const specs = [serviceSpec({ template: template({ healthCheck }), mayComplete: [""] })];
+  harness.state.set(applyAll([{ kind: "put_services", specs, nowMs: 0 }], harness.state.get()));
+  const status = await neverPassFor10Minutes(harness);
+  t.match(status(), { phase: "running", health: "unhealthy", restarts: 0 });
+});
+
 t.test("a task that only reads its volume is restarted if it never becomes healthy", async (t) => {
   const mounts = [{ ...dataMount, readOnly: true }];
   await using harness = new AgentHarness({ template: { healthCheck, mounts } });

@@ -15,7 +15,7 @@ t.test("an alternative spelling compiles to the same spec, with at most one noti
     ["volumes: ['/a:/b:roz']", "volumes: ['/a:/b:ro']"],
     ["networks: {default: {mac_address: '02:00:00:00:00:01'}}", ""],
     ["cpus: '0.0'\nmem_limit: 0g\nnetwork_mode: ''\ncpu_quota: -1", ""],
-    ["deploy: {resources: {limits: {memory: '0', pids: -1}}}", "restart: always"],
+    ["deploy: {resources: {limits: {memory: '0', pids: -1}}}", ""],
     ["healthcheck: {test: a, interval: 0s, retries: 0}", "healthcheck: {test: a}"],
     ["healthcheck: {test: [CMD-SHELL, a, -q]}", "healthcheck: {test: [CMD, /bin/sh, -c, a, -q]}"],
     ["tty: yes\ninit: Off", "tty: true"],
@@ -31,11 +31,11 @@ t.test("an alternative spelling compiles to the same spec, with at most one noti
       "deploy: {rollback_config: {failure_action: rollback}}",
       "deploy: {rollback_config: {failure_action: pause}}",
     ],
-    ["deploy: {placement: {preferences: [{spread: node.role}]}}", "restart: always"],
+    ["deploy: {placement: {preferences: [{spread: node.role}]}}", ""],
     [constraint("node.platform.arch != x86_64"), constraint("node.platform.arch != amd64")],
     [constraint("Node.Labels.Rack == a"), constraint("node.labels.Rack == a")],
     [constraint("engine.labels.rack == a"), constraint("node.labels.rack == a")],
-    [constraint("node.role != Manager"), "restart: always"],
+    [constraint("node.role != Manager"), ""],
   ] as const;
   for (const [written, plain] of cases) {
     t.strictSame(web(written), web(plain), written);

@@ -5,7 +5,7 @@ import { shortImage } from "./table.ts";
 
 /** Formats the effect of a change, one line per service. */
 export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean): string {
-  if (changes.every((change) => change.action === "none")) return "no changes\n";
+  if (!changes.some(startsOrChanges)) return "no changes\n";
   const marks = { create: "+", update: "~", none: "=" };
   const lines = changes.map(({ action, namespace, name, details, fields, source }) => {
     const back = source === undefined ? "" : ` (back to revision ${source})`;
@@ -13,9 +13,14 @@ export function describeChanges({ changes }: AppliedChanges, isDryRun: boolean):
       details.length === 0
         ? ""
         : `  ${(action === "create" ? details.map(shortImage) : pairChangeLines(details, fields).map(formatChangeLine)).join(", ")}`;
-    return `${marks[action]} ${namespace}/${name}${action === "none" ? "  unchanged" : asUserText(detail)}${back}\n`;
+    return `${marks[action]} ${namespace}/${name}${action === "none" && detail === "" ? "  unchanged" : asUserText(detail)}${back}\n`;
   });
   return lines.join("") + (isDryRun ? "nothing was changed (dry run)\n" : "");
+}
+
+/** A service that only runs again has the action `none`, and a detail that says so. */
+export function startsOrChanges({ action, details }: AppliedChanges["changes"][number]): boolean {
+  return action !== "none" || details.length > 0;
 }
 
 /** Shows a diff of the `stopped` field as an action. */

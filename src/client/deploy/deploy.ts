@@ -5,10 +5,14 @@ import type { DeployContext } from "../../api/client/deploy-context.ts";
 import type { RouteResponse, ServiceView } from "../../api/contract/index.ts";
 import { hasReason } from "../../api/contract/problem.ts";
 import { backoffMs } from "../../lib/async.ts";
-import { isJobMode, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
+import {
+  awaitedJobsOf,
+  isJobMode,
+  type Manifest,
+  type ServiceSpec,
+} from "../../model/spec/index.ts";
 import { checkExternalVolumes } from "./check-external-volumes.ts";
 import { checkWriters } from "./check-writers.ts";
-import { findFailedServices } from "./failed-services.ts";
 import { findOrphans } from "./orphans.ts";
 import { type PrepareOptions, prepareDeploy } from "./prepare.ts";
 import { CommitLookup } from "./project-commit.ts";
@@ -54,12 +58,11 @@ export async function deploy(
   await checkWriters(context, services, options);
   await checkExternalVolumes(context, services);
   await options.checkServices?.(services);
-  const recreate = [...(options.recreate ?? []), ...(await findFailedServices(context, services))];
   const preparedAtMs = context.now();
   const deployed = removeOrphans
     ? await client.call("listServices", { query: { namespace }, signal })
     : [];
-  const restart = selectRestarts(context, services, recreate);
+  const restart = selectRestarts(context, services, options.recreate ?? []);
   const orphans = removeOrphans ? findOrphans(deployed, files) : [];
   if (orphans.length > 0 && !isDryRun) await options.confirmRemoval?.(orphans);
   const removed = orphans.map(({ name }) => ({ namespace, name }));
@@ -72,6 +75,7 @@ export async function deploy(
         pull,
         remove: orNothing(removed),
         restart: orNothing(restart),
+        rerun: "finished",
       },
       signal,
     });
@@ -116,17 +120,18 @@ function orNothing<Item>(items: Item[]): Item[] | undefined {
   return items.length > 0 ? items : undefined;
 }
 
-/** The named services that get new containers. Jobs are not run again, except for hooks. */
+/** The named services that get new containers. Of the jobs, only migrations run again. */
 function selectRestarts(
   { note }: DeployContext,
   services: readonly ServiceSpec[],
   names: readonly string[],
 ) {
   const restarts: { readonly namespace: string; readonly name: string }[] = [];
+  const awaited = new Set(services.flatMap(awaitedJobsOf));
   for (const { namespace, name, mode, hook, schedule } of services) {
     if (!names.includes(name)) continue;
     if (!isJobMode(mode) || hook !== undefined) restarts.push({ namespace, name });
-    else if (schedule === undefined)
+    else if (schedule === undefined && !awaited.has(name))
       note(
         `notice: ${name} is a job, and runs again only if it has changed. To run it: skein job run ${namespace}/${name}\n`,
       );

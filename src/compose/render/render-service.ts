@@ -26,16 +26,12 @@ import type {
 } from "../../model/spec/service-spec.ts";
 import { renderAutoscale } from "../compile/deploy/autoscale.ts";
 import { defaultRetries } from "../compile/deploy/compile-job.ts";
+import { serverDeployKeys } from "../compile/deploy/compile-restart-rules.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 import { withExtensions } from "../load/extensions.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderFileReferences } from "./render-files.ts";
 import type { VolumeRenderer } from "./render-mounts.ts";
-import {
-  fitsWithoutDeploy,
-  renderDeviceRequest,
-  renderWithoutDeploy,
-} from "./render-without-deploy.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 export type ServiceRenderContext = {
@@ -47,8 +43,8 @@ export type ServiceRenderContext = {
 export function renderService(spec: ServiceSpec, context: ServiceRenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
-  const hasDeploy = Object.keys(deploy).length > 0;
-  const omitsDeploy = spec.mayComplete !== undefined && fitsWithoutDeploy(spec, deploy);
+  // `deploy.replicas` would make a service that may complete restart.
+  const { replicas: scale, ...unscaled } = deploy;
   const keys = omitEmpty({
     image: template.image,
     "x-pull-policy": template.pullPolicy,
@@ -77,7 +73,7 @@ export function renderService(spec: ServiceSpec, context: ServiceRenderContext):
     ...renderHooks(template),
     stop_signal: template.stopSignal,
     stop_grace_period: omitDefault(template.stopGracePeriodMs, 10_000, durationLiteral),
-    restart: isJobMode(spec.mode) ? undefined : renderRestartKey(spec, hasDeploy),
+    restart: isJobMode(spec.mode) ? undefined : renderRestartKey(spec, deploy),
     "x-ingress": spec.ingress.map(({ host, path, port, options, https }) => ({
       host,
       path,
@@ -93,7 +89,7 @@ export function renderService(spec: ServiceSpec, context: ServiceRenderContext):
     "x-failover": renderFailover(spec),
     "x-priority": spec.placement.priority,
     ...renderJob(spec),
-    ...(omitsDeploy ? renderWithoutDeploy(spec) : { deploy }),
+    ...(spec.mayComplete ? { scale, deploy: unscaled } : { deploy }),
   });
   // Extensions are kept verbatim, since an empty one may be meaningful.
   return withExtensions(keys, spec.extensions ?? {});
@@ -126,14 +122,14 @@ function renderDeploy(spec: ServiceSpec): Keys {
 type Restart = ServiceSpec["template"]["restart"];
 
 /** Renders `restart`, if that key can express the policy. */
-function renderRestartKey(spec: ServiceSpec, hasDeploy: boolean): string | undefined {
+function renderRestartKey(spec: ServiceSpec, deploy: Keys): string | undefined {
   const { template, onlyReportsHealth, mayComplete, ingress, autoscale } = spec;
   const { condition, maxAttempts } = template.restart;
   if (!isPlain(template.restart)) return undefined;
   if (condition === "any") {
     if (mayComplete !== undefined) return undefined;
-    const wouldComplete =
-      mayBeOneShot(template) && !hasDeploy && ingress.length === 0 && !autoscale;
+    const isServer = serverDeployKeys.some((key) => key in deploy);
+    const wouldComplete = mayBeOneShot(template) && !isServer && ingress.length === 0 && !autoscale;
     // With `x-behavior: compose`, this is not the default.
     return onlyReportsHealth || wouldComplete ? "always" : undefined;
   }
@@ -252,7 +248,9 @@ function renderNodeNames({ placement }: ServiceSpec): readonly string[] {
 /** Renders device requests and generic resources as keys of `deploy.resources.reservations`. */
 function renderDeviceRequests(template: TaskTemplate): Record<string, Json> {
   return omitEmpty({
-    devices: template.deviceRequests?.map(renderDeviceRequest),
+    devices: template.deviceRequests?.map(({ capabilities, driver, count, ids, options }) =>
+      omitEmpty({ capabilities, driver, count, device_ids: ids, options }),
+    ),
     generic_resources: template.genericResources?.map(({ kind, count }) => ({
       discrete_resource_spec: { kind, value: count },
     })),

@@ -212,7 +212,7 @@ const supportedServiceKeys: SectionSchema = {
   restart: supported(
     optionalText,
     "on-failure:3",
-    "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`. Default `always`, but a service without `deploy`, ports or a health check is complete once it exits with 0.",
+    "`no`, `always`, `on-failure`, `on-failure:ATTEMPTS` or `unless-stopped`. Default `always`, but a service without ports, routes, `deploy.replicas` or `deploy.mode` is complete once it exits with 0.",
   ),
   stop_signal: supported(
     optionalText,

@@ -54,7 +54,7 @@ export async function promote(
     ...versionPrecondition(Object.fromEntries(versions)),
     nowMs: deps.clock.now(),
   };
-  const changes = describeRedeploys(state, diffs, { specs, restart: [] });
+  const changes = describeRedeploys(state, diffs, specs);
   const images = specs.map(({ name, template: { image } }) => ({
     name,
     image,

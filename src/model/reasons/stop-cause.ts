@@ -49,7 +49,7 @@ export const stopCauseSchema = z.discriminatedUnion("code", [
 
   // The task is no longer wanted.
   z.object({ code: z.literal("scaled_down"), replicas: z.number() }),
-  z.object({ code: z.enum(["never_ready", "duplicate", "deleted", "evicted"]) }),
+  z.object({ code: z.enum(["never_ready", "duplicate", "deleted", "evicted", "runs_again"]) }),
   z.object({ code: z.enum(["service_stopped", "service_removed", "became_job", "left_job"]) }),
 
   // Jobs.
@@ -65,8 +65,8 @@ export type StopCause = Readonly<z.infer<typeof stopCauseSchema>>;
 export const maxStopReasonLength = 500;
 
 /**
- * The sentence for a stop. `apply` itself stores those of `deleted`, `evicted`, `data_elsewhere` and
- * `volume_locked`, so rewording one of these needs a new cluster version.
+ * The sentence for a stop. `apply` itself stores those of `deleted`, `evicted`, `runs_again`,
+ * `data_elsewhere` and `volume_locked`, so rewording one of these needs a new cluster version.
  */
 export function formatStopCause(cause: StopCause, failure?: TaskFailure): string {
   switch (cause.code) {
@@ -120,6 +120,8 @@ export function formatStopCause(cause: StopCause, failure?: TaskFailure): string
       return "Deleted on request.";
     case "evicted":
       return "Evicted on request.";
+    case "runs_again":
+      return "It had ended, and a deploy runs it again.";
     case "service_stopped":
       return "The service was stopped.";
     case "service_removed":

@@ -3,16 +3,11 @@
 
 import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
-type ContainerTemplate = Pick<
-  TaskTemplate,
-  "restart" | "exposedPorts" | "hostPorts" | "healthCheck" | "imageHealthTiming"
->;
+type ContainerTemplate = Pick<TaskTemplate, "restart" | "exposedPorts" | "hostPorts">;
 
-/** Whether a container always restarts, although no port or health check shows it to be a server. */
-export function mayBeOneShot(template: ContainerTemplate): boolean {
-  const { restart, exposedPorts, hostPorts, healthCheck, imageHealthTiming } = template;
-  const isChecked = healthCheck !== undefined || imageHealthTiming !== undefined;
-  return restart.condition === "any" && exposedPorts.length + hostPorts.length === 0 && !isChecked;
+/** Whether a container always restarts, although no port shows it to be a server. */
+export function mayBeOneShot({ restart, exposedPorts, hostPorts }: ContainerTemplate): boolean {
+  return restart.condition === "any" && exposedPorts.length + hostPorts.length === 0;
 }
 
 /**

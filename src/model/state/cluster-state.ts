@@ -87,6 +87,8 @@ export type RevisionRecord = {
   readonly skipsRun?: true;
   /** The `rollback_config` of the spec that a rollback has replaced, which governs that rollback. */
   readonly rollback?: RolloutSpec;
+  /** The job only runs again, which is no update to the services that depend on it. */
+  readonly isRerun?: true;
   /** The container ports that published ports and routes led to until then, where it changed them. */
   readonly replacedTargets?: Readonly<Record<string, number>>;
   /** The rollout failed, so the revision is never a default rollback target. */

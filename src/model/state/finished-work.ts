@@ -73,6 +73,14 @@ export function isServiceComplete(state: ClusterState, service: Service): boolea
   return tasks.every(isComplete) && count >= Math.max(1, desiredReplicas(service));
 }
 
+/** Whether all replicas of a long-running service have completed, or have failed for good. */
+export function hasEnded(state: ClusterState, service: Service): boolean {
+  if (isServiceComplete(state, service)) return true;
+  const tasks = listCurrentTasks(state, serviceKeyOf(service.spec));
+  const hasFailed = tasks.some(({ result }) => result?.outcome === "failed");
+  return hasFailed && tasks.every(({ result }) => result !== undefined);
+}
+
 function listCurrentTasks(state: ClusterState, key: ServiceKey): readonly Task[] {
   return tasksOf(state, key).filter(({ desired }) => desired === "running");
 }

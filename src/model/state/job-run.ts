@@ -56,6 +56,8 @@ export type JobRun = {
   readonly isDeleted?: true;
   /** A user deleted it, which ends its alert. */
   readonly isDismissed?: true;
+  /** Its database has since got other data, so the next deploy runs the job again. */
+  readonly isOutdated?: true;
 };
 
 /** The limit that the failed run of a batch job or hook has exceeded. */

@@ -40,6 +40,23 @@ export function startDueRuns(
     : startScheduled(draft, key, service, runs);
 }
 
+/** Whether a run that repeats its revision for a deploy has to wait for the job's dependencies. */
+export function awaitsDependency(
+  draft: PlanDraft,
+  key: ServiceKey,
+  service: Service,
+  run: JobRun,
+): boolean {
+  if (run.trigger !== "deploy" || run.revision !== service.revision) return false;
+  // An interrupted run has to end, whatever its dependencies do.
+  if (run.attempts !== undefined) return false;
+  const isEarlier = (each: JobRun) => each.revision === run.revision && each.number < run.number;
+  if (!isWithheld(service) && !service.runs?.some(isEarlier)) return false;
+  const unmet = findUnmetDependency(draft, key, service);
+  if (unmet !== undefined) draft.explain(explainDependency({ service: key, slot: 1 }, unmet));
+  return unmet !== undefined;
+}
+
 function startRevision(
   draft: PlanDraft,
   key: ServiceKey,

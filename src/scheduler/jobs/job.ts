@@ -25,7 +25,7 @@ import { countByNode, type PlanDraft } from "../plan-draft.ts";
 import { mustLeaveNode } from "../slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { deleteExpiredRuns, findExceededLimit, type RunEnd } from "./batch.ts";
-import { startDueRuns } from "./job-schedule.ts";
+import { awaitsDependency, startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
 
@@ -65,7 +65,7 @@ export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mod
   const runs = startDueRuns(draft, key, service);
   for (const run of runs) {
     if (draft.isFull) return;
-    if (run.state !== "active") continue;
+    if (run.state !== "active" || awaitsDependency(draft, key, service, run)) continue;
     const input = { key, service, mode, run };
     if (endOverdueHook(draft, input)) continue;
     if (batch) advanceBatchRun(draft, input, batch);

@@ -98,7 +98,7 @@ const cases: Readonly<Record<string, readonly Expectation[]>> = {
       lacks: /job run/,
     },
     { line: "skein up", status: 1, shows: "…\n…Run 3 of migrate failed…\n…" },
-    { services: migrating(1, "succeed"), line: "skein up", shows: "…\nno changes\n…" },
+    { services: migrating(1, "succeed"), line: "skein up", shows: "…\n= …/migrate runs again\n…" },
   ],
   "a migration that fails in a first deploy can be run again": [
     {

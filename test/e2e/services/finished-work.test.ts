@@ -9,7 +9,7 @@ import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = testHostsUnavailable() ?? false;
 
-t.test("finished work stays finished", { skip, timeout: 280_000 }, async (t) => {
+t.test("finished work runs again only on request", { skip, timeout: 280_000 }, async (t) => {
   await using hosts = await TestHosts.start(1);
   const watch = new ClusterObserver(t, hosts, [1]);
   await watch.startCluster();
@@ -48,8 +48,7 @@ t.test("finished work stays finished", { skip, timeout: 280_000 }, async (t) => 
   await watch.until("the stopped worker runs again", 30_000, () => /worker worker/.test(starts()));
 
   succeeds(await setSecret("two"));
-  succeeds(await up("shop", services));
-  t.equal(starts(), "load seed worker worker", "after a new secret value and an unchanged deploy");
+  t.equal(starts(), "load seed worker worker", "after a new secret value");
 
   writeFileSync(at("phrase"), "correct horse battery staple");
   const backup = [at("backup.json"), "--passphrase-file", at("phrase")];
@@ -59,10 +58,11 @@ t.test("finished work stays finished", { skip, timeout: 280_000 }, async (t) => 
   succeeds(restored);
   t.match(restored.stderr, "skein job run shop/load");
   t.equal(starts(), "load seed worker worker worker", "after a restore");
-  succeeds(await up("shop", services));
   succeeds(await skein("start", "shop/seed"));
   succeeds(await skein("job", "run", "shop/load"));
   t.equal(starts(), "load load seed seed worker worker worker", "on request");
+  succeeds(await up("shop", services));
+  t.equal(starts(), "load load seed seed seed worker worker worker", "up runs only the service");
 
   writeFileSync(at("starts"), "");
   const limited = { bad: { ...program("bad", "exit 3"), restart: "on-failure:2" } };

@@ -50,7 +50,7 @@ t.test("an upgrade lists whom each default affects, when, and what keeps it", as
   t.match(text, /next deploy, or at the next change of a Kubernetes object or in a Git source:/);
   t.match(
     text,
-    /shop\/web\n.*exits with 0\..* whose file has `restart` or `deploy` does not change/,
+    /shop\/web\n.*exits with 0.* whose file has a restart policy, `replicas` or `mode` does not change/,
   );
 });
 

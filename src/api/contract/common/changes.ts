@@ -13,6 +13,7 @@ export const fieldChangeSchema = z.object({
 export const changeSchema = z.object({
   namespace: z.string(),
   name: z.string(),
+  /** With `none`, `details` is empty unless finished work runs again. */
   action: z.enum(["create", "update", "none"]),
   details: z.array(z.string()),
   /** For an update: `details` as data, in the same order. */

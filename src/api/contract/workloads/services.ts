@@ -202,6 +202,11 @@ export const routes = {
       remove: z.array(serviceParams).max(1_000).optional(),
       /** Those of `services` that get new containers even if they are unchanged. */
       restart: z.array(serviceParams).max(1_000).optional(),
+      /**
+       * Unchanged work to run again. `finished`: the migrations among `services`, and those that
+       * have ended, as `up` does. `outdated`: the namespace's migrations whose database is new.
+       */
+      rerun: z.enum(["finished", "outdated"]).optional(),
       /** Those of `services` that had finished in a backup. If they are new, they do not run. */
       finished: z.array(finishedServiceSchema).max(1_000).optional(),
       /** Overrides the services' pull policies for this request. */

@@ -69,7 +69,7 @@ export async function syncServices(sync: ServiceSync, project: RenderedCompose):
 
 /**
  * Adds `mayComplete` to the digest, so that a commit can change only that. A service that release
- * 0.5 has deployed keeps its digest until another input changes.
+ * 0.5, or with a health check 0.6, has deployed keeps its digest until another input changes.
  */
 function digestOf(progress: SyncProgress, { spec, digest }: RenderedCompose["services"][number]) {
   const { applied } = progress.entryOf({ kind: composeKind, name: spec.name });
@@ -268,11 +268,14 @@ async function applyServices(
     ...predecessors.filter((old) => progress.isStillRemovable(old)),
     ...listReturnedServices(progress, namespace, prepared),
   ];
+  // Correcting a replica count must not repeat a migration that has failed.
+  const mayMigrate = writes.some((each) => progress.isChanged(each) || !progress.findLive(each));
   const body = {
     services: writes.map((each) => adaptToLive(each, progress)),
     remove: removed.map(({ name }) => ({ namespace, name })),
     // A concurrent stop, rollback or removal fails the write, and the next attempt respects it.
     versions: readVersions(sync, [...writes, ...removed]),
+    ...(mayMigrate && { rerun: "outdated" as const }),
     dryRun: isDryRun,
   };
   const applied = await client.call("applyServices", { query: { queue: "false" }, body, signal });

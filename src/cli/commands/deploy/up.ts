@@ -3,7 +3,7 @@
 import { type DeployOptions, deploy } from "../../../client/deploy/deploy.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec/index.ts";
-import { describeChanges } from "../../output/format-changes.ts";
+import { describeChanges, startsOrChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
@@ -126,7 +126,7 @@ export async function up(
     await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
     await warnOfNetwork(session, [namespace]);
-    if (!isJson && applied.changes.some(({ action }) => action !== "none"))
+    if (!isJson && applied.changes.some(startsOrChanges))
       session.note(
         `accepted, but may not be running yet. To wait for it: skein rollout status -n ${namespace}\n`,
       );

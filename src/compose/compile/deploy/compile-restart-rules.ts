@@ -16,9 +16,7 @@ export function withRestartRules(
   const longRunning = containersOf(template).filter(({ role }) => role !== "init");
   const oneShot = longRunning.filter((each) => {
     const section = sectionOf(each.name);
-    return (
-      section && !section.has("restart") && !section.has("deploy") && mayBeOneShot(each.template)
-    );
+    return section && !asksToKeepRunning(section) && mayBeOneShot(each.template);
   });
   // The main container ends its whole pod.
   const mayEnd = oneShot.length === longRunning.length && ingress.length === 0 && !autoscale;
@@ -26,4 +24,12 @@ export function withRestartRules(
     .filter(({ role }) => mayEnd || role !== "main")
     .map(({ name }) => name);
   return { ...spec, ...(givesUp && { givesUp }), ...(mayComplete.length > 0 && { mayComplete }) };
+}
+
+/** The keys of `deploy` that only a server has. Limits and placement suit a seed as well. */
+export const serverDeployKeys = ["restart_policy", "replicas", "mode"] as const;
+
+function asksToKeepRunning(service: Section): boolean {
+  const deploy = service.child("deploy");
+  return service.has("restart") || serverDeployKeys.some((key) => deploy?.has(key));
 }

@@ -8,9 +8,10 @@ export const finishedWorkDefaults: readonly ChangedDefault[] = [
   {
     when: "deploy",
     change:
-      "A service without `restart`, `deploy`, ports or a health check is complete once it exits with 0.",
+      "A service without a restart policy, `replicas`, `mode`, ports or routes is complete once it exits with 0, also if it has a health check or other keys under `deploy`.",
     remedy: "write `restart: always`",
-    listCaveat: "A listed service whose file has `restart` or `deploy` does not change.",
+    listCaveat:
+      "A listed service whose file has a restart policy, `replicas` or `mode` does not change.",
     hasOldDefault: repeatsAfterSuccess,
     hasNewDefault: (spec) => spec.mayComplete !== undefined,
   },

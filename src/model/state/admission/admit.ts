@@ -61,6 +61,7 @@ export function admit(
     case "put_services":
       return (
         firstDenial(command.remove ?? [], (key) => checkService(tenant, key)) ??
+        firstDenial(command.rerun ?? [], (key) => checkService(tenant, key)) ??
         checkTemplateSize(state, command.specs) ??
         firstDenial(
           allocatePorts(

@@ -131,6 +131,7 @@ function isRefused(restore: Restore, command: Command, before: ClusterState, aft
     });
     const startsHeld = listHeldServices(restore).some(({ key }) => {
       const spec = after.services.get(key)?.spec;
+      if (command.rerun?.includes(key)) return true;
       return spec !== undefined && !runsOncePerRevision(spec) && !isHalted(spec);
     });
     return updatesDatabase || (startsHeld && !command.onlyNew);

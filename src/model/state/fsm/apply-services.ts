@@ -24,6 +24,7 @@ import { findOutrunDatabase } from "../releases/database-revision.ts";
 import { keepOrphans } from "../releases/orphans.ts";
 import { addRedeploys, findInterruptedMigration } from "../releases/redeploys.ts";
 import { isReleased } from "../releases/release.ts";
+import { startReruns } from "../reruns.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
 import { withScalingRule } from "../scheduling/scaling-rules.ts";
@@ -94,9 +95,9 @@ export function putServices(
   const orphans = (remove ?? [])
     .flatMap((key) => (services.has(key) ? [] : (state.services.get(key) ?? [])))
     .filter(({ spec }) => hasReleases && !onlyNew && isReleased(spec));
-  if (orphans.length === 0) return accepted({ ...removal.state, services });
+  if (orphans.length === 0) return accepted(startReruns({ ...removal.state, services }, command));
   const kept = keepOrphans(state, services, { specs: allocated, orphans, nowMs });
-  return accepted(withoutServices({ ...state, services: kept }, []));
+  return accepted(startReruns(withoutServices({ ...state, services: kept }, []), command));
 }
 
 /** A service that an API object owns is replaced only through that object, and no other is. */

@@ -205,6 +205,7 @@ export const commandSchema = z.discriminatedUnion("kind", [
     specs: z.array(serviceSpecSchema),
     remove: z.array(serviceKeySchema).optional(),
     restart: z.array(serviceKeySchema).optional(),
+    rerun: z.array(serviceKeySchema).optional(),
     finished: z.array(finishedServiceSchema).optional(),
     release: releaseOriginSchema.optional(),
     onlyNew: z.boolean().optional(),

@@ -113,6 +113,8 @@ export type Command =
       readonly remove?: readonly ServiceKey[];
       /** The submitted services that get new containers even if their templates are unchanged. */
       readonly restart?: readonly ServiceKey[];
+      /** The finished jobs and services that run again. See `listReruns`. */
+      readonly rerun?: readonly ServiceKey[];
       /** The services that a restore creates as finished, and the finished jobs that they await. */
       readonly finished?: readonly FinishedService[];
       readonly release?: ReleaseOrigin;

@@ -62,8 +62,8 @@ function wasChangedAt({ version, revisions = [] }: Service, index: number): bool
 function matchesCommand(command: Command, services: readonly (Service | undefined)[]): boolean {
   switch (command.kind) {
     case "put_services":
-      // A restart changes no spec.
-      if (command.restart !== undefined) return false;
+      // A restart or rerun changes no spec.
+      if (command.restart !== undefined || command.rerun !== undefined) return false;
       // Removed services follow the submitted ones, and have no spec on either side.
       return services.every((service, i) => sameValue(service?.spec, command.specs[i]));
     case "remove_services":

@@ -5,6 +5,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { checkStateSize } from "../limits/check-state-size.ts";
 import { checkMeteredQuotas } from "../objects/metered-quota.ts";
+import { markOutdatedRuns } from "../outdated-runs.ts";
 import { recordReleases } from "../releases/record-releases.ts";
 import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
@@ -53,6 +54,8 @@ const passes: readonly Pass[] = [
   (applied, { cause }) => reconcileStorage(cause, applied),
   // After objects and storage: it binds the claims that remain, and discards spent volumes.
   (applied, { before, command }) => reconcileClaims(before, command, applied),
+  // After storage and claims, which may discard data. No other pass reads the marks.
+  (applied, { before, command }) => markOutdatedRuns(before, command, applied),
   // It follows removed tasks, and no other pass reads the edits.
   (applied, { before }) => reconcilePodEdits(before, applied),
   // After claims: a volume that was just provisioned or bound gets its claim's settings.

@@ -5,7 +5,12 @@ import { editMap } from "../../../lib/persistent-map.ts";
 import { awaitedJobsOf, runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
 import type { CommandOf } from "../apply-result.ts";
-import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import {
+  type ClusterState,
+  type RevisionRecord,
+  type Service,
+  serviceKeyOf,
+} from "../cluster-state.ts";
 import { addRevision, markOutgoingRevision } from "../fsm/apply-rollback.ts";
 import {
   findDeployedRevision,
@@ -24,25 +29,33 @@ type Put = CommandOf<"put_services">;
 /** Adds the restarts and reruns of a deploy to the services as its specs leave them. */
 export function addRedeploys(before: ClusterState, after: Services, command: Put): Services {
   if (command.release?.source !== undefined) return markRestored(before, after, command);
-  const { specs, restart = [], finished = [], nowMs } = command;
+  const { specs, restart = [], rerun = [], remove = [], finished = [], nowMs } = command;
   const services = editMap(after);
   const isRevised = (key: ServiceKey) =>
     before.services.get(key)?.revision !== services.get(key)?.revision;
-  const redeploy = (key: ServiceKey, cause: "submitted" | "restart") => {
+  const redeploy = (key: ServiceKey, origin: Pick<RevisionRecord, "cause" | "isRerun">) => {
     const service = services.get(key);
     if (service === undefined || isRevised(key) || service.spec.isStopped) return;
-    const record = { index: before.index, atMs: nowMs, cause };
+    const record = { index: before.index, atMs: nowMs, ...origin };
     const next = addRevision(markOutgoingRevision(before, service), service.spec.template, record);
     services.set(key, { ...next, updatedAtMs: nowMs, rollout: "normal" });
   };
   const submitted = new Set(specs.map(serviceKeyOf));
-  for (const key of restart) if (submitted.has(key)) redeploy(key, "restart");
-  for (const key of listOwedRuns(before, specs)) redeploy(key, "submitted");
+  for (const key of restart) if (submitted.has(key)) redeploy(key, { cause: "restart" });
+  for (const key of listOwedRuns(before, specs)) redeploy(key, { cause: "submitted" });
   // As in Compose, the hooks of a service run again when a deploy replaces its containers.
   const restored = new Set(finished.map(serviceKeyOf));
   for (const spec of specs.filter((each) => isRevised(serviceKeyOf(each)))) {
     const hooks = findHooks(after, spec).map((hook) => serviceKeyOf(hook.spec));
-    for (const key of hooks) if (!restored.has(key)) redeploy(key, "submitted");
+    for (const key of hooks) if (!restored.has(key)) redeploy(key, { cause: "submitted" });
+  }
+  // A migration is a member of the release, if there is one, so that its failure undoes that.
+  const isChanged = (key: ServiceKey) => services.get(key)?.version === before.index;
+  if (remove.length > 0 || submitted.values().some(isChanged)) {
+    for (const key of rerun) {
+      const spec = services.get(key)?.spec;
+      if (spec && runsOncePerRevision(spec)) redeploy(key, { cause: "submitted", isRerun: true });
+    }
   }
   return services.finish();
 }

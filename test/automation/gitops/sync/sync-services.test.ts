@@ -119,3 +119,23 @@ t.test("a commit that only adds or removes `restart: always` is deployed", async
   t.strictSame(await deploy("restart: always"), [1, undefined]);
   t.strictSame(await deploy(""), [1, [""]]);
 });
+
+t.test("a commit runs an unchanged migration only if its database is new", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const { cluster } = shop.kube;
+  const deploy = async (volume: string, image: string) => {
+    const { services } = parseValid(`name: shop
+services:
+  db: {image: "db:1", volumes: ["${volume}:/data"]}
+  migrate: {image: "migrate:1", depends_on: [db]}
+  web: {image: "${image}", depends_on: {migrate: {condition: service_completed_successfully}}}
+volumes: {${volume}: {}}`);
+    await sync(shop, services);
+    shop.kube.run();
+    return cluster.state.services.get(serviceKey("shop", "migrate"))?.revision;
+  };
+  t.equal(await deploy("first", "web:1"), 1);
+  t.equal(await deploy("first", "web:2"), 1);
+  t.equal(await deploy("second", "web:2"), 2);
+  t.equal(await deploy("second", "web:2"), 2);
+});
