@@ -24,7 +24,7 @@ const load = {
 
 const removeOrphans = [
   "--remove-orphans",
-  "also remove the namespace's services that are not in the file, except unscheduled jobs",
+  "also remove the namespace's services that are not in the file, except the jobs of `skein run`",
 ] as const;
 
 /** Returns milliseconds. A bare number means seconds, as in Compose. */

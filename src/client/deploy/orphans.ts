@@ -1,7 +1,7 @@
 import { DeployError } from "../../api/client/deploy-context.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
-import { isJobMode, type ServiceSpec } from "../../model/spec/index.ts";
+import { isJobMode, oneOffOrigin, type ServiceSpec } from "../../model/spec/index.ts";
 
 /**
  * Returns the services that `--remove-orphans` removes: those that are in no profile of the files.
@@ -17,7 +17,12 @@ export function findOrphans(
       "Cannot determine the orphans: the file is invalid with all profiles enabled. Omit --remove-orphans or unset COMPOSE_REMOVE_ORPHANS, and remove services by name.",
     );
   }
-  return deployed.filter(({ name, spec }) => !known.has(name) && isManifestService(spec));
+  return deployed.filter(({ name, spec }) => !known.has(name) && isFromFile(spec));
+}
+
+/** A hook goes with its service, and no file has a job of `skein run` or a Kubernetes workload. */
+function isFromFile(spec: ServiceSpec): boolean {
+  return spec.owner === undefined && spec.hook === undefined && oneOffOrigin(spec) === undefined;
 }
 
 /** The services of all profiles. Undefined if the profiles cannot be read together. */
@@ -28,7 +33,7 @@ export function listDeclaredServices(files: ParseManifestOptions): ReadonlySet<s
     : new Set(parsed.manifest.services.map(({ name }) => name));
 }
 
-/** False for a one-off job, such as `skein run` creates, and for a Kubernetes workload. */
+/** False for a job without a schedule, which ends by itself, and for a Kubernetes workload. */
 export function isManifestService({ schedule, mode, owner }: ServiceSpec): boolean {
   return owner === undefined && (schedule !== undefined || !isJobMode(mode));
 }
