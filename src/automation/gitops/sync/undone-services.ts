@@ -1,7 +1,7 @@
 // Finds the unchanged services that a commit deploys again, so that the project moves as a whole.
 
 import { awaitedJobsOf } from "../../../model/spec/index.ts";
-import { wasSavedRolledBack } from "../../../model/state/automation/source-drift.ts";
+import { classifyDrift, wasSavedRolledBack } from "../../../model/state/automation/source-drift.ts";
 import {
   composeKind,
   type ResourceName,
@@ -24,12 +24,13 @@ export function listUndoneServices(
   declared: readonly Desired[],
 ): readonly Desired[] {
   const names = new Set(declared.map(({ name }) => name));
-  const removesService = progress.inventory.resources.some(
-    ({ kind, name, isRemoved }) => kind === composeKind && !isRemoved && !names.has(name),
+  // It removes a service, or declares one again that an earlier commit has removed.
+  const changesServices = progress.inventory.resources.some(
+    ({ kind, name, isRemoved = false }) => kind === composeKind && isRemoved === names.has(name),
   );
-  const isRolledBack = (each: Desired) => progress.findDrift(each) === "rolled_back";
+  const isRolledBack = (each: Desired) => hasGoneBack(progress, each);
   const isRelease =
-    removesService ||
+    changesServices ||
     declared.some(
       (each) => progress.isChanged(each) || (isRolledBack(each) && progress.needsWrite(each)),
     );
@@ -84,8 +85,14 @@ function isUndone(progress: SyncProgress, desired: Desired): boolean {
   if (release.outcome === "failed" && !member.isDone) return true;
   if (release.outcome !== "rolled_back" && release.cause !== "rollback") return false;
   return (
-    progress.findDrift(desired) === "rolled_back" ||
+    hasGoneBack(progress, desired) ||
     service.rollout === "rolled_back" ||
     service.pauseCause === "failed"
   );
+}
+
+/** The commit declares the service, so it no longer counts that an earlier one has removed it. */
+function hasGoneBack(progress: SyncProgress, desired: Desired): boolean {
+  const { isRemoved: _earlier, ...entry } = progress.entryOf(desired);
+  return classifyDrift(entry, progress.findLive(desired)) === "rolled_back";
 }

@@ -364,8 +364,11 @@ function buildMember(
   const { spec, revision } = service;
   const key = serviceKey(spec.namespace, spec.name);
   const old = before.services.get(key);
-  const isStopped =
+  const wasLeftOut = old && isHalted(old.spec) && findMembership(before, key)?.member.isStopped;
+  const isStoppedNow =
     chooseCause(command) === "rollback" && isHalted(spec) && old && !isHalted(old.spec);
+  // If the removal of a service that was left out fails, its stop must not pass for a user's.
+  const isStopped = isStoppedNow || (wasLeftOut && spec.awaitsRemoval);
   const member = {
     name: spec.name,
     revision,
@@ -373,7 +376,6 @@ function buildMember(
     ...(isStopped && { isStopped }),
   };
   // The side that runs lacks a service that a release has stopped, so it joins as a new one.
-  const wasLeftOut = old && isHalted(old.spec) && findMembership(before, key)?.member.isStopped;
   if (wasLeftOut && !isHalted(spec) && chooseCause(command) !== "rollback") return member;
   if (old?.revision === revision) return { ...member, previous: revision, isDone: true };
   const done = isWithheld(service) && ({ isDone: true } as const);

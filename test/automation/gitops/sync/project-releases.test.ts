@@ -230,3 +230,14 @@ t.test("a revert keeps the service that the commit before it was removing", asyn
   t.strictSame(imagesOf(shop), ["web:1", "worker:1"]);
   t.strictSame(routesOf(shop), ["web /"]);
 });
+
+for (const image of ["extra:1", "extra:2"]) {
+  t.test(`a service that was left out, and whose removal failed, starts as ${image}`, async (t) => {
+    await using shop = await SyncedCluster.start();
+    await commit(shop, first);
+    await commit(shop, { web: "web:fails", worker: "worker:1", extra: "extra:1" });
+    await commit(shop, { web: "web:1", worker: "worker:fails" });
+    await commit(shop, { ...first, extra: image });
+    t.strictSame(imagesOf(shop), [image, "web:1", "worker:1"]);
+  });
+}
