@@ -24,7 +24,7 @@ import {
   awaitsDecision,
   canHaveClasses,
 } from "../../../model/state/routes/route-classes.ts";
-import { createRouteFinder, opensRoute } from "../../services/review/opened-routes.ts";
+import { describeOpening, listOpenedRoutes } from "../../services/review/opened-routes.ts";
 import type { Findings } from "../findings.ts";
 import type { KubeObject } from "../object.ts";
 import type { GuardContext, ObjectCommand } from "../resource.ts";
@@ -77,14 +77,10 @@ async function closeOpened(
   command: ObjectCommand,
   context: GuardContext,
 ): Promise<void> {
-  const restricted = [...listRestrictedRules(before).filter((route) => isServedBy(route, origin))];
-  if (restricted.length === 0) return;
-  const after = preview(before, command).state;
-  const findRoute = createRouteFinder(after);
+  if (!listRestrictedRules(before).some((route) => isServedBy(route, origin))) return;
   const opened: OwnedRoute[] = [];
-  for (const old of restricted) {
-    const next = findRoute(old.rule);
-    if (next === undefined || !opensRoute(after, old, next)) continue;
+  for (const { old, next } of listOpenedRoutes(before, preview(before, command).state)) {
+    if (!isServedBy(old, origin)) continue;
     const name = hostRouteName(old.rule);
     const isSameRoute = hostRouteName(next.rule) === name;
     if (isSameRoute || isServedBy(next, origin)) return refuse(context.findings, name);
@@ -106,6 +102,6 @@ function listAllowed(state: ClusterState, object: StoredObject): readonly string
 function refuse(findings: Findings, subject: string): void {
   findings.forbidden(
     "metadata.annotations",
-    `${subject} is restricted, and this change would open it to everyone. Keep the restriction, or confirm with the annotation ${publicAnnotation}: "true"`,
+    describeOpening(subject, `with the annotation ${publicAnnotation}: "true"`),
   );
 }

@@ -26,8 +26,36 @@ export function isPlaceholderRoute(state: ClusterState, { rule }: OwnedRoute): b
   return rule.object !== undefined && isPlaceholder(findObject(state, rule.object));
 }
 
+type OpenedRoute = {
+  readonly old: OwnedRoute;
+  /** The route that takes over its requests, which may be a broader one. */
+  readonly next: OwnedRoute;
+};
+
+export function listOpenedRoutes(
+  before: ClusterState,
+  after: ClusterState,
+): readonly OpenedRoute[] {
+  const identify = ({ key, rule }: OwnedRoute) => `${key} ${hostRouteName(rule)}`;
+  const kept = new Set(listRestrictedRules(after).filter(isRestricted).map(identify));
+  const lost = listRestrictedRules(before)
+    .filter((route) => !kept.has(identify(route)) && !isPlaceholderRoute(before, route))
+    .toArray();
+  if (lost.length === 0) return [];
+  const findRoute = createRouteFinder(after);
+  return lost.flatMap((old) => {
+    const next = findRoute(old.rule);
+    return next !== undefined && opensRoute(after, old, next) ? { old, next } : [];
+  });
+}
+
+/** `confirmation` continues "Keep the restriction, or confirm ". */
+export function describeOpening(subject: string, confirmation: string): string {
+  return `${subject} is restricted, and this change would open it to everyone. Keep the restriction, or confirm ${confirmation}`;
+}
+
 /** Whether `next`, which takes over the requests of `old`, serves to everyone what that restricted. */
-export function opensRoute(state: ClusterState, old: OwnedRoute, next: OwnedRoute): boolean {
+function opensRoute(state: ClusterState, old: OwnedRoute, next: OwnedRoute): boolean {
   if (!isRestricted(old) || isRestricted(next)) return false;
   if (splitServiceKey(next.key).namespace !== splitServiceKey(old.key).namespace) return false;
   if (next.key === old.key || hostRouteName(next.rule) === hostRouteName(old.rule)) return true;

@@ -28,10 +28,10 @@ import type { ProtectionDeps } from "../protection/review.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { describeGainedAccess } from "./gained-access.ts";
 import {
-  createRouteFinder,
+  describeOpening,
   isPlaceholderRoute,
   isRestricted,
-  opensRoute,
+  listOpenedRoutes,
 } from "./opened-routes.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
@@ -49,7 +49,7 @@ export function reviewRestrictions(
     .filter(isRestricted);
   const reviewed = [...new Set([...changed, ...submitted])];
   return [
-    ...reviewOpened(change, listDiffering(before, after)),
+    ...reviewOpened(change),
     ...toWarnings(describeGainedAccess(change)),
     ...toWarnings(changed.length > 0 ? describeStaleNodes(change) : []),
     ...toWarnings(reviewed.flatMap((route) => describeAuthenticator(change, route))),
@@ -74,33 +74,24 @@ function listDiffering(
   );
 }
 
-/** An older manifest can open a route unnoticed, also by leaving its path to a broader route. */
-function reviewOpened(change: ProposedChange, replaced: readonly OwnedRoute[]): readonly Finding[] {
-  const { after } = change;
-  if (replaced.length === 0) return [];
-  const findRoute = createRouteFinder(after);
-  return replaced.flatMap((old): Finding | [] => {
-    const { key, rule } = old;
-    const next = findRoute(rule);
-    if (next === undefined || isPlaceholderRoute(after, next)) return [];
-    if (splitServiceKey(next.key).namespace !== splitServiceKey(key).namespace) return [];
-    const refusal = checkOpening(change, old, next);
-    return refusal === undefined ? [] : { kind: "error", code: "conflict", message: refusal };
-  });
+/** The Kubernetes API checks its objects itself, since only it can read their confirmation. */
+function reviewOpened(change: ProposedChange): readonly Finding[] {
+  const findings: Finding[] = [];
+  for (const { old, next } of listOpenedRoutes(change.before, change.after)) {
+    if (old.rule.object !== undefined || !isVisible(change, splitServiceKey(old.key))) continue;
+    const message = checkOpening(change, hostRouteName(old.rule), next);
+    if (message !== undefined) findings.push({ kind: "error", code: "conflict", message });
+  }
+  return findings;
 }
 
-/** Returns why a Compose service may not open its route. */
-function checkOpening(
-  change: ProposedChange,
-  old: OwnedRoute,
-  next: OwnedRoute,
-): string | undefined {
-  // The Kubernetes API has checked its objects, whose annotations only it can read.
-  if (old.rule.object !== undefined) return undefined;
-  if (!opensRoute(change.after, old, next)) return undefined;
-  const name = hostRouteName(old.rule);
+/** Returns why a Compose service may not leave a restricted route to `next`. */
+function checkOpening(change: ProposedChange, name: string, next: OwnedRoute): string | undefined {
   if (next.rule.options?.allow === undefined)
-    return `${name} is restricted, and this change would open it to everyone. Keep the restriction, or confirm by giving the route \`allow: [0.0.0.0/0, "::/0"]\`, or those ranges in Traefik's ipAllowList.`;
+    return describeOpening(
+      name,
+      'by giving the route `allow: [0.0.0.0/0, "::/0"]`, or those ranges in Traefik\'s ipAllowList.',
+    );
   if (runsOtherVersion(change, next.key))
     return `Without its restriction, ${name} would serve the old version of ${next.key} to everyone, and keep doing so if the update fails. Deploy the new version with the restriction, and lift that once the rollout is complete.`;
   return undefined;
