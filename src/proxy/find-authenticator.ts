@@ -14,8 +14,7 @@ import {
 } from "../model/state/index.ts";
 import { namespaceLabels } from "../model/state/objects/stored-object.ts";
 import { ingressProxies, type Party } from "../model/state/policies/evaluate-policy.ts";
-import { activeRules, backendKeyOf, rulesByHost } from "../model/state/routes/active-rules.ts";
-import { findServiceBackend, servicesByHost } from "../model/state/routes/backends.ts";
+import { findServiceBackend, listRoutesOn } from "../model/state/routes/backends.ts";
 import { describeService, findPolicyDenial } from "./discovery/index.ts";
 import { isPathPrefix } from "./http/url-path.ts";
 import { changesPath } from "./middleware/classify-options.ts";
@@ -101,19 +100,10 @@ function listRoutesOfHost(
   state: ClusterState,
   host: string,
 ): (Target & Pick<HostRoute, "path" | "isExact" | "options">)[] {
-  const ofServices = (servicesByHost(state.services).get(host) ?? []).flatMap(({ spec }) =>
-    spec.ingress.flatMap((rule) =>
-      rule.host === host ? { ...rule, key: serviceKeyOf(spec) } : [],
-    ),
-  );
-  const ofRecords = (rulesByHost(activeRules(state)).get(host) ?? []).flatMap((rule) =>
-    rule.targets.flatMap((target) => {
-      const { backend, options } = target;
-      if (backend === undefined || rule.isFallback) return [];
-      return { ...rule, options, key: backendKeyOf(rule, target), port: backend.port };
-    }),
-  );
-  return [...ofServices, ...ofRecords];
+  return listRoutesOn(state, host).flatMap(({ key, rule }) => {
+    const port = rule.port ?? rule.backendPort;
+    return port === undefined || rule.isFallback ? [] : { ...rule, key, port };
+  });
 }
 
 /** A Compose service stands in for a missing frontend of the same name. */

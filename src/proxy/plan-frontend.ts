@@ -1,11 +1,8 @@
-// Plans a frontend's part of the route table. Its backends follow from its discovery entry.
+// Plans the backends of a frontend's ports and routes, which follow from its discovery entry.
 
 import type { ServiceKey } from "../lib/index.ts";
-import { redirectsToHttps, requiresHttps } from "../model/state/certificates/views.ts";
 import { findFrontend, findFrontendPort } from "../model/state/frontends/frontend.ts";
 import { routeToNode, serviceKeyOf, statusOf } from "../model/state/index.ts";
-import { exposureOf } from "../model/state/network/exposure.ts";
-import { findClients } from "../model/state/network/port-clients.ts";
 import {
   externalClient,
   findDeniedDirection,
@@ -13,16 +10,9 @@ import {
   type Party,
 } from "../model/state/policies/evaluate-policy.ts";
 import { resolveTaskPolicy } from "../model/state/policies/task-policy.ts";
+import { findServiceBackend, type Route } from "../model/state/routes/backends.ts";
 import {
-  type ActiveRule,
-  activeRules,
-  backendKeyOf,
-  rulesByBackend,
-} from "../model/state/routes/active-rules.ts";
-import { findServiceBackend } from "../model/state/routes/backends.ts";
-import type { RouteTarget } from "../model/state/routes/route-record.ts";
-import { usersSecretOf } from "../model/state/routes/users-secrets.ts";
-import {
+  type DiscoveryService,
   type DiscoveryTask,
   findDestination,
   listEligibleTasks,
@@ -30,85 +20,43 @@ import {
   selectBestRanked,
   targetPortOf,
 } from "./discovery/index.ts";
-import {
-  createBackendPlanner,
-  planPortRoute,
-  type RoutingInputs,
-  type ServicePlan,
-} from "./plan-routes.ts";
-import { isRoutedPort } from "./route-names.ts";
-import type { Backend, Balancing, Endpoint, HostRoute } from "./route-table.ts";
+import { type Backends, createBackendPlanner, type RoutingInputs } from "./plan-routes.ts";
+import type { Backend, Balancing, Endpoint } from "./route-table.ts";
 
-/** Like `planService`, for the key of a frontend. */
-export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
-  const frontend = findFrontend(inputs.state, key);
-  const rules = rulesByBackend(activeRules(inputs.state)).get(key) ?? [];
-  const hostRoutes = rules.flatMap((rule) => planHostRoutes(inputs, key, rule));
-  if (frontend === undefined)
-    return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
-  const { record } = frontend;
-  const discovery = planFrontendEntry(inputs, key);
-  const ports = exposureOf(inputs.state, key)
-    .ports.filter(({ port }) => isRoutedPort(port))
-    .map((exposed) => {
-      const { port } = exposed;
-      const backend = planFrontendBackend(inputs, key, port.target, {
+export function createFrontendBackends(
+  inputs: RoutingInputs,
+  key: ServiceKey,
+  discovery: DiscoveryService | undefined,
+): Backends {
+  return {
+    planPort({ target }) {
+      const backend = planFrontendBackend(inputs, key, target, {
         clients: [externalClient],
-        affinity: record.isSticky && "address",
+        affinity: findFrontend(inputs.state, key)?.record.isSticky && "address",
       });
       const isClosed = backend.endpoints.every(({ taskId }) =>
-        discovery?.tasks.find(({ id }) => id === taskId)?.closed?.includes(port.target),
+        discovery?.tasks.find(({ id }) => id === taskId)?.closed?.includes(target),
       );
-      return {
-        ...planPortRoute(port, backend, findClients(inputs, exposed)),
-        ...(isClosed && { isClosed }),
-      };
-    });
-  return { key, ports, hostRoutes, discovery };
+      return { backend, ...(isClosed && { isClosed }) };
+    },
+    planRoute: (route) => ({
+      ...planRouteBackend(inputs, key, route),
+      ...(route.options?.isH2c && { isH2c: true }),
+    }),
+  };
 }
 
-/** Plans those targets of a rule that lead to this frontend. */
-function planHostRoutes(
+function planRouteBackend(
   inputs: RoutingInputs,
   key: ServiceKey,
-  rule: ActiveRule,
-): readonly HostRoute[] {
-  const { state, nowMs } = inputs;
-  const { host, path, isExact, https } = rule;
-  const secret = usersSecretOf(rule);
-  const users = secret && inputs.routeUsers?.get(secret.id);
-  return rule.targets.flatMap((target, targetIndex) => {
-    if (backendKeyOf(rule, target) !== key) return [];
-    const options = users ? { ...target.options, users } : target.options;
-    return {
-      host,
-      path,
-      targetIndex,
-      backend: {
-        ...planTargetBackend(inputs, key, target),
-        ...(options?.isH2c && { isH2c: true }),
-      },
-      ...(isExact && { isExact }),
-      ...(options && { options }),
-      ...(https?.mode === "off" && { hasNoTls: true }),
-      ...(requiresHttps({ ...rule, options }) && { requiresHttps: true }),
-      ...(nowMs !== undefined &&
-        redirectsToHttps(state, rule, nowMs) && { redirectsToHttps: true }),
-    };
-  });
-}
-
-function planTargetBackend(
-  inputs: RoutingInputs,
-  key: ServiceKey,
-  { backend, options }: RouteTarget,
+  { backendPort, options }: Route,
 ): Backend {
-  if (backend === undefined) return { service: key, endpoints: [] };
+  if (backendPort === undefined) return { service: key, endpoints: [] };
   const affinity = options?.isSticky && "cookie";
   const service = findServiceBackend(inputs.state, key);
-  return service && typeof backend.port === "number"
-    ? createBackendPlanner(inputs, serviceKeyOf(service.spec), service)(backend.port, affinity)
-    : planFrontendBackend(inputs, key, backend.port, { clients: ingressProxies, affinity });
+  return service && typeof backendPort === "number"
+    ? createBackendPlanner(inputs, serviceKeyOf(service.spec), service)(backendPort, affinity)
+    : planFrontendBackend(inputs, key, backendPort, { clients: ingressProxies, affinity });
 }
 
 type BackendUse = {

@@ -2,8 +2,9 @@
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { countIndex, filterIndex } from "../lib/map-index.ts";
-import { coversPort, type IngressRule, type PortSpec } from "../model/spec/index.ts";
+import { coversPort, type PortSpec } from "../model/spec/index.ts";
 import { type ClusterState, type Service, tasksOnNode, templateOf } from "../model/state/index.ts";
+import type { OwnedRoute } from "../model/state/routes/backends.ts";
 
 const servicesWithRanges = filterIndex<ServiceKey, Service>(({ spec }) =>
   spec.ports.some(({ count }) => count),
@@ -44,16 +45,12 @@ export function isHttpsPortPublished({ services }: ClusterState, httpsPort = 0):
  * served by a service that publishes the HTTPS port: its own hosts, and those that predate HTTPS
  * support in the cluster.
  */
-export function hasNoTls(
-  state: ClusterState,
-  service: Service,
-  rule: IngressRule,
-  httpsPort = 0,
-): boolean {
+export function hasNoTls(state: ClusterState, { key, rule }: OwnedRoute, httpsPort = 0): boolean {
   if (rule.https !== undefined) return rule.https.mode === "off";
   if (!isHttpsPortPublished(state, httpsPort)) return false;
+  const service = state.services.get(key);
   return (
-    listPublishedTcpPorts(service).includes(httpsPort) ||
+    (service !== undefined && listPublishedTcpPorts(service).includes(httpsPort)) ||
     state.https?.plainHosts?.includes(rule.host) === true
   );
 }

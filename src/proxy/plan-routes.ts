@@ -1,9 +1,8 @@
 // Computes the parts of a node's route table from desired and observed state.
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
-import { isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
+import { isHttpPort, type PortSpec } from "../model/spec/index.ts";
 import { hasNewerRestriction } from "../model/spec/network/restrictions.ts";
-import { redirectsToHttps, requiresHttps } from "../model/state/certificates/views.ts";
 import { listCandidateFrontends, resolveTargetPort } from "../model/state/frontends/select-pods.ts";
 import {
   activeRolloutSpec,
@@ -27,22 +26,16 @@ import {
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
-import { exposureOf } from "../model/state/network/exposure.ts";
-import { findClients, listHostPortClients } from "../model/state/network/port-clients.ts";
+import { type Exposure, exposureOf } from "../model/state/network/exposure.ts";
+import { listHostPortClients } from "../model/state/network/port-clients.ts";
 import { type EntryPoint, targetOfTask } from "../model/state/network/port-targets.ts";
 import { isDownStatus } from "../model/state/observations.ts";
+import type { Route } from "../model/state/routes/backends.ts";
 import type { RouteUsers } from "../model/state/routes/users-secrets.ts";
 import { webhookBackend } from "../model/state/routes/webhook-rules.ts";
 import { findUnhealthyTraffic } from "../model/state/unhealthy-traffic.ts";
-import {
-  type DiscoveryService,
-  findDestination,
-  planDiscoveryService,
-  planLocalityTiers,
-} from "./discovery/index.ts";
-import { hasNoTls } from "./plan-https.ts";
-import { planMetering } from "./plan-metering.ts";
-import { isRelayedPort, isRoutedPort } from "./route-names.ts";
+import { type DiscoveryService, findDestination, planLocalityTiers } from "./discovery/index.ts";
+import { isRelayedPort } from "./route-names.ts";
 import type {
   Backend,
   Balancing,
@@ -105,37 +98,23 @@ type Candidate = {
   readonly isUnready?: boolean;
 };
 
-/**
- * Plans one service, with its endpoints sorted by task id. Returns undefined once nothing is left
- * of it. `findChanges` must know every input that this reads.
- */
-export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
-  const { state, httpsPort, nowMs } = inputs;
-  const service = state.services.get(key);
-  const discovery = planDiscoveryService(inputs, key);
-  if (service === undefined) return discovery && { key, ports: [], hostRoutes: [], discovery };
-  const { spec } = service;
+/** Finds the replicas behind an owner's ports and routes. */
+export type Backends = {
+  planPort(port: PortSpec): Pick<PortRoute, "backend" | "isClosed">;
+  planRoute(route: Route): Backend;
+};
+
+export function createServiceBackends(
+  inputs: RoutingInputs,
+  key: ServiceKey,
+  service: Service,
+): Backends {
   const planBackend = createBackendPlanner(inputs, key, service);
-  const ports = exposureOf(state, key).ports.flatMap((exposed) => {
-    const { port } = exposed;
-    const allow = findClients(inputs, exposed);
-    if (!isRoutedPort(port) || allow?.length === 0) return [];
-    return planPortRoute(port, planBackend(port.target, port.isSticky && "address", port), allow);
-  });
-  const hostRoutes = spec.ingress.map((rule) => {
-    const { host, path, port, options } = rule;
-    return {
-      host,
-      path,
-      backend: planBackend(port, options?.isSticky && "cookie", rule),
-      ...(hasNoTls(state, service, rule, httpsPort) && { hasNoTls: true }),
-      ...(options && { options }),
-      ...(requiresHttps(rule) && { requiresHttps: true }),
-      ...(nowMs !== undefined &&
-        redirectsToHttps(state, rule, nowMs) && { redirectsToHttps: true }),
-    };
-  });
-  return { key, ports, hostRoutes, metered: planMetering(state, service), discovery };
+  return {
+    planPort: (port) => ({ backend: planBackend(port.target, port.isSticky && "address", port) }),
+    planRoute: ({ host, path, port = 0, options }) =>
+      planBackend(port, options?.isSticky && "cookie", { host, path, port }),
+  };
 }
 
 /** Returns a function that plans the backend of one of a service's container ports. */
@@ -156,7 +135,7 @@ export function createBackendPlanner(inputs: RoutingInputs, key: ServiceKey, ser
     // A server may need its published port to become ready. A waking service's clients are held.
     const isWire = entry !== undefined && !("host" in entry) && service.spec.autoscale?.min !== 0;
     const endpoints = ready.length === 0 && isWire ? selectEndpoints(candidates ?? []) : ready;
-    const protocol = usesH2c(service.spec, target) && { isH2c: true };
+    const protocol = usesH2c(exposureOf(inputs.state, key), target) && { isH2c: true };
     const isStarting = isWire && endpoints.length === 0 && hasStartingTask(inputs, key);
     const backend = { service: key, ...protocol, endpoints, ...(isStarting && { isStarting }) };
     return withBalancing(backend, inputs, affinity);
@@ -170,10 +149,10 @@ function hasStartingTask({ state, observations }: RoutingInputs, key: ServiceKey
 }
 
 /** Declaring h2c on one port or ingress rule applies to every route to that container port. */
-function usesH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
+function usesH2c({ ports, routes }: Exposure, target: number): boolean {
   return (
-    ports.some((port) => port.isH2c && port.target === target) ||
-    ingress.some(({ port, options }) => options?.isH2c && port === target)
+    ports.some(({ port }) => port.mode === "ingress" && port.isH2c && port.target === target) ||
+    routes.some(({ port, options }) => options?.isH2c && port === target)
   );
 }
 

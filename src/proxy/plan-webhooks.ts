@@ -1,7 +1,7 @@
 // Routes the webhooks of Git sources to this node's daemon.
 
 import { taskId } from "../lib/index.ts";
-import { activeRules } from "../model/state/routes/active-rules.ts";
+import { listAllRules } from "../model/state/routes/backends.ts";
 import {
   filterRulesOfHost,
   listWebhookRules,
@@ -11,7 +11,7 @@ import { hasNoTls } from "./plan-https.ts";
 import type { RoutingInputs, ServicePlan } from "./plan-routes.ts";
 import type { Endpoint } from "./route-table.ts";
 
-/** Like `planService`. It never redirects to HTTPS, since Git hosts do not follow redirects. */
+/** Like `planOwner`. It never redirects to HTTPS, since Git hosts do not follow redirects. */
 export function planWebhooks(inputs: RoutingInputs): ServicePlan | undefined {
   const rules = listWebhookRules(inputs.state);
   if (rules.length === 0) return undefined;
@@ -34,14 +34,8 @@ function listEndpoints({ webhookPort: port }: RoutingInputs): readonly Endpoint[
 }
 
 function listTlsUses({ state, httpsPort }: RoutingInputs) {
-  const ofServices = state.services.values().flatMap((service) =>
-    service.spec.ingress.map((rule) => ({
-      host: rule.host,
-      hasNoTls: hasNoTls(state, service, rule, httpsPort),
-    })),
-  );
-  const ofRecords = activeRules(state)
-    .values()
-    .map(({ host, https }) => ({ host, hasNoTls: https?.mode === "off" }));
-  return [...ofServices, ...ofRecords];
+  return listAllRules(state)
+    .filter(({ key }) => key !== webhookBackend)
+    .map((route) => ({ host: route.rule.host, hasNoTls: hasNoTls(state, route, httpsPort) }))
+    .toArray();
 }

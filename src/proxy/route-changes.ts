@@ -1,5 +1,5 @@
 // Finds the services and nodes whose routes may differ between two sets of planner inputs.
-// Everything that `planService` reads must be compared here.
+// Everything that `planOwner` reads must be compared here.
 
 import { type NodeId, type ServiceKey, splitServiceKey } from "../lib/index.ts";
 import { diffMaps } from "../lib/persistent-map.ts";
@@ -20,13 +20,8 @@ import {
 import { listPrivateClients } from "../model/state/network/port-clients.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { listServicesWithChangedPolicies } from "../model/state/policies/task-policy.ts";
-import {
-  activeRules,
-  backendKeyOf,
-  rulesByBackend,
-  rulesByHost,
-} from "../model/state/routes/active-rules.ts";
-import { findServiceBackend, servicesByHost } from "../model/state/routes/backends.ts";
+import { activeRules, backendKeyOf, rulesByBackend } from "../model/state/routes/active-rules.ts";
+import { findServiceBackend, listRoutesOn } from "../model/state/routes/backends.ts";
 import {
   listEditedFrontends,
   listServicesWithChangedRoutes,
@@ -213,10 +208,5 @@ function listServicesWithChangedCertificates(
     const untilMs = record.certificate?.untilMs ?? 0;
     if (isValid(untilMs, before) !== isValid(untilMs, after)) hosts.push(host);
   }
-  const services = hosts.flatMap((host) => servicesByHost(after.state.services).get(host) ?? []);
-  const rules = hosts.flatMap((host) => rulesByHost(activeRules(after.state)).get(host) ?? []);
-  return [
-    ...services.map(({ spec }) => serviceKeyOf(spec)),
-    ...rules.flatMap((rule) => rule.targets.map((target) => backendKeyOf(rule, target))),
-  ];
+  return hosts.flatMap((host) => listRoutesOn(after.state, host)).map(({ key }) => key);
 }

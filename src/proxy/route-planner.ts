@@ -3,7 +3,6 @@
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { countIndex, groupIndex } from "../lib/map-index.ts";
 import { diffMaps, editMap } from "../lib/persistent-map.ts";
-import { parseFrontendKey } from "../model/state/frontends/frontend.ts";
 import { compareText, routeToNode, sameValue, tasksOf, tasksOnNode } from "../model/state/index.ts";
 import {
   findActiveAddress,
@@ -17,15 +16,14 @@ import {
   planStartupIsolation,
 } from "./discovery/index.ts";
 import { withAuthenticators } from "./plan-authenticators.ts";
-import { planFrontend } from "./plan-frontend.ts";
 import { findHttpsPortHolder } from "./plan-https.ts";
+import { planOwner } from "./plan-owner.ts";
 import { planPrivateHostPorts } from "./plan-private-ports.ts";
 import {
   mergeHostRoutes,
   planHostModeHttpPorts,
   planLocalEndpoints,
   planNodeStatus,
-  planService,
   type RoutingInputs,
   type ServicePlan,
 } from "./plan-routes.ts";
@@ -132,7 +130,7 @@ export function* replanRoutes(
 
 function planKey(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
   if (key === webhookBackend) return planWebhooks(inputs);
-  const plan = parseFrontendKey(key) ? planFrontend(inputs, key) : planService(inputs, key);
+  const plan = planOwner(inputs, key);
   return plan && withAuthenticators(inputs, plan);
 }
 

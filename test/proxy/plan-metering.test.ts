@@ -1,7 +1,7 @@
 import t from "tap";
 import { serviceKey } from "../../src/lib/index.ts";
 import type { Service } from "../../src/model/state/index.ts";
-import { planService } from "../../src/proxy/plan-routes.ts";
+import { planOwner } from "../../src/proxy/plan-owner.ts";
 import { findChanges } from "../../src/proxy/route-changes.ts";
 import { KubeHarness } from "../features/kubernetes/harness.ts";
 import { toServices } from "../parity/workload.ts";
@@ -34,7 +34,7 @@ spec:
   rules: [{backendRefs: [{name: web, port: 80}, {name: other, port: 80}]}]
 `);
   const after = api.deps.facts();
-  t.notOk(planService(before, key)?.metered?.isAsleep);
-  t.ok(planService(after, key)?.metered?.isAsleep);
+  t.notOk(planOwner(before, key)?.metered?.isAsleep);
+  t.ok(planOwner(after, key)?.metered?.isAsleep);
   t.ok(findChanges(before, after).services.has(key), "the route makes the planner look again");
 });

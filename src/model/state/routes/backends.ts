@@ -25,6 +25,7 @@ import {
   backendKeyOf,
   type HostRule,
   rulesByBackend,
+  rulesByHost,
 } from "./active-rules.ts";
 import type { RouteTarget } from "./route-record.ts";
 import { listWebhookRules, webhookBackend } from "./webhook-rules.ts";
@@ -60,7 +61,7 @@ export function listFrontendKeys(state: ClusterState, key: ServiceKey): readonly
 
 /** One destination of a host and path. A rule that splits its traffic has several. */
 export type Route = HostRule &
-  Partial<Pick<ActiveRule, "object" | "isExact" | "usersSecret">> & {
+  Partial<Pick<ActiveRule, "object" | "isExact" | "isFallback" | "usersSecret">> & {
     readonly options?: RouteTarget["options"];
     /** The container port, which a service's own rule names. */
     readonly port?: number | undefined;
@@ -80,6 +81,15 @@ export function listRoutesTo(state: ClusterState, key: ServiceKey): readonly Rou
   return (rulesByBackend(activeRules(state)).get(key) ?? [])
     .flatMap(splitTargets)
     .flatMap((route) => (route.key === key ? route.rule : []));
+}
+
+/** Lists the routes of one host pattern. */
+export function listRoutesOn(state: ClusterState, host: string): readonly OwnedRoute[] {
+  const ofServices = (servicesByHost(state.services).get(host) ?? []).flatMap(({ spec }) =>
+    spec.ingress.flatMap((rule) => (rule.host === host ? { key: serviceKeyOf(spec), rule } : [])),
+  );
+  const ofObjects = rulesByHost(activeRules(state)).get(host) ?? [];
+  return [...ofServices, ...ofObjects.flatMap(splitTargets)];
 }
 
 function splitTargets(rule: ActiveRule): readonly OwnedRoute[] {

@@ -18,8 +18,11 @@ export function rulesWithUsersSecret(state: ClusterState): ReadonlyMap<string, A
   return withUsersSecret(activeRules(state));
 }
 
-export function usersSecretOf({ object, usersSecret }: ActiveRule): UsersSecret | undefined {
-  if (usersSecret === undefined) return undefined;
+export function usersSecretOf({
+  object,
+  usersSecret,
+}: Partial<Pick<ActiveRule, "object" | "usersSecret">>): UsersSecret | undefined {
+  if (object === undefined || usersSecret === undefined) return undefined;
   const { namespace } = object;
   const { name, key } = usersSecret;
   return { kind: "Secret", namespace, name, key, id: [namespace, name, key].join("/") };

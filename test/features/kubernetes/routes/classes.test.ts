@@ -391,7 +391,7 @@ t.test("an Ingress with a password closes a LoadBalancer on the proxy's port", a
   t.match(warnings, "Port 80/tcp of Service default/lb is closed, because it bypasses");
   t.notMatch(warnings, "Stop publishing it");
   const { publishedPorts } = planRoutes(kube.deps.facts());
-  t.strictSame(publishedPorts.find(({ port }) => port === 80)?.allow, []);
+  t.notOk(publishedPorts.some(({ port }) => port === 80));
 });
 
 t.test("an Ingress with a password closes a LoadBalancer on a moved proxy's port", async (t) => {
@@ -401,11 +401,10 @@ t.test("an Ingress with a password closes a LoadBalancer on a moved proxy's port
   await kube.apply(...application("a"), balancer({ ports: [{ port: 8080, targetPort: 8080 }] }));
   kube.cluster.run(10);
   await kube.apply(site(undefined, password));
-  const findClients = (httpPort: number) =>
-    planRoutes({ ...kube.deps.facts(), httpPort }).publishedPorts.find(({ port }) => port === 8080)
-      ?.allow;
-  t.strictSame(findClients(8080), []);
-  t.ok(findClients(80)?.includes("10.0.0.0/8"));
+  const findPort = (httpPort: number) =>
+    planRoutes({ ...kube.deps.facts(), httpPort }).publishedPorts.find(({ port }) => port === 8080);
+  t.equal(findPort(8080), undefined);
+  t.ok(findPort(80)?.allow?.includes("10.0.0.0/8"));
 });
 
 t.test("a misspelled class or Gateway does not open a restricted object", async (t) => {
