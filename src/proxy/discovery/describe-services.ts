@@ -107,6 +107,9 @@ export function listDependentServices(
       for (const fact of listProvidedFacts(was).symmetricDifference(listProvidedFacts(is)))
         changedFacts.add(fact);
     }
+    // A removed service's internal networks count until its tasks end, but close no port.
+    if ((was.spec === undefined) !== (is.spec === undefined))
+      for (const fact of listProvidedFacts(was)) changedFacts.add(fact);
     // The address that stands for a static one also depends on the service's tasks.
     if ([was, is].some(({ network }) => network.attachments?.some(({ address }) => address)))
       changedFacts.add(facts.staticAddresses(key));
