@@ -251,7 +251,7 @@ function explainListener(
   refusal: string | undefined,
 ): Outcome | undefined {
   const hasScheme = urls.some((url) => url.startsWith(`${scheme}:`));
-  // The HTTPS URL of a route with a password is listed before it has a certificate.
+  // The HTTPS URL of a route that requires HTTPS is listed before it has a certificate.
   const needsHttps = scheme === "https" || !hasScheme;
   if (needsHttps && certificate === undefined)
     return refused(

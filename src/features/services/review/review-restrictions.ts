@@ -123,7 +123,7 @@ function describeMissingHttps(
 ): readonly string[] {
   if (servingPorts(deps.facts(), "https").length > 0) return [];
   return routes
-    .filter(({ rule }) => requiresHttps(rule))
+    .filter(({ rule }) => rule.options?.users !== undefined && requiresHttps(rule))
     .map(
       ({ rule }) =>
         `${hostRouteName(rule)} asks for its password only over HTTPS, which no node serves. Unless a proxy in front does, start the daemons with a free --https-port, or turn off the route's redirect to HTTPS.`,

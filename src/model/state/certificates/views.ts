@@ -129,10 +129,11 @@ export function redirectsToHttps(state: ClusterState, rule: HostRule, nowMs: num
 }
 
 /**
- * Whether a route is never served over plain HTTP, because it asks for a password. The compilers
- * turn the redirect on for such a route, unless its manifest decides.
+ * Whether a route is never served over plain HTTP, because it has only HTTPS listeners or asks for a
+ * password. The compilers turn the redirect on for a password, unless the manifest decides.
  */
-export function requiresHttps({ https, options }: RuleWithOptions): boolean {
+export function requiresHttps({ https, options, isHttpsOnly }: RuleWithOptions): boolean {
+  if (isHttpsOnly) return true;
   return options?.users !== undefined && https?.redirects === true;
 }
 

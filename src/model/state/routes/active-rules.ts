@@ -23,6 +23,8 @@ import type { RouteRule, RouteTarget } from "./route-record.ts";
 /** What certificates and URLs depend on, in a rule of a service or of a route record. */
 export type HostRule = Pick<IngressRule, "host" | "path" | "https"> & {
   readonly tlsSecret?: ObjectName;
+  /** All its listeners are HTTPS, so a missing certificate does not leave it to plain HTTP. */
+  readonly isHttpsOnly?: true;
 };
 
 export type ActiveRule = HostRule & Omit<RouteRule, "tls"> & { readonly object: ObjectName };
@@ -49,6 +51,7 @@ export function activeRules(state: ClusterState): ActiveRules {
     gateways,
     gateways.size > 0 && recordsOf(state, "namespace"),
     automationsOf(state, "routeClass"),
+    state.https?.issuer,
   ];
   const cached = cache.get(routes);
   if (cached?.inputs.every((input, i) => input === inputs[i])) return cached.rules;
@@ -110,7 +113,14 @@ export function resolveRules(
         state,
         serving.map(({ parent }) => parent),
       );
-      return { host, allowed, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
+      // Without an issuer the cluster serves no HTTPS, and leaves that to a proxy in front.
+      const isHttpsOnly = redirects && state.https?.issuer !== "off";
+      return {
+        host,
+        allowed,
+        ...(isHttpsOnly && { isHttpsOnly }),
+        ...resolveTls(tls, secure?.parent.namespace ?? namespace),
+      };
     });
   };
   const resolved = new Map<string, ReturnType<typeof resolveHost>>();

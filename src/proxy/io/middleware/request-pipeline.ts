@@ -45,7 +45,8 @@ const noMiddleware = new RouteMiddleware("/", {});
 /** Whether the request can skip middleware, as most can. */
 export function canSkipMiddleware(policy: RoutePolicy, { origin, context }: Source): boolean {
   if (policy.middleware !== undefined || policy.normalized !== undefined) return false;
-  return (origin.isTls || !policy.redirectsToHttps) && !context.middleware.trusts(origin.address);
+  const checksScheme = !origin.isTls && (policy.redirectsToHttps || policy.requiresHttps);
+  return !checksScheme && !context.middleware.trusts(origin.address);
 }
 
 /** One request, as seen through its route's middleware and any trusted proxies. */

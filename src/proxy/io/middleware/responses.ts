@@ -39,7 +39,7 @@ export function addressDenied(
 export const httpsUnavailable: LocalResponse = {
   status: 403,
   message:
-    "This route asks for a password only over HTTPS, which this node does not serve. Start the daemon with a free --https-port, or give the route `https_redirect: false`.",
+    "This route needs HTTPS, which this node does not serve. Start the daemon with a free --https-port, or give the route `https_redirect: false` or an HTTP listener.",
   deniedBy: "basic_auth",
 };
 

@@ -1,4 +1,5 @@
 import t from "tap";
+import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 import { activeRules } from "../../../../src/model/state/routes/active-rules.ts";
 import { type Document, KubeHarness } from "../harness.ts";
 import { manifest, namespace, refusedFields, startRoutes } from "./fixture.ts";
@@ -171,6 +172,42 @@ t.test(
     });
   },
 );
+
+t.test("a route of an HTTPS listener is never served over plain HTTP", async (t) => {
+  const { kube, send } = await startRoutes(t);
+  const https = { name: "https", port: 443, protocol: "HTTPS", tls: {} };
+  const inClass = (gatewayClassName: string) =>
+    manifest(api, "Gateway", "edge", { gatewayClassName, listeners: [https] });
+  const web = route([{ backendRefs: [to("a")] }], {
+    parentRefs: [{ name: "edge", sectionName: "https" }],
+  });
+  const writes = [
+    web,
+    route([{ filters: redirect({ scheme: "https" }) }], {}, "redirect"),
+    gateway("edge", https),
+    gateway("edge", http, https),
+    gateway("edge", http),
+    gateway("edge", http, { ...https, hostname: "y.test" }),
+    gateway("edge", { ...https, tls: { certificateRefs: [{ name: "missing" }] } }),
+    gateway("edge", { ...https, protocol: "TCP" }),
+    inClass("traefik"),
+    inClass("undecided"),
+  ];
+  const random = seededRandom(1);
+  const statuses = new Set<number | undefined>();
+  for (let step = 0; step < 120; step += 1) {
+    const object = writes[randomBelow(random, writes.length)] ?? web;
+    if (random.next() < 0.25) await kube.request("DELETE", kube.pathOf(object));
+    else await kube.tryApply(object);
+    statuses.add((await send("x.test/")).status);
+  }
+  t.notOk(statuses.has(200));
+  t.ok(statuses.has(403) && statuses.has(404), "the route is tried with and without a listener");
+  await kube.request("DELETE", kube.pathOf(gateway("edge")));
+  await kube.apply(gateway("edge", https), web);
+  const headers = { "x-forwarded-proto": "https" };
+  t.has(await send("x.test/", { headers }), { status: 200 }, "a proxy in front may end TLS");
+});
 
 t.test("matches and filters that the proxy lacks are refused with their field", async (t) => {
   await using kube = await KubeHarness.start();
