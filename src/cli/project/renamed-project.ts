@@ -2,10 +2,8 @@
 // as after the folder was renamed. Only this computer knows that it is the same folder.
 
 import { relative, resolve } from "node:path";
-import type { VolumeView } from "../../api/contract/index.ts";
 import { type ParseManifestOptions, readManifestOutline } from "../../compose/parse-manifest.ts";
-import { isLocalMount, type Manifest, mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
-import { mayMatchVolume } from "../../model/state/index.ts";
+import type { Manifest } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { DeploymentHistory } from "./deployment-history.ts";
@@ -27,6 +25,7 @@ export async function assertNotRenamed(session: Session, project: Project): Prom
   if (formerNames.length === 0 || !isNamedAfterFolder(files, namespace)) return;
   const deployed = await client.call("listServices", { query: { namespace }, signal });
   if (deployed.length > 0) return;
+  const { listLeftBehind } = await import("./former-data.ts");
   for (const former of formerNames) {
     const volumes = await listLeftBehind(session, manifest, former);
     if (volumes.length === 0) continue;
@@ -51,49 +50,4 @@ function openHistory({ environment, workingDirectory }: Session, { files, cluste
 /** False if a flag, the context, a variable or the file has chosen the name. */
 function isNamedAfterFolder(files: ParseManifestOptions, namespace: string): boolean {
   return readManifestOutline({ ...files, directory: `not-${namespace}` })?.namespace !== namespace;
-}
-
-async function listLeftBehind(
-  { client, signal }: Session,
-  manifest: Manifest,
-  former: string,
-): Promise<readonly string[]> {
-  const { volumes, unreachable = [], unanswered } = await client.call("listVolumes", { signal });
-  const names = [...volumes, ...unreachable]
-    .filter((volume) => isLeftBehind(manifest, former, volume))
-    .map(({ name }) => name);
-  // A node that is down lists no volumes, so the deployed services have to tell.
-  if (unanswered.length > 0) {
-    const deployed = await client.call("listServices", { query: { namespace: former }, signal });
-    const mounted = deployed.flatMap(({ spec }) => listWrittenVolumes(spec));
-    names.push(...mounted.filter((name) => hasSuccessor(manifest, former, name)));
-  }
-  return [...new Set(names)];
-}
-
-/** Whether the volume belongs to the former namespace, and the manifest would start a new one. */
-function isLeftBehind(manifest: Manifest, former: string, volume: VolumeView): boolean {
-  const { name, labels, isSynced } = volume;
-  const { services } = manifest;
-  const anonymousOf = labels["skein.service"];
-  if (anonymousOf !== undefined)
-    return services.some((spec) => anonymousOf === `${former}/${spec.name}`);
-  if (!isSynced) return hasSuccessor(manifest, former, name);
-  const mounts = services.flatMap(({ template }) => mountsOf(template));
-  const writesFolder = mounts.some((mount) => isLocalMount(mount) && !mount.readOnly);
-  return labels["skein.namespace"] === former && writesFolder;
-}
-
-/** Whether the manifest has the same volume under its own name, as `store_data` for `shop_data`. */
-function hasSuccessor({ namespace, services }: Manifest, former: string, volume: string): boolean {
-  if (!volume.includes(former)) return false;
-  const successor = volume.replace(former, namespace);
-  return services.flatMap(listWrittenVolumes).some((source) => mayMatchVolume(source, successor));
-}
-
-function listWrittenVolumes({ template }: ServiceSpec): readonly string[] {
-  const sources: string[] = [];
-  for (const { kind, source, readOnly } of mountsOf(template))
-    if (kind === "volume" && source !== undefined && !readOnly) sources.push(source);
-  return sources;
 }
