@@ -21,10 +21,6 @@ const prefixes = ["nginx.ingress.kubernetes.io/", "ingress.kubernetes.io/"];
 
 const allowListNames = ["allowlist-source-range", "whitelist-source-range"];
 
-const allowListAnnotations = prefixes.flatMap((prefix) =>
-  allowListNames.map((name) => prefix + name),
-);
-
 /** Ignoring these admits nobody else. */
 const tuning = [
   "auth-cache-key",

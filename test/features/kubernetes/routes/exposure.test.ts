@@ -157,9 +157,26 @@ t.test("a reverted commit opens no path, and pruning the host leaves nothing", a
   const web = ingress("shop/web", site.spec);
   await shop.sync([web, admin(office, {}, "shop/admin")]);
   await t.rejects(shop.sync([web, admin({}, {}, "shop/admin")]), /would open it to everyone/);
+  const moved = admin(office, { rules: [rule("new.test", "/admin", "a")] }, "shop/admin");
+  const blog = ingress("shop/blog", { rules: [rule("blog.test", "/", "a")] });
+  for (const files of [
+    [web, blog],
+    [web, moved],
+  ]) {
+    await t.rejects(shop.sync(files), /shop.test\/admin is restricted.* the Ingress shop\/admin/);
+    t.same(shop.objects, ["Ingress/admin", "Ingress/web"], "the commit changes nothing");
+  }
+  await shop.sync([web, admin({ ...office, ...confirmed }, {}, "shop/admin")]);
   await shop.sync([web]);
-  t.same(shop.objects, ["Ingress/admin.closed", "Ingress/web"]);
-  await shop.sync([ingress("shop/blog", { rules: [rule("blog.test", "/", "a")] })]);
+  t.same(shop.objects, ["Ingress/web"], "once it is confirmed");
+  await shop.sync([web, admin(office, {}, "shop/admin")]);
+  await shop.sync([web, admin(office, {}, "shop/renamed")]);
+  await shop.sync([
+    ingress("shop/web", { rules: [rule("new.test", "/", "a")] }),
+    { ...moved, metadata: { ...moved.metadata, name: "renamed" } },
+  ]);
+  t.same(shop.objects, ["Ingress/renamed", "Ingress/web"], "both may move to another host");
+  await shop.sync([blog]);
   t.same(shop.objects, ["Ingress/blog"]);
 });
 

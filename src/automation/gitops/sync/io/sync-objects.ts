@@ -18,6 +18,7 @@ import {
 import { hasSuccessor } from "../../../../model/state/releases/orphans.ts";
 import type { RenderedObjects } from "../../render/rendered.ts";
 import { awaitWorkloads } from "../await-workloads.ts";
+import { checkOpenedRoutes } from "../check-opened-routes.ts";
 import { compareWaves, type DesiredObject, runOnceKinds } from "../desired-objects.ts";
 import { findObstacles } from "../predecessors.ts";
 import { selectWrites } from "../select-writes.ts";
@@ -90,6 +91,7 @@ async function planWrites(sync: ObjectSync, writes: readonly DesiredObject[]) {
   const { obstacles, result } = await findObstacles(candidates, (removed) =>
     validate(sync, writes, removed),
   );
+  checkOpenedRoutes(kubernetes.state.get(), result.state);
   const findSuccessor = (old: ResourceName) => {
     if (obstacles.includes(old)) return result.firstObstructed;
     const oldSpec = progress.findLive(old)?.service?.spec;
@@ -122,6 +124,9 @@ async function validate(
     });
     if (action === "replace") replaced.add(target);
   }
+  const { progress } = sync;
+  const routes = progress.listRemovable().filter(isRouteObject);
+  for (const old of orderPrunes(routes, progress)) await tryPrune(writer, old);
   return { replaced, firstObstructed, state: transport.state() };
 }
 
