@@ -2,10 +2,12 @@
 
 import { ApiError } from "../../api/contract/problem.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { editMap } from "../../lib/persistent-map.ts";
+import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
+import { portsConflict } from "../../model/spec/network/port-claims.ts";
 import { applySpec } from "../../model/state/fsm/apply-services.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import { exposureOf } from "../../model/state/network/exposure.ts";
 import type { Release } from "../../model/state/releases/release-record.ts";
 import { describeGainedAccess } from "./review/gained-access.ts";
 
@@ -38,8 +40,21 @@ export function describeAccessAfterFailure(
 }
 
 function describe(before: ClusterState, after: ClusterState): string[] | undefined {
-  const sentences = describeGainedAccess({ before, after });
-  return sentences.length > 0 ? [...sentences] : undefined;
+  const sentences = [
+    ...describeGainedAccess({ before, after }),
+    ...describeOpenedPorts(before, after),
+  ];
+  return sentences.length > 0 ? sentences : undefined;
+}
+
+/** A deploy opens a private port only if its file says so, but a rollback has no file. */
+function describeOpenedPorts(before: ClusterState, after: ClusterState): readonly string[] {
+  const keys = diffMaps(before.services, after.services).map(({ key }) => key);
+  const listPorts = (state: ClusterState) => keys.flatMap((key) => exposureOf(state, key).ports);
+  const limited = listPorts(before).filter(({ limit }) => limit !== undefined);
+  return listPorts(after)
+    .filter(({ port, limit }) => !limit && limited.some((old) => portsConflict(old.port, port)))
+    .map(({ port }) => `Port ${port.published ?? port.target}/${port.protocol} answers everyone.`);
 }
 
 function withSpecs(state: ClusterState, specs: readonly ServiceSpec[]): ClusterState {

@@ -333,3 +333,10 @@ t.test("a rollback says who regains access, and asks first", async (t) => {
   await rollBack({ yes: true });
   t.equal(imagesIn("shop"), "web:1");
 });
+
+t.test("a rollback asks before it opens a private port", async (t) => {
+  const { deploy, rollBack } = await start(t);
+  deploy("shop", image("web", 1, 'ports: ["0.0.0.0:5432:5432"]'));
+  deploy("shop", image("web", 1, 'ports: ["5432:5432"]'));
+  await t.rejects(rollBack(), { code: "usage", message: /Port 5432\/tcp answers everyone/ });
+});
