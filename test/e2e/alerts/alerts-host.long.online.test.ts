@@ -20,13 +20,14 @@ const install = `
   systemctl start docker
   npx -y ./skein.tgz install`;
 
-/** Leaves a large unused image, and fills the disk to 93% with other files. */
+/** Leaves a large unused image whose layers no build cache holds, and fills the disk to 93% with other files. */
 const fill = `
   cd hello && head -c 50M /dev/urandom >large
   printf 'FROM scratch\\nCOPY . /\\nCMD ["sh", "/serve"]\\n' >Dockerfile
   echo 'services: { web: { build: . } }' >compose.yaml
   skein up && rm large && skein up --build && skein down
   until [ -z "$(docker ps -aq)" ]; do sleep 0.5; done
+  docker builder prune -af
   fallocate -l $((465 - $(df -m --output=used /small | tail -1)))M /small/other`;
 
 let tarball: Promise<string> | undefined;
