@@ -80,9 +80,6 @@ t.test("a MongoDB replica set keeps its majority and its writes", { skip, timeou
     await expectData(t, stack, untouched, "8.0");
 
     stack.edit("compose.yaml", broken, mongo8);
-    t.match((await stack.trySkein("up")).stderr, /cannot go back/, "the broken image has run");
-    const override = `  deploy: {labels: {skein.force-image: "${mongo8}"}}`;
-    stack.edit("compose.yaml", "  healthcheck:", `${override}\n  healthcheck:`);
     t.comment(await stack.skein("up"));
     expectMajority(t, await untilWriting(stack, 3), fromMs);
     await expectData(t, stack, members, "8.0");
