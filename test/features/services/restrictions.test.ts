@@ -82,8 +82,11 @@ t.test(
       );
     for (const port of ["9001:8000", "9000:8001"])
       t.match((await preview(api, put([], [port]))).refusal?.message, "is private because of");
-    for (const ports of [["0.0.0.0:9000:8000"], ["2222:22"]])
-      t.strictSame(await preview(api, put([], ports)), { warnings: [], protection: [] });
+    t.strictSame(await preview(api, put([], ["2222:22"])), { warnings: [], protection: [] });
+    t.strictSame(await preview(api, put([], ["0.0.0.0:9000:8000"])), {
+      warnings: ["Port 9000/tcp of default/web is no longer private, and answers everyone."],
+      protection: [],
+    });
     const { refusal, warnings } = await preview(api, put([everyone], ["9000:8000"]));
     t.equal(refusal, undefined);
     t.match(warnings.join(), "is no longer private");

@@ -2,7 +2,11 @@
 
 import type { ServiceKey } from "../../../lib/index.ts";
 import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
-import { coversTarget, portsConflict } from "../../../model/spec/network/port-claims.ts";
+import {
+  coversTarget,
+  describePort,
+  portsConflict,
+} from "../../../model/spec/network/port-claims.ts";
 import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
 import { serviceKeyOf } from "../../../model/state/index.ts";
 import {
@@ -31,7 +35,7 @@ export function checkRemovedRoutes(change: ProposedChange): readonly Finding[] {
       // The route itself is now open, which needs a confirmation of its own.
       const routes = listPortRoutes(after, service);
       if (routes.some((each) => each.name === route && bypasses(port, each))) continue;
-      const message = `Port ${port.published ?? port.target}/${port.protocol} of ${key} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(service.spec, port)}\`.`;
+      const message = `${describePort(port, key)} is private because of ${route}, and this change would open it to everyone. Stop publishing it, or confirm by writing \`${formatPublicEntry(service.spec, port)}\`.`;
       findings.push({ kind: "error", code: "conflict", message });
     }
   }

@@ -1,14 +1,18 @@
-// Says who may use a route or a Service's ports after a change, and could not before.
+// Says who may use a route or a published port after a change, and could not before.
 
 import { splitServiceKey } from "../../../lib/index.ts";
-import { diffMaps } from "../../../lib/persistent-map.ts";
 import { coversRange } from "../../../model/spec/network/allow-list.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
+import { describePort } from "../../../model/spec/network/port-claims.ts";
 import { listRestrictions } from "../../../model/spec/network/restrictions.ts";
-import { allowedSourcesOf, listPublishedPorts } from "../../../model/state/frontends/frontend.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
-import { describeObject, recordsOf } from "../../../model/state/objects/stored-object.ts";
+import {
+  type ExposedPort,
+  type Exposure,
+  exposureOf,
+  listChangedOwners,
+} from "../../../model/state/network/exposure.ts";
 import {
   listRestrictedRules,
   type OwnedRoute,
@@ -44,12 +48,14 @@ export function describeGainedAccess(change: StateChange): readonly string[] {
     const networks = listNewNetworks(old.options?.allow, next.options?.allow);
     gains.push({ subject, clients: [...networks, ...listNewRouteUsers(old, next)] });
   }
-  for (const { subject, old, next } of listChangedFrontends(change)) {
-    if (old !== undefined && next === undefined)
-      sentences.push(
-        `${subject} is no longer restricted, and its published ports are open to everyone.`,
-      );
-    gains.push({ subject, clients: listNewNetworks(old, next) });
+  for (const key of listChangedOwners(change.before, change.after)) {
+    if (!isInScope(change.within, splitServiceKey(key).namespace)) continue;
+    const old = exposureOf(change.before, key);
+    const next = exposureOf(change.after, key);
+    sentences.push(...describeOpenedPorts(old, next));
+    // All ports of an owner have the same list.
+    const clients = listNewNetworks(old.ports[0]?.allow, next.ports[0]?.allow);
+    gains.push({ subject: next.name, clients });
   }
   return [...sentences, ...describeGains(gains)];
 }
@@ -116,14 +122,17 @@ function indexRestricted(state: ClusterState): ReadonlyMap<string, OwnedRoute> {
   return new Map(listRestrictedRules(state).map((route) => [hostRouteName(route.rule), route]));
 }
 
-function listChangedFrontends({ before, after, within }: StateChange) {
-  const differences = diffMaps(recordsOf(before, "frontend"), recordsOf(after, "frontend"));
-  return differences.flatMap(({ before: was, after: is }) => {
-    if (was === undefined || is === undefined || !isInScope(within, is.namespace)) return [];
-    if (listPublishedPorts(is.record).length === 0) return [];
-    const [old, next] = [allowedSourcesOf(before, was), allowedSourcesOf(after, is)];
-    return { subject: describeObject(is), old, next };
-  });
+function describeOpenedPorts(old: Exposure, { name, ports }: Exposure): readonly string[] {
+  const open = ports.filter(({ limit, allow }) => limit === undefined && allow === undefined);
+  if (open.length > 0 && old.ports.some(({ allow }) => allow))
+    return [`${name} is no longer restricted, and its published ports are open to everyone.`];
+  const identify = ({ port }: ExposedPort) => `${port.address} ${describePort(port, name)}`;
+  const wasPrivate = new Set(
+    old.ports.filter(({ limit }) => limit && limit.kind !== "internal").map(identify),
+  );
+  return open
+    .filter((exposed) => wasPrivate.has(identify(exposed)))
+    .map(({ port }) => `${describePort(port, name)} is no longer private, and answers everyone.`);
 }
 
 function formatList(items: readonly string[]): string {

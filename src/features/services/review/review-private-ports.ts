@@ -1,23 +1,22 @@
-// Says which published ports a change keeps from the public or opens, and how to open them.
+// Says which published ports a change keeps from the public, and how to open them.
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
-import { formatPortSpec, type PortSpec } from "../../../model/spec/index.ts";
+import { formatPortSpec } from "../../../model/spec/index.ts";
+import { describePort } from "../../../model/spec/network/port-claims.ts";
 import { formatPublicEntry } from "../../../model/spec/network/public-ports.ts";
-import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
-import { type ExposedPort, exposureOf } from "../../../model/state/network/exposure.ts";
+import {
+  type ExposedPort,
+  exposureOf,
+  listChangedOwners,
+} from "../../../model/state/network/exposure.ts";
 import { isClosed, type PortLimit } from "../../../model/state/network/private-ports.ts";
-import { listServicesWithChangedRoutes } from "../../../model/state/routes/changed-routes.ts";
 import { checkRemovedRoutes } from "./check-removed-routes.ts";
 import { type Finding, toWarnings } from "./finding.ts";
 import { isVisible, type ProposedChange } from "./proposed-change.ts";
 
 /** Only the change that limits a port mentions it, which may be that of a route elsewhere. */
 export function reviewPrivatePorts(change: ProposedChange): readonly Finding[] {
-  const { before, after } = change;
-  const keys = new Set(listServicesWithChangedRoutes(before, after));
-  if (keys.size > 0 || before.objects !== after.objects)
-    for (const { key } of publishedByFrontends(after)) keys.add(key);
-  const notices = [...keys]
+  const notices = listChangedOwners(change.before, change.after)
     .filter((key) => isVisible(change, splitServiceKey(key)))
     .flatMap((key) => describeChangedPorts(change, key));
   return [...checkRemovedRoutes(change), ...toWarnings(notices)];
@@ -35,14 +34,10 @@ function describeChangedPorts(change: ProposedChange, key: ServiceKey): readonly
   const { name, ports } = exposureOf(after, key);
   const notices: string[] = [];
   for (const exposed of ports) {
-    const { port, limit, namesClients } = exposed;
+    const { port, limit } = exposed;
     const old = earlier.get(formatPortSpec(port));
     const subject = describePort(port, name);
-    if (limit === undefined) {
-      if (old?.limit !== undefined && old.limit.kind !== "internal" && !namesClients)
-        notices.push(`${subject} is no longer private, and answers everyone.`);
-      continue;
-    }
+    if (limit === undefined) continue;
     if (old?.limit !== undefined && admitsNobody(old) === admitsNobody(exposed)) continue;
     const setting = spec
       ? `write \`${formatPublicEntry(spec, port)}\``
@@ -54,10 +49,6 @@ function describeChangedPorts(change: ProposedChange, key: ServiceKey): readonly
     notices.push(`${subject} ${describeLimit(limit, admitsNobody(exposed))}. ${remedy}`);
   }
   return notices;
-}
-
-function describePort({ published, target, protocol }: PortSpec, owner: string): string {
-  return `Port ${published ?? target}/${protocol} of ${owner}`;
 }
 
 function describeLimit(limit: PortLimit, admitsNobody: boolean): string {

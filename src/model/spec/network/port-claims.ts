@@ -11,6 +11,11 @@ export function formatPortClaim({ published = 0, count, address, protocol }: Por
   return `${formatBindAddress(address, formatPortRange(published, count))}/${protocol}`;
 }
 
+/** Names a port in a message, as in "Port 8080/tcp of shop/web". */
+export function describePort({ published, target, protocol }: PortSpec, owner: string): string {
+  return `Port ${published ?? target}/${protocol} of ${owner}`;
+}
+
 /** Formats the requested left side of `PUBLISHED:TARGET`. Undefined means any free port. */
 export function formatRequestedPorts({ published, among, count }: PortSpec): string | undefined {
   if (among !== undefined) return `${among.first}-${among.last}`;

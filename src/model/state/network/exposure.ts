@@ -21,6 +21,7 @@ import {
 import { describeObject } from "../objects/stored-object.ts";
 import { activeRules, rulesByBackend } from "../routes/active-rules.ts";
 import { listRoutesTo, type Route } from "../routes/backends.ts";
+import { listServicesWithChangedRoutes } from "../routes/changed-routes.ts";
 import { withFormerRoutes } from "./legacy-former-routes.ts";
 import {
   type DeclaredPort,
@@ -62,6 +63,17 @@ export function listExposures(state: ClusterState): readonly Exposure[] {
     ...rulesByBackend(activeRules(state)).keys(),
   ]);
   return Array.from(keys, (key) => exposureOf(state, key));
+}
+
+/** Lists the owners whose ports may have other clients in the second state. */
+export function listChangedOwners(
+  before: ClusterState,
+  after: ClusterState,
+): readonly ServiceKey[] {
+  const keys = new Set(listServicesWithChangedRoutes(before, after));
+  if (keys.size > 0 || before.objects !== after.objects || before.automations !== after.automations)
+    for (const { key } of publishedByFrontends(after)) keys.add(key);
+  return [...keys];
 }
 
 function resolveExposure(state: ClusterState, key: ServiceKey): Exposure {
