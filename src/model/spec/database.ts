@@ -11,7 +11,7 @@ type Container = ReturnType<typeof containersOf>[number]["template"];
 export const forceImageLabel = "skein.force-image";
 
 const products =
-  "postgres(?:ql)?|postgis|pgautoupgrade|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
+  "postgres(?:ql)?|postgis|patroni|spilo|pgautoupgrade|pgvector|pgvecto-rs|timescaledb|mysqld?|mariadbd?|percona|mongo(?:db?)?|redis|valkey|keydb|elasticsearch|opensearch|clickhouse|cassandra|scylla(?:db)?|couchdb|influx(?:db?)?|neo4j|cockroach(?:db)?|etcd|mssql";
 const variants =
   "server|community|enterprise|ha|stack|galera|xtradb|cluster|repmgr|sharded|oss|\\d[\\d.]*";
 

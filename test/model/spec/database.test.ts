@@ -15,7 +15,7 @@ const words = (text: string) => text.trim().split(/\s+/);
 const serverImages = words(`
   postgres:16 postgres:17-alpine docker.io/library/postgres localhost:5000/postgres:16
   bitnami/postgresql bitnamilegacy/postgresql-repmgr supabase/postgres postgis/postgis
-  pgautoupgrade/pgautoupgrade:18-alpine
+  pgautoupgrade/pgautoupgrade:18-alpine localhost/patroni:3 ghcr.io/zalando/spilo-17
   pgvector/pgvector:pg16 tensorchord/pgvecto-rs ghcr.io/immich-app/postgres timescale/timescaledb-ha
   mysql:8.4 mysql/mysql-server mariadb bitnami/mariadb-galera lscr.io/linuxserver/mariadb
   percona/percona-server percona/percona-xtradb-cluster percona/percona-server-mongodb
