@@ -6,7 +6,7 @@ import { listFinishedServices } from "../backups/finished-services.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { withTargetsOf } from "../network/port-targets.ts";
 import { oldSettingsOf } from "./recorded-settings.ts";
-import { findRetained, isOpen, releasesOf } from "./release.ts";
+import { findMembers, findRetained, isOpen, releasesOf } from "./release.ts";
 import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";
 
 /** An unfinished migration stays in its open release, or removing it would let the others start. */
@@ -35,19 +35,34 @@ export function withFormerMembers(
   orphans: ReadonlySet<string>,
 ): readonly Release[] {
   const leftOut = new Set<string>();
-  return releasesOf(state, namespace).map((release) => {
+  const history = releasesOf(state, namespace);
+  return history.map((release, position) => {
     const added: FormerMember[] = [];
     for (const member of release.members) {
       const { name, isStopped } = member;
       const service = state.services.get(serviceKey(namespace, name));
       if (service === undefined || !orphans.has(name)) continue;
-      added.push(toFormerMember(state, service, member, leftOut.has(name)));
+      const unmarked = member.settings
+        ? service
+        : withNextSettings(service, history.slice(position));
+      added.push(toFormerMember(state, unmarked, member, leftOut.has(name)));
       if (isStopped) leftOut.add(name);
       else leftOut.delete(name);
     }
     if (added.length === 0) return release;
     return { ...release, formerMembers: [...(release.formerMembers ?? []), ...added] };
   });
+}
+
+/**
+ * For a member without settings, which is a database that a rollback has kept, or was recorded by
+ * 0.6. The present spec will not do: it is marked for removal, and may have been stopped for that.
+ */
+function withNextSettings(service: Service, later: readonly Release[]): Service {
+  const { name, template } = service.spec;
+  const members = later.flatMap((release) => findMembers(release, name));
+  const settings = members.map(oldSettingsOf).find((each) => each !== undefined);
+  return settings === undefined ? service : { ...service, spec: { ...settings, template } };
 }
 
 function toFormerMember(

@@ -293,3 +293,13 @@ t.test("the rollback of one service restores its settings, unless they are taken
     message: /service shop\/front has it.*skein rollback -n shop$/,
   });
 });
+
+t.test("a rollback brings back a removed database that an earlier one had kept", async (t) => {
+  const withDatabase = (tag: string, web: string) => ({ db: `postgres:${tag} ${data}`, web });
+  const shop = new Shop(withDatabase("17.1", "web:1"), withDatabase("17.2", "web:2"));
+  const { specs } = shop;
+  shop.rollBack();
+  shop.up({ web: "web:3" });
+  shop.rollBack(2);
+  t.strictSame(shop.specs, specs);
+});
