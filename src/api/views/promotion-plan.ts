@@ -11,7 +11,6 @@ import {
 } from "../../model/spec/index.ts";
 import { isHookOf } from "../../model/spec/one-off.ts";
 import { type ClusterState, imagesOf, type Service } from "../../model/state/index.ts";
-import { findSpecToSave } from "../../model/state/migrations.ts";
 import { listProjectServices } from "../../model/state/releases/record-releases.ts";
 import {
   findMembership,
@@ -22,6 +21,7 @@ import {
   withHalt,
 } from "../../model/state/releases/release.ts";
 import type { Release } from "../../model/state/releases/release-record.ts";
+import { findSpecToSave } from "../../model/state/releases/saved-specs.ts";
 import { isLeftOut } from "../../model/state/releases/undone-releases.ts";
 import { ApiError } from "../contract/problem.ts";
 import { buildPromotedSpec } from "./promotion.ts";
@@ -119,7 +119,7 @@ class Sides {
    */
   promoteDependency(name: string, dependent: ServiceSpec): ServiceSpec | undefined {
     const source = this.#isAbandoned(name) ? undefined : this.#findSource(name);
-    const matching = source && { ...source, spec: findSpecToSave(this.#state.services, source) };
+    const matching = source && { ...source, spec: findSpecToSave(this.#state, source) };
     const spec = matching ? this.promote(matching) : this.findTarget(name)?.spec;
     if (spec === undefined) return undefined;
     if (isHookOf(spec, dependent)) {

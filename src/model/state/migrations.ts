@@ -67,12 +67,11 @@ export function findRequiredJobRevision(dependent: Service, job: Service): numbe
 }
 
 /**
- * The spec that a backup or an export holds for a service. They have no history, so a migration must
- * match the version that waits for it, even if only one of the two was rolled back.
+ * The spec of a migration that matches the version of the services that wait for it, even if only one
+ * of the two was rolled back. For any other service, it is the present spec.
  */
-export function findSpecToSave(services: ClusterState["services"], job: Service): ServiceSpec {
+export function findMatchingSpec(job: Service, dependents: readonly Service[]): ServiceSpec {
   if (!isJobMode(job.spec.mode) || job.spec.schedule !== undefined) return job.spec;
-  const dependents = listWaitingServices(services, job);
   const revisions = dependents.flatMap((each) => findRequiredJobRevision(each, job) ?? []);
   if (revisions.length === 0) return job.spec;
   const required = Math.max(...revisions);

@@ -34,6 +34,10 @@ const cached = (web: string) => ({ web: `web:${web} depends_on: [cache]`, cache:
 
 const cases: Readonly<Record<string, readonly Record<string, string>[]>> = {
   "a failed migration": [migrated("1", "1"), migrated("2", "bad")],
+  "a failed migration that a new service waits for": [
+    migrated("1", "1"),
+    { ...migrated("2", "bad"), worker: `worker:2 ${awaits("migrate")}` },
+  ],
   "a failed new migration": [plain, migrated("2", "bad")],
   "a failed hook": [hooked("1", "1"), hooked("2", "bad")],
   "a failed new hook": [plain, hooked("2", "bad")],

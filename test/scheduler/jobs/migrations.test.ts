@@ -4,7 +4,8 @@ import t from "tap";
 import { assert, nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
 import type { Command } from "../../../src/model/state/index.ts";
-import { findSpecToSave, runsAtMostOnce } from "../../../src/model/state/migrations.ts";
+import { runsAtMostOnce } from "../../../src/model/state/migrations.ts";
+import { findSpecToSave } from "../../../src/model/state/releases/saved-specs.ts";
 import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { perTier } from "../../tier.ts";
@@ -270,9 +271,9 @@ t.test("the steps of `pre_start`", async (t) => {
 });
 
 t.test("a backup pairs a service with its own migration", async (t) => {
-  const restore = ({ state: { services } }: FakeCluster) => {
+  const restore = ({ state }: FakeCluster) => {
     const restored = createCluster();
-    const specs = [...services.values()].map((service) => findSpecToSave(services, service));
+    const specs = [...state.services.values()].map((service) => findSpecToSave(state, service));
     restored.submit({ kind: "put_services", specs, nowMs: restored.now });
     restored.run(180_000);
     return imagesOf(restored);
@@ -300,7 +301,7 @@ t.test("a backup pairs a service with its own migration", async (t) => {
   rollBack(migrated, "web");
   const { services } = migrated.state;
   const images = [...services.values()].map(
-    (each) => findSpecToSave(services, each).template.image,
+    (each) => findSpecToSave(migrated.state, each).template.image,
   );
   t.strictSame(images.sort(), ["tool:2", "web:1"], "a migration that has succeeded stays");
 });

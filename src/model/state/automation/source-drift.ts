@@ -2,7 +2,7 @@
 
 import { containersOf } from "../../spec/index.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { findSpecToSave } from "../migrations.ts";
+import { findSpecToSave } from "../releases/saved-specs.ts";
 import {
   findLive,
   fingerprintSettings,
@@ -135,7 +135,7 @@ function markRolledBack(
   const { applied } = entry;
   const live = findLive(state, namespace, entry);
   if (!applied || !live?.service || classifyDrift(entry, live) !== "rolled_back") return entry;
-  const saved = findSpecToSave(state.services, live.service);
+  const saved = findSpecToSave(state, live.service);
   const earlierTemplates = [fingerprintTemplate(saved, applied)];
   const template = live.isLeftOut ? noTemplate : applied.template;
   return { ...entry, applied: { ...applied, template, earlierTemplates } };

@@ -3,8 +3,8 @@
 import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import type { ServiceSpec } from "../../spec/service-spec.ts";
-import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { findSpecToSave } from "../migrations.ts";
+import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { findMatchingSpec, listWaitingServices } from "../migrations.ts";
 import { isLeftOut } from "./undone-releases.ts";
 
 /**
@@ -21,8 +21,17 @@ export function listSpecsToSave(state: ClusterState): {
   );
   const specs = services
     .filter(({ spec }) => !(runsOncePerRevision(spec) && leftOut.has(serviceKeyOf(spec))))
-    .map((service) => withoutDependencies(findSpecToSave(state.services, service), leftOut));
+    .map((service) => withoutDependencies(findSpecToSave(state, service), leftOut));
   return { specs, leftOut: [...leftOut] };
+}
+
+/** A service that was left out never starts, so the failed migration that it waits for is not saved. */
+export function findSpecToSave(state: ClusterState, service: Service): ServiceSpec {
+  const waiting = listWaitingServices(state.services, service);
+  return findMatchingSpec(
+    service,
+    waiting.filter((each) => !isLeftOut(state, each)),
+  );
 }
 
 function withoutDependencies(spec: ServiceSpec, removed: ReadonlySet<ServiceKey>): ServiceSpec {
