@@ -11,6 +11,7 @@ import {
 } from "./recorded-checks-05.ts";
 import {
   checkAbortedRestore,
+  checkAdmittedUser,
   checkContinuedRestore,
   checkHeldClient,
   checkPrivatePorts,
@@ -47,6 +48,8 @@ t.test("the data of 0.6 loads completely", inCiTier, async (t) => {
   await t.test("the unfinished restore holds its client", (t) => checkHeldClient(t, cluster));
 
   await testRecordedNodes05(t, cluster, inCiTier);
+
+  await t.test("that new commit has admitted the user", () => checkAdmittedUser(cluster));
 
   await t.test("the trust rule admits only its jobs", (t) => checkTrustRule(t, cluster));
 

@@ -120,15 +120,24 @@ export async function checkRevokedUser(t: Test, cluster: DockerCluster): Promise
   await untilRunning(cluster, ["site/web", "wiki/wiki"]);
   for (const number of cluster.numbers) {
     for (const host of passwordHosts) {
-      const request = (user: string) =>
-        cluster.sh(
-          1,
-          `busybox wget -q -O - --header 'Host: ${host}' http://${user}:secret@${cluster.hosts.address(number)}/`,
-        );
+      const request = (user: string) => signIn(cluster, number, host, user);
       await untilServed(`m${number} serves ${host} to ann`, () => request("ann"));
       await t.rejects(request("bob"), /401 Unauthorized/, `m${number} refuses bob for ${host}`);
     }
   }
+}
+
+/** Call it after a new commit, which need not change the files. */
+export async function checkAdmittedUser(cluster: DockerCluster): Promise<void> {
+  for (const host of passwordHosts)
+    await untilServed(`m1 serves ${host} to bob`, () => signIn(cluster, 1, host, "bob"));
+}
+
+function signIn(cluster: DockerCluster, number: number, host: string, user: string) {
+  return cluster.sh(
+    1,
+    `busybox wget -q -O - --header 'Host: ${host}' http://${user}:secret@${cluster.hosts.address(number)}/`,
+  );
 }
 
 /** The Ingress of `gate` is deleted. Its LoadBalancer has port 8080, and its pod the host port 8081. */

@@ -63,8 +63,17 @@ export async function checkEmptyCommit(t: Test, cluster: DockerCluster): Promise
   t.strictSame(watch.allContainers(), containers);
 }
 
+/** Leaves out what 0.6 has withheld, which has checks of its own: private ports, and the user bob. */
 function revisionsOf(services: readonly ServiceView[]) {
-  return services.map(({ name, revision, spec }) => ({ name, revision, spec }));
+  const withoutWithheld = (key: string, value: { name?: string }[]) => {
+    if (key === "formerRoutes") return undefined;
+    return key === "users" ? value.filter(({ name }) => name !== "bob") : value;
+  };
+  return services.map(({ name, revision, spec }) => ({
+    name,
+    revision,
+    spec: JSON.parse(JSON.stringify(spec, withoutWithheld)),
+  }));
 }
 
 export async function checkStandby(t: Test, cluster: DockerCluster): Promise<void> {
