@@ -11,6 +11,7 @@ import { codeOf } from "../../lib/index.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { allAutomations } from "../../model/state/automation/records.ts";
 import { listFinishedServices } from "../../model/state/backups/finished-services.ts";
+import { clusterVersionOf } from "../../model/state/fsm/cluster-version.ts";
 import { isPrivateRange } from "../../model/state/network/address-range.ts";
 import { withFormerRoutes } from "../../model/state/network/legacy-former-routes.ts";
 import { listSpecsToSave } from "../../model/state/releases/saved-specs.ts";
@@ -54,6 +55,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
         ...(limits && { limits }),
         ...(addresses && isPrivateRange(addresses.range) && { privateRange: addresses.range }),
         ...(leftOut.length > 0 && { leftOut: [...leftOut] }),
+        clusterVersion: clusterVersionOf(facts().state),
         finished,
         ...owners,
         ...objects,

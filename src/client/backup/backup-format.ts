@@ -13,6 +13,7 @@ import { ownershipSchema } from "../../model/state/admission/owner-commands.ts";
 import { automationSchema } from "../../model/state/automation/automation.ts";
 import { dataBackupSchema } from "../../model/state/backups/cluster-backup.ts";
 import { finishedServiceSchema } from "../../model/state/backups/finished-service-schema.ts";
+import { keepObjectPrivate, keepSpecPrivate } from "../../model/state/backups/legacy-port-9200.ts";
 import { revocationSchema } from "../../model/state/legacy/revocation-schema.ts";
 import { withWithheldRoutes } from "../../model/state/legacy/revocations.ts";
 import { limitsSchema } from "../../model/state/limits/limits-schema.ts";
@@ -26,9 +27,11 @@ import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 /**
  * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
  * protected volumes and automation records; 5 reserved and assigned ports, and restricted namespaces.
- * Formats 6 and 7 added the settings of releases 0.5 and 0.6, and 7 encrypted files. Every backup is written in the newest format.
+ * Formats 6 to 8 added the settings of releases 0.5 to 0.7, and 7 encrypted files. Every backup is
+ * written in the newest format.
  */
-export const newestFormat = 7;
+export const newestFormat = 8;
+const clusterVersionOf06 = 10;
 /** Far larger than the backup of any real cluster. */
 export const maxBackupBytes = 256 * 1024 * 1024;
 
@@ -59,13 +62,18 @@ export const contentSchema = savedValuesSchema.extend({
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
   restrictedNamespaces: z.array(z.string()).optional(),
+  /** Absent before 0.7. */
+  clusterVersion: z.int().optional(),
   /** Only in a backup of 0.6. */
   revocations: z.array(revocationSchema).optional(),
   privateRange: z.string().optional(),
 });
 
 /** The restorable content of a backup. */
-export type BackupContent = Omit<z.infer<typeof contentSchema>, "services" | "revocations"> & {
+export type BackupContent = Omit<
+  z.infer<typeof contentSchema>,
+  "services" | "revocations" | "clusterVersion"
+> & {
   readonly services: readonly ServiceSpec[];
 };
 
@@ -98,6 +106,7 @@ function selectContent(backup: CompleteBackup) {
     https,
     owners,
     restrictedNamespaces,
+    clusterVersion: backup.clusterVersion,
     revocations: backup.revocations,
     storage,
     groups,
@@ -162,12 +171,15 @@ export function parseContent(content: Record<string, unknown>, name: string): Ba
     const where = problem === undefined ? "" : ` at ${problem.path.join(".")}: ${problem.message}`;
     throw restoreError(name, `this version cannot parse it${where}`);
   }
-  const { revocations, ...saved } = parsed.data;
+  const { revocations, clusterVersion = 0, ...saved } = parsed.data;
   saved.automations &&= saved.automations.map((each) =>
     each.kind === "source" ? withWithheldRoutes(each, revocations) : each,
   );
   // Earlier versions also saved transient runs.
-  return { ...saved, services: services.data.filter(isRestorable) };
+  const specs = services.data.filter(isRestorable);
+  if (clusterVersion > clusterVersionOf06) return { ...saved, services: specs };
+  saved.objects &&= saved.objects.map(keepObjectPrivate);
+  return { ...saved, services: specs.map(keepSpecPrivate) };
 }
 
 /** Hashes the compact JSON, so that a reformatted file still matches. */

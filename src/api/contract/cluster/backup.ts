@@ -14,6 +14,8 @@ import type { RouteContracts } from "../route-contract.ts";
 /** The desired state at one Raft index. */
 export const backupSchema = z.object({
   clusterId: z.string(),
+  /** Absent in the response of a daemon of 0.6. */
+  clusterVersion: z.int().optional(),
   index: z.number(),
   takenAt: z.string(),
   /** Whether a quorum confirmed that the responding node had the latest state. */
