@@ -1,4 +1,5 @@
-// Finds the resources that release 0.6 may have deployed without some of their users or networks.
+// Finds the resources that release 0.6 may have deployed without some of their users or networks, or
+// with a private port that their file makes public.
 
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
 import { findLive } from "../../../model/state/automation/source-fingerprints.ts";
@@ -8,7 +9,7 @@ import {
 } from "../../../model/state/automation/source-inventory.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { listWithheldRoutes } from "../../../model/state/legacy/revocations.ts";
-import { objectKey, recordsOf } from "../../../model/state/objects/stored-object.ts";
+import { hasRecord, objectKey, recordsOf } from "../../../model/state/objects/stored-object.ts";
 
 /** Returns them as {@link formatResource} names them. */
 export function findWithheldResources(
@@ -17,7 +18,6 @@ export function findWithheldResources(
   inventory: Inventory,
 ): ReadonlySet<string> {
   const withheld = listWithheldRoutes(inventory, sourceNamespace, state.revocations);
-  if (withheld.length === 0) return new Set();
   const routes = new Set(withheld.map(({ namespace, route }) => `${namespace} ${route}`));
   const objects = new Set<string>();
   for (const ingress of recordsOf(state, "route").values()) {
@@ -30,6 +30,8 @@ export function findWithheldResources(
   }
   const entries = inventory.resources.filter((entry) => {
     const { object, service } = findLive(state, sourceNamespace, entry) ?? {};
+    const ports = hasRecord(object, "frontend") ? object.record : service?.spec;
+    if (ports?.formerRoutes || ports?.keeps9200Private) return true;
     if (object !== undefined) return objects.has(objectKey(object));
     const rules = service?.spec.ingress ?? [];
     return rules.some((rule) => routes.has(`${sourceNamespace} ${hostRouteName(rule)}`));

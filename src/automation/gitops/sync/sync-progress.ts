@@ -258,7 +258,7 @@ export class SyncProgress {
       if (drift === undefined) this.invalidate(resource);
     } else if (drift === "modified")
       this.warn(
-        `${formatResource(resource)} is not corrected, because its file may list users or networks that Skein 0.6 kept out. Check the file, and push a commit.`,
+        `${formatResource(resource)} is not corrected, because its file may admit clients that Skein 0.6 kept out. Check the file, and push a commit.`,
       );
   }
 

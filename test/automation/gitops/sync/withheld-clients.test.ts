@@ -5,8 +5,10 @@ import { parseContent } from "../../../../src/client/backup/backup-format.ts";
 import { serviceKey } from "../../../../src/lib/index.ts";
 import { findAutomation } from "../../../../src/model/state/automation/records.ts";
 import { dropRevocations } from "../../../../src/model/state/legacy/revocations.ts";
+import { exposureOf } from "../../../../src/model/state/network/exposure.ts";
 import { withSameVersion } from "../../../../src/model/state/objects/edit-objects.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
+import { parseValid } from "../../../compose/parse.ts";
 import {
   ann,
   bob,
@@ -123,3 +125,31 @@ t.test("the raise drops the records, and the digests of passwords", async (t) =>
   t.equal(raised.revocations, undefined);
   t.strictSame(listSecrets(raised), listSecrets(state));
 });
+
+t.test(
+  "a port that a deleted route keeps private opens with a commit, not a correction",
+  async (t) => {
+    await using shop = await SyncedCluster.start();
+    const { cluster } = shop.kube;
+    shop.kube.cluster.submit({
+      kind: "put_automation",
+      record: { kind: "source", name: "other", spec: findSource(shop).spec },
+    });
+    const specs = parseValid(
+      "name: shop\nservices: {web: {image: web:1, ports: ['9000:80']}}",
+    ).services;
+    const formerRoutes = [{ name: "shop.test/", published: 9000, target: 80 }];
+    const sync = (commit: string, deployed = specs) =>
+      shop.sync([], { commit, corrects: "all", rendered: { ...render(specs, deployed), commit } });
+    const isPrivate = () => exposureOf(cluster.state, serviceKey("shop", "web")).ports[0]?.limit;
+    await sync(
+      "a",
+      specs.map((spec) => ({ ...spec, formerRoutes })),
+    );
+    await formats.Compose.causeDrift(shop);
+    await sync("a");
+    t.ok(isPrivate());
+    await sync("b");
+    t.notOk(isPrivate());
+  },
+);

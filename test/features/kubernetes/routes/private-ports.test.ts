@@ -144,8 +144,8 @@ t.test("ports that 0.6 kept private for a deleted route open only with a commit"
   t.same(listPrivate(await restore(shop.kube)), both, "in a restore of 0.6");
   cluster.upgrade();
   t.same(shop.drift, []);
-  await shop.sync(files, { corrects: "all" });
   await shop.patch("Deployment", "a", { spec: { replicas: 2 } });
+  await shop.sync(files, { corrects: "all" });
   t.same(listPrivate(cluster.state), both, "after an unchanged sync, and scaling");
   t.same(listPrivate(await restore(shop.kube)), both, "in a later restore");
   await shop.sync(inShop(deployment(), backend(), balancer("http")));
