@@ -7,10 +7,9 @@ import { join } from "node:path";
 import { composeProgram } from "../compose-tool.ts";
 import { UnableToRun } from "./errors.ts";
 import { type OrchestrateTestbed, untilQuiet } from "./orchestrate-testbed.ts";
-import { type Case, compareWithLimit, toCase } from "./report.ts";
+import { type Case, toCase } from "./report.ts";
 
 const serviceCount = 10;
-const unchangedLimitMs = 400;
 /** The default `monitor` period, which Compose does not have. */
 const monitorMs = 5_000;
 const updateTarget = 1 / 1.2;
@@ -35,9 +34,16 @@ export async function measureDeploy(testbed: OrchestrateTestbed): Promise<readon
     const latest = { ours: ours.at(-1), compose: peer.at(-1) };
     testbed.log(`${serviceCount} services, round ${round}: ${JSON.stringify(latest)}`);
   }
-  const unchanged = ours.map(({ unchangedMs }) => unchangedMs);
   return [
-    compareWithLimit(`unchanged up of ${serviceCount} services`, "ms", unchanged, unchangedLimitMs),
+    toCase({
+      name: `unchanged up of ${serviceCount} services`,
+      unit: "ms",
+      better: "less",
+      ours: ours.map(({ unchangedMs }) => unchangedMs),
+      peer: peer.map(({ unchangedMs }) => unchangedMs),
+      peerName: "compose",
+      bar: 1,
+    }),
     toCase({
       name: `update of ${serviceCount} services, without the monitor period`,
       unit: "ms",

@@ -118,6 +118,8 @@ export function statusWith({
 
 /** Creates a session that discards all output. */
 export function quietSession(client: Session["client"], overrides: Partial<Session> = {}): Session {
+  // A client that a test has made up validates nothing anyway.
+  client.withoutValidation ??= () => client;
   return {
     client,
     output: "table",

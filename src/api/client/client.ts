@@ -93,6 +93,11 @@ export class ApiClient {
     this.#routes = routes;
   }
 
+  /** A client on the same connection that returns responses as they were sent, and loads no schema. */
+  withoutValidation(): ApiClient {
+    return new ApiClient(this.transport, { endpoints: this.#routes.endpoints });
+  }
+
   /** @throws ApiError with the problem's code, or what the transport throws. */
   async call<Name extends PlainRouteName>(
     name: Name,

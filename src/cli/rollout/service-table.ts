@@ -77,8 +77,9 @@ function describeChange(service: ServiceView, { changes, release }: DeployOutcom
   const { name, spec, job } = service;
   if (spec.isStopped) return "stopped";
   const member = release?.services.find((each) => each.name === name);
-  const { action = "none" } = changes.find((each) => each.name === name) ?? {};
-  if (member === undefined && action === "none") return "unchanged";
+  const { action = "none", details = [] } = changes.find((each) => each.name === name) ?? {};
+  if (member === undefined && action === "none")
+    return details.length === 0 ? "unchanged" : "ran again";
   if (release?.cause === "rollback" || service.rollout === "rolled_back") return "rolled back";
   if (job !== null && job.runs.at(-1)?.revision === service.revision && job.schedule === null)
     return "completed";

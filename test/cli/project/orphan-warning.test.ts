@@ -20,7 +20,7 @@ async function collectWarnings(t: Test, others: readonly string[], text = file) 
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        const response = { ...nothingToTakeOver, index: 1, changes: [], others };
+        const response = { ...nothingToTakeOver, index: 1, changes: [], notices: [], others };
         const responses: Record<string, unknown> = {
           status: statusWith({ hasQuorum: true }),
           plan: { ...response, services: [], pending: [], isComplete: true },

@@ -73,7 +73,6 @@ t.test(
       (await node.get<RouteResponse<"getNode">>("/v1/nodes/n1"))?.logIndex ?? 0;
 
     async function deploy(name: string) {
-      // A new name in the same folder would be checked for data that it leaves behind.
       mkdirSync(join(directory, name));
       const file = join(directory, name, "compose.yaml");
       const loads = join(directory, `${name}.loads`);
@@ -105,12 +104,7 @@ t.test(
     const files = urls.filter((url) => url.startsWith("file:"));
     t.ok(files.length <= maxLoadedFiles, `the CLI loads ${files.length} files`);
     const zod = files.find((url) => readFileSync(new URL(url), "utf8").includes('"$ZodType"'));
-    const submit = "/v1/services?queue=true";
-    t.strictSame(
-      urls.filter((url) => url === submit || url === zod),
-      [submit, zod],
-      "the services are submitted before a schema is loaded",
-    );
+    t.equal(zod, undefined, "no schema is loaded");
     // The checks after the submission run at the same time.
     const ordered = [...requests.slice(0, 3), ...requests.slice(3).sort()];
     t.strictSame(ordered, [

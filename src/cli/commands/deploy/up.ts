@@ -2,6 +2,7 @@
 
 import { type DeployOptions, deploy } from "../../../client/deploy/deploy.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
+import { compareWithRelease, currentRelease } from "../../../lib/releases.ts";
 import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { describeChanges, startsOrChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
@@ -66,7 +67,11 @@ export async function up(
   const chosen = skipsDependencies ? named : withDependencies(declared.services, named);
   const manifest = skipsDependencies ? await skipDependencies(session, declared, named) : declared;
   const removeOrphans = removesOrphans(options, files.environment);
-  const clusterId = await announceDeployTarget(session, files, manifest);
+  const { clusterId, version } = await announceDeployTarget(session, files, manifest);
+  // Validating responses takes a quarter of an unchanged deploy, and is for daemons of other
+  // releases. JSON output keeps it, because it also removes undocumented fields.
+  if (session.output === "table" && compareWithRelease(version, currentRelease) === 0)
+    session = { ...session, client: session.client.withoutValidation() };
   await assertNotRenamed(session, { files, manifest, clusterId });
   const hasBackups = chosen.some(({ volumes = {} }) =>
     Object.values(volumes).some(({ backup }) => backup),

@@ -81,7 +81,7 @@ export async function once(
   const [target] = selectServices(manifest, [text]);
   if (target === undefined)
     throw new CliError("failed", "There is nothing to run. Name a service of the Compose file.");
-  const clusterId = await announceDeployTarget(session, files, manifest);
+  const { clusterId } = await announceDeployTarget(session, files, manifest);
   await assertNotRenamed(session, { files, manifest, clusterId });
 
   const deployed = await client.call("listServices", { query: { namespace }, signal });
