@@ -1,7 +1,7 @@
 // The restarts and reruns of a deploy, as the API reports them.
 
 import type { Change } from "../../api/contract/common/changes.ts";
-import { type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { isJobMode, type ServiceSpec } from "../../model/spec/index.ts";
 import { clusterVersionOf } from "../../model/state/fsm/cluster-version.ts";
 import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/index.ts";
@@ -43,7 +43,7 @@ export function describeRedeploys(
   );
   const revised = new Set([...restart, ...listOwedRuns(state, specs)]).intersection(unchanged);
   const isRelease = revised.size > 0 || diffs.some(({ action }) => action !== "none");
-  return diffs.map((change) => {
+  const submitted = diffs.map((change): Change => {
     const key = serviceKey(change.namespace, change.name);
     const spec = unchanged.get(key);
     if (spec === undefined || !(revised.has(key) || rerun.includes(key))) return change;
@@ -51,4 +51,10 @@ export function describeRedeploys(
     const getsRevision = revised.has(key) || (isRelease && isJobMode(spec.mode));
     return { ...change, action: getsRevision ? "update" : change.action, details };
   });
+  // A Git source submits only the services that have changed.
+  const action = isRelease ? "update" : "none";
+  const others = [...new Set(rerun).difference(new Set(specs.map(serviceKeyOf)))].map(
+    (key): Change => ({ ...splitServiceKey(key), action, details: ["runs again"] }),
+  );
+  return [...submitted, ...others];
 }

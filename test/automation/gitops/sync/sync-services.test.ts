@@ -130,12 +130,14 @@ services:
   migrate: {image: "migrate:1", depends_on: [db]}
   web: {image: "${image}", depends_on: {migrate: {condition: service_completed_successfully}}}
 volumes: {${volume}: {}}`);
+    const diff = await sync(shop, services, { isDryRun: true });
     await sync(shop, services);
     shop.kube.run();
-    return cluster.state.services.get(serviceKey("shop", "migrate"))?.revision;
+    const revision = cluster.state.services.get(serviceKey("shop", "migrate"))?.revision;
+    return [revision, diff.some((line) => line.includes("service/migrate"))];
   };
-  t.equal(await deploy("first", "web:1"), 1);
-  t.equal(await deploy("first", "web:2"), 1);
-  t.equal(await deploy("second", "web:2"), 2);
-  t.equal(await deploy("second", "web:2"), 2);
+  t.strictSame(await deploy("first", "web:1"), [1, true]);
+  t.strictSame(await deploy("first", "web:2"), [1, false]);
+  t.strictSame(await deploy("second", "web:2"), [2, true]);
+  t.strictSame(await deploy("second", "web:2"), [2, false]);
 });
