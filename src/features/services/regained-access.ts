@@ -4,12 +4,18 @@ import { ApiError } from "../../api/contract/problem.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { portsConflict } from "../../model/spec/network/port-claims.ts";
+import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
 import { applySpec } from "../../model/state/fsm/apply-services.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { exposureOf } from "../../model/state/network/exposure.ts";
 import type { Release } from "../../model/state/releases/release-record.ts";
-import { describeGainedAccess } from "./review/gained-access.ts";
+import {
+  describeGainedAccess,
+  describeGains,
+  listNewNetworks,
+  listNewUsers,
+} from "./review/gained-access.ts";
+import { createRouteFinder } from "./review/opened-routes.ts";
 
 /** Undefined if nobody gains access when the services get these specs. */
 export function describeRegainedAccess(before: ClusterState, specs: readonly ServiceSpec[]) {
@@ -42,19 +48,30 @@ export function describeAccessAfterFailure(
 function describe(before: ClusterState, after: ClusterState): string[] | undefined {
   const sentences = [
     ...describeGainedAccess({ before, after }),
-    ...describeOpenedPorts(before, after),
+    ...describeReturnedRoutes(before, after),
   ];
   return sentences.length > 0 ? sentences : undefined;
 }
 
-/** A deploy opens a private port only if its file says so, but a rollback has no file. */
-function describeOpenedPorts(before: ClusterState, after: ClusterState): readonly string[] {
+/** Removing a restricted route keeps its clients out too, unless another of their routes stays. */
+function describeReturnedRoutes(before: ClusterState, after: ClusterState): readonly string[] {
   const keys = diffMaps(before.services, after.services).map(({ key }) => key);
-  const listPorts = (state: ClusterState) => keys.flatMap((key) => exposureOf(state, key).ports);
-  const limited = listPorts(before).filter(({ limit }) => limit !== undefined);
-  return listPorts(after)
-    .filter(({ port, limit }) => !limit && limited.some((old) => portsConflict(old.port, port)))
-    .map(({ port }) => `Port ${port.published ?? port.target}/${port.protocol} answers everyone.`);
+  const earlier = keys.flatMap((key) => exposureOf(before, key).routes);
+  const users = earlier.flatMap(({ options }) => options?.users ?? []);
+  const networks = earlier.flatMap(({ options }) => options?.allow ?? []);
+  const findRoute = createRouteFinder(before);
+  const returned = keys
+    .flatMap((key) => exposureOf(after, key).routes)
+    .filter((route) => findRoute(route) === undefined);
+  return describeGains(
+    returned.map(({ options = {}, ...route }) => ({
+      subject: hostRouteName(route),
+      clients: [
+        ...listNewNetworks(networks, options.allow),
+        ...listNewUsers(users, options.users ?? []),
+      ],
+    })),
+  );
 }
 
 function withSpecs(state: ClusterState, specs: readonly ServiceSpec[]): ClusterState {

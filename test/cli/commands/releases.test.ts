@@ -334,9 +334,14 @@ t.test("a rollback says who regains access, and asks first", async (t) => {
   t.equal(imagesIn("shop"), "web:1");
 });
 
-t.test("a rollback asks before it opens a private port", async (t) => {
-  const { deploy, rollBack } = await start(t);
-  deploy("shop", image("web", 1, 'ports: ["0.0.0.0:5432:5432"]'));
-  deploy("shop", image("web", 1, 'ports: ["5432:5432"]'));
-  await t.rejects(rollBack(), { code: "usage", message: /Port 5432\/tcp answers everyone/ });
+t.test("a rollback asks before it opens a port, or restores a restricted route", async (t) => {
+  const route = "x-ingress: [{host: shop.test, port: 80, allow: [192.0.2.0/24]}]";
+  for (const [first, second, message] of [
+    ['ports: ["0.0.0.0:5432:5432"]', 'ports: ["5432:5432"]', /Port 5432\/tcp .* answers everyone/],
+    [route, "", /Access to shop.test\/ is granted to the network 192.0.2.0/],
+  ] as const) {
+    const { deploy, rollBack } = await start(t);
+    for (const keys of [first, second]) deploy("shop", image("web", 1, keys));
+    await t.rejects(rollBack(), { code: "usage", message });
+  }
 });

@@ -48,11 +48,18 @@ export function describeGainedAccess(change: StateChange): readonly string[] {
     const networks = listNewNetworks(old.options?.allow, next.options?.allow);
     gains.push({ subject, clients: [...networks, ...listNewRouteUsers(old, next)] });
   }
-  for (const key of listChangedOwners(change.before, change.after)) {
-    if (!isInScope(change.within, splitServiceKey(key).namespace)) continue;
+  const owners = [...listChangedOwners(change.before, change.after)].filter((key) =>
+    isInScope(change.within, splitServiceKey(key).namespace),
+  );
+  // A port may pass to another owner, as in a rename.
+  const earlier = owners.flatMap((key) => exposureOf(change.before, key).ports);
+  const wasPrivate = new Set(
+    earlier.filter(({ limit }) => limit && limit.kind !== "internal").map(identifyPort),
+  );
+  for (const key of owners) {
     const old = exposureOf(change.before, key);
     const next = exposureOf(change.after, key);
-    sentences.push(...describeOpenedPorts(old, next));
+    sentences.push(...describeOpenedPorts(old, next, wasPrivate));
     // All ports of an owner have the same list.
     const clients = listNewNetworks(old.ports[0]?.allow, next.ports[0]?.allow);
     gains.push({ subject: next.name, clients });
@@ -92,7 +99,7 @@ function listNewRouteUsers(old: Route, next: Route): readonly string[] {
   return [`the users in the Secret ${next.usersSecret.name}`];
 }
 
-function listNewNetworks(
+export function listNewNetworks(
   old: readonly string[] | undefined,
   next: readonly string[] | undefined,
 ): readonly string[] {
@@ -122,16 +129,20 @@ function indexRestricted(state: ClusterState): ReadonlyMap<string, OwnedRoute> {
   return new Map(listRestrictedRules(state).map((route) => [hostRouteName(route.rule), route]));
 }
 
-function describeOpenedPorts(old: Exposure, { name, ports }: Exposure): readonly string[] {
+function identifyPort({ port }: ExposedPort): string {
+  return `${port.address} ${describePort(port, "")}`;
+}
+
+function describeOpenedPorts(
+  old: Exposure,
+  { name, ports }: Exposure,
+  wasPrivate: ReadonlySet<string>,
+): readonly string[] {
   const open = ports.filter(({ limit, allow }) => limit === undefined && allow === undefined);
   if (open.length > 0 && old.ports.some(({ allow }) => allow))
     return [`${name} is no longer restricted, and its published ports are open to everyone.`];
-  const identify = ({ port }: ExposedPort) => `${port.address} ${describePort(port, name)}`;
-  const wasPrivate = new Set(
-    old.ports.filter(({ limit }) => limit && limit.kind !== "internal").map(identify),
-  );
   return open
-    .filter((exposed) => wasPrivate.has(identify(exposed)))
+    .filter((exposed) => wasPrivate.has(identifyPort(exposed)))
     .map(({ port }) => `${describePort(port, name)} is no longer private, and answers everyone.`);
 }
 
