@@ -2,7 +2,6 @@
 
 import type { DeployContext } from "../../api/client/deploy-context.ts";
 import type { Manifest, ServiceSpec } from "../../model/spec/index.ts";
-import { checkBackupSecrets } from "./check-backup-secrets.ts";
 import { checkTargetCluster } from "./check-cluster.ts";
 import { resolvePwdMounts, syncManifestFiles } from "./file-sync/deploy-steps.ts";
 import type { FileSyncOptions } from "./file-sync/options.ts";
@@ -74,11 +73,8 @@ async function planDependencies(context: DeployContext, source: Manifest, option
   const services = synced.services.filter(
     ({ name }) => only?.some((each) => each.name === name) ?? true,
   );
-  const beforeStoring = async (secrets: ReadonlyMap<string, Buffer>) => {
-    await checkBackupSecrets(context, services, secrets);
-  };
   const manifest = { ...synced, services };
-  const values = await planValues(context, manifest, { ...options, beforeStoring });
+  const values = await planValues(context, manifest, options);
   if (registryAuth && !isDryRun) await uploadRegistryLogins(context, manifest);
   return values;
 }

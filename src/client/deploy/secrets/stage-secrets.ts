@@ -20,6 +20,7 @@ import {
   storedValueKey,
   type ValueMount,
 } from "../../../model/spec/storage/stored-value-spec.ts";
+import { checkBackupSecrets } from "../check-backup-secrets.ts";
 import { refuseBlankSecrets } from "./blank-secrets.ts";
 import { createContentBudget } from "./content-budget.ts";
 import { readSecretFile } from "./read-secret-file.ts";
@@ -49,15 +50,12 @@ type PlannedValues = {
 
 /**
  * Reads and checks the configs and secrets that the services use. Stored ones take effect with the
- * services, so all changes cause a single rollout. `beforeStoring` runs after all are read, with
- * the secrets by name, unless there is nothing to store or check.
+ * services, so all changes cause a single rollout.
  */
 export async function planValues(
   context: DeployContext,
   manifest: Manifest,
-  options: StageSecretsOptions & {
-    readonly beforeStoring: (secrets: ReadonlyMap<string, Buffer>) => Promise<unknown>;
-  },
+  options: StageSecretsOptions,
 ): Promise<PlannedValues> {
   const { files, isDryRun } = options;
   const used = new Set(
@@ -71,8 +69,8 @@ export async function planValues(
   // All are read before any is stored.
   const contents = await readContents(context, declared, files);
   const secrets = [...contents].filter(([{ kind }]) => kind === "secret");
-  if (contents.size + unmounted.size > 0)
-    await options.beforeStoring(new Map(secrets.map(([{ name }, bytes]) => [name, bytes])));
+  const byName = new Map(secrets.map(([{ name }, bytes]) => [name, bytes]));
+  await checkBackupSecrets(context, manifest.services, byName);
   if (!options.keepsValuesInUse) {
     const drafts = [...contents].map(([file, bytes]) => ({
       ...file,

@@ -33,7 +33,6 @@ for (const kind of ["secret", "config"] as const) {
       const values = await planValues(session, parsed.manifest, {
         files,
         isDryRun: false,
-        beforeStoring: async () => undefined,
       });
       await submit({ kind: "put_services", specs: await values.store(), nowMs: 0 });
       return notes.join("");
