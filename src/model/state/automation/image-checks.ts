@@ -62,7 +62,6 @@ export const scanStatusSchema = z.strictObject({
   ),
 });
 
-export type ImageChecks = z.infer<typeof imageChecksSchema>;
 export type SignatureSettings = z.infer<typeof signatureSchema>;
 export type ScannerSettings = z.infer<typeof scannerSchema>;
 export type ImageFinding = z.infer<typeof findingSchema>;

@@ -1,6 +1,6 @@
 // The interfaces between the cluster state and the Raft log, so that neither imports the other.
 
-import type { NodeId, ReadableCell } from "../../../lib/index.ts";
+import type { NodeId } from "../../../lib/index.ts";
 
 export type SubmitOptions = { readonly signal: AbortSignal; readonly id?: string };
 
@@ -36,5 +36,3 @@ export type LogStatus = {
   /** The replication source of a node that is neither voter nor learner. */
   readonly feeder?: NodeId | undefined;
 };
-
-export type LogStatusCell = ReadableCell<LogStatus>;
