@@ -7,11 +7,11 @@ import {
   isPinned,
   parseImageFingerprint,
   type ServiceSpec,
-  sameTemplate,
 } from "../../model/spec/index.ts";
 import {
   type ClusterState,
   type Observations,
+  sameValue,
   serviceKeyOf,
   type Task,
   type TaskStatus,
@@ -51,7 +51,7 @@ export async function findMovedTagNotices(
       const pinnedSpec = pinned[index];
       const before = services.get(serviceKeyOf(spec))?.spec;
       // The notice only explains why nothing changes.
-      if (!pinnedSpec || !before || !sameTemplate(before.template, pinnedSpec.template)) return [];
+      if (!pinnedSpec || !before || !sameValue(before.template, pinnedSpec.template)) return [];
       const found = containersOf(spec.template).map(async ({ name, template: { image } }) => {
         const own = containersOf(pinnedSpec.template).find((each) => each.name === name);
         return await describeMovedTag(

@@ -1,7 +1,8 @@
 import t from "tap";
 import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hide-secrets.ts";
-import { formatSpecDiff, sameTemplate } from "../../../src/model/spec/index.ts";
+import { formatSpecDiff } from "../../../src/model/spec/index.ts";
 import { routeOptionsSpec } from "../../../src/model/spec/network/ingress-spec.ts";
+import { sameValue } from "../../../src/model/state/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
 import { findProblems, parseValid, web, webFile } from "../parse.ts";
@@ -66,7 +67,7 @@ t.test("the hint for a port in `host` points to the `port` key", async (t) => {
 
 t.test("a redirect adds no port to the container", async (t) => {
   const moved = web('x-ingress: [{host: b.test, redirect: "http://a.test"}]');
-  t.ok(sameTemplate(web("").template, moved.template));
+  t.ok(sameValue(web("").template, moved.template));
 });
 
 t.test("an override file replaces only the route with the same host and path", async (t) => {

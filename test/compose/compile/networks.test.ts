@@ -1,4 +1,5 @@
 import { deepStrictEqual } from "node:assert";
+import assert from "node:assert/strict";
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
@@ -182,7 +183,9 @@ t.test("A network change is described with the manifest's names", async (t) => {
     "networks: {back: {aliases: [a]}}\ncontainer_name: b\nexternal_links: ['c:d']\nx-network: {allow: []}",
     "networks: {back: {internal: true, labels: {key: secret}}}\nx-external: {old: 10.0.0.5}",
   );
-  t.strictSame(formatSpecDiff(webWith(""), after), [
+  const before = webWith("");
+  assert(before && after);
+  t.strictSame(formatSpecDiff(before, after), [
     "network default removed (was shop_default)",
     "network back added: shop_back (internal)",
     "network back aliases added: a",

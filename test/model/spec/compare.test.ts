@@ -1,9 +1,7 @@
+import assert from "node:assert/strict";
 import t from "tap";
-import {
-  formatSpecDiff,
-  sameTemplate,
-  specRevisionFingerprint,
-} from "../../../src/model/spec/index.ts";
+import { formatSpecDiff } from "../../../src/model/spec/index.ts";
+import { sameValue } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { parseValid, web } from "../../compose/parse.ts";
 
@@ -115,9 +113,7 @@ t.test("the spec diff lists changes to", async (t) => {
     t.test(name, async (t) => {
       const [left, right] = [web(before), web(after)];
       t.strictSame(formatSpecDiff(left, right), lines);
-      t.equal(sameTemplate(left.template, right.template), isSame);
-      const fingerprints = [left, right].map(({ template }) => specRevisionFingerprint(template));
-      t.equal(fingerprints[0] === fingerprints[1], isSame);
+      t.equal(sameValue(left.template, right.template), isSame);
     });
   }
 
@@ -125,12 +121,13 @@ t.test("the spec diff lists changes to", async (t) => {
     const before = web("user: a");
     const after = { ...before, template: { ...before.template, image: "web:2" } };
     t.strictSame(formatSpecDiff(before, after), ["image web:1 -> web:2"]);
-    t.notOk(sameTemplate(before.template, after.template));
+    t.notOk(sameValue(before.template, after.template));
   });
 
   t.test("long values show where they differ", async (t) => {
     const change = (left: string, right: string) => {
       const [before, after] = [left, right].map((text) => web(`environment: [${text}]`));
+      assert(before && after);
       return formatSpecDiff(before, after, { hasValues: true });
     };
     const long = "abcdefghij".repeat(10);
@@ -150,13 +147,7 @@ t.test("the spec diff lists changes to", async (t) => {
 
   t.test("an absent field and an undefined one are the same", async (t) => {
     const { template } = web("init: true");
-    t.ok(sameTemplate(template, { ...template, user: undefined }));
-  });
-
-  t.test("added and removed services", async (t) => {
-    t.strictSame(formatSpecDiff(undefined, web("user: a")), ["new service web"]);
-    t.strictSame(formatSpecDiff(web("user: a"), undefined), ["remove service web"]);
-    t.strictSame(formatSpecDiff(undefined, undefined), []);
+    t.ok(sameValue(template, { ...template, user: undefined }));
   });
 });
 
@@ -202,7 +193,9 @@ services:
   web: {image: "web:1", depends_on: [db]}
   tool: {image: "${image}", network_mode: "service:web", environment: {PASSWORD: "${password}"}}
   db: {image: "db:1"}`).services.find(({ name }) => name === "web");
-  t.strictSame(formatSpecDiff(pod("tool:1", "a"), pod("tool:2", "b")), [
+  const [before, after] = [pod("tool:1", "a"), pod("tool:2", "b")];
+  assert(before && after);
+  t.strictSame(formatSpecDiff(before, after), [
     "container tool image tool:1 -> tool:2",
     "container tool environment PASSWORD changed",
   ]);

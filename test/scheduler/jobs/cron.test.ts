@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import t from "tap";
 import { randomBelow, seededRandom, taskId } from "../../../src/lib/index.ts";
 import { formatSpecDiff, type ScheduleSpec } from "../../../src/model/spec/index.ts";
@@ -183,6 +184,7 @@ t.test("redeploying resumes a manually suspended schedule", async (t) => {
   const suspended = cluster.state.services.get(web)?.spec;
   cluster.put(scheduled());
   const resumed = cluster.state.services.get(web)?.spec;
+  assert(suspended && resumed);
   t.strictSame(formatSpecDiff(suspended, resumed), ["schedule is suspended true -> false"]);
   cluster.run(minuteMs);
   t.strictSame(dueTimes(cluster), ["10:03"]);

@@ -1,4 +1,4 @@
-// Compares service specs: whether a new revision is needed, and a field-by-field diff for users.
+// Compares service specs: a field-by-field diff for users.
 
 import { durationLiteral } from "../../../lib/units.ts";
 import { type FieldChange, formatFieldChange } from "../../reasons/field-change.ts";
@@ -13,18 +13,6 @@ import { listPodLabels, listProjections, listVariables } from "./pod-fields.ts";
 import { renderHttps, renderRouteOptions } from "./render-ingress.ts";
 import { renderChangedProtection } from "./render-protection.ts";
 import { renderStrategy } from "./render-rollout.ts";
-
-/**
- * Serializes a template canonically: equal templates give the same text, whatever their key order.
- */
-export function specRevisionFingerprint(template: TaskTemplate): string {
-  return toCanonicalJson(template);
-}
-
-/** Whether two templates produce the same containers, so that no new revision is needed. */
-export function sameTemplate(left: TaskTemplate, right: TaskTemplate): boolean {
-  return toCanonicalJson(left) === toCanonicalJson(right);
-}
 
 function toCanonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, inner: unknown) => {
@@ -45,17 +33,12 @@ const privateFields =
 /** `hasValues` also shows values that may be secret, such as variables and commands. */
 export type SpecDiffOptions = { readonly hasValues?: boolean };
 
-/**
- * Formats a spec diff, one line per field: `image web:1 -> web:2`. An `undefined` spec means that
- * the service does not exist. Returns no lines if nothing changed.
- */
+/** Formats a spec diff, one line per changed field: `image web:1 -> web:2`. */
 export function formatSpecDiff(
-  before: ServiceSpec | undefined,
-  after: ServiceSpec | undefined,
+  before: ServiceSpec,
+  after: ServiceSpec,
   options: SpecDiffOptions = {},
 ): readonly string[] {
-  if (before === undefined) return after === undefined ? [] : [`new service ${after.name}`];
-  if (after === undefined) return [`remove service ${before.name}`];
   return compareSpecs(before, after, options).map(formatFieldChange);
 }
 
