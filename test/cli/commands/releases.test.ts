@@ -338,6 +338,7 @@ t.test("a rollback asks before it opens a port, or restores a restricted route",
   const route = "x-ingress: [{host: shop.test, port: 80, allow: [192.0.2.0/24]}]";
   for (const [first, second, message] of [
     ['ports: ["0.0.0.0:5432:5432"]', 'ports: ["5432:5432"]', /Port 5432\/tcp .* answers everyone/],
+    ['ports: ["203.0.113.5:5432:5432"]', 'ports: ["5432:5432"]', /Port 5432\/tcp .* everyone/],
     [route, "", /Access to shop.test\/ is granted to the network 192.0.2.0/],
   ] as const) {
     const { deploy, rollBack } = await start(t);

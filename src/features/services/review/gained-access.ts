@@ -1,15 +1,14 @@
 // Says who may use a route or a published port after a change, and could not before.
 
-import { splitServiceKey } from "../../../lib/index.ts";
-import { coversRange } from "../../../model/spec/network/allow-list.ts";
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { coversRange, isPrivateAddress } from "../../../model/spec/network/allow-list.ts";
 import { hostRouteName } from "../../../model/spec/network/ingress-patterns.ts";
-import { describePort } from "../../../model/spec/network/port-claims.ts";
+import { describePort, portsConflict } from "../../../model/spec/network/port-claims.ts";
 import { listRestrictions } from "../../../model/spec/network/restrictions.ts";
 import { type ClusterState, sameValue } from "../../../model/state/index.ts";
 import { isInScope } from "../../../model/state/namespace-scope.ts";
 import {
   type ExposedPort,
-  type Exposure,
   exposureOf,
   listChangedOwners,
 } from "../../../model/state/network/exposure.ts";
@@ -36,7 +35,7 @@ const maxListed = 10;
  * Returns one sentence for each gain, and none for a route whose requests nothing served before.
  * The users in a Secret are sealed, so the write of that Secret reports them.
  */
-export function describeGainedAccess(change: StateChange): readonly string[] {
+export function describeGainedAccess(change: StateChange): string[] {
   const sentences: string[] = [];
   const gains: Gain[] = [];
   for (const { subject, old, next } of listChangedRoutes(change)) {
@@ -48,23 +47,21 @@ export function describeGainedAccess(change: StateChange): readonly string[] {
     const networks = listNewNetworks(old.options?.allow, next.options?.allow);
     gains.push({ subject, clients: [...networks, ...listNewRouteUsers(old, next)] });
   }
-  const owners = [...listChangedOwners(change.before, change.after)].filter((key) =>
+  const owners = listChangedOwners(change.before, change.after).filter((key) =>
     isInScope(change.within, splitServiceKey(key).namespace),
-  );
-  // A port may pass to another owner, as in a rename.
-  const earlier = owners.flatMap((key) => exposureOf(change.before, key).ports);
-  const wasPrivate = new Set(
-    earlier.filter(({ limit }) => limit && limit.kind !== "internal").map(identifyPort),
   );
   for (const key of owners) {
     const old = exposureOf(change.before, key);
     const next = exposureOf(change.after, key);
-    sentences.push(...describeOpenedPorts(old, next, wasPrivate));
+    if (old.ports.some(({ allow }) => allow) && next.ports.some(isPublic))
+      sentences.push(
+        `${next.name} is no longer restricted, and its published ports are open to everyone.`,
+      );
     // All ports of an owner have the same list.
     const clients = listNewNetworks(old.ports[0]?.allow, next.ports[0]?.allow);
     gains.push({ subject: next.name, clients });
   }
-  return [...sentences, ...describeGains(gains)];
+  return [...sentences, ...describeOpenedPorts(change, owners), ...describeGains(gains)];
 }
 
 /** Subjects with the same new clients share a sentence. */
@@ -129,21 +126,26 @@ function indexRestricted(state: ClusterState): ReadonlyMap<string, OwnedRoute> {
   return new Map(listRestrictedRules(state).map((route) => [hostRouteName(route.rule), route]));
 }
 
-function identifyPort({ port }: ExposedPort): string {
-  return `${port.address} ${describePort(port, "")}`;
+/** A port may pass to another owner, as when a rename is rolled back. */
+function describeOpenedPorts({ before, after }: StateChange, owners: readonly ServiceKey[]) {
+  const limited = owners
+    .flatMap((key) => exposureOf(before, key).ports)
+    .filter(({ limit }) => limit);
+  return owners.flatMap((key) => {
+    const { name, ports } = exposureOf(after, key);
+    const wasPublic = exposureOf(before, key).ports.filter(isPublic);
+    return ports
+      .filter((each) => isPublic(each) && hasPort(limited, each) && !hasPort(wasPublic, each))
+      .map(({ port }) => `${describePort(port, name)} is no longer private, and answers everyone.`);
+  });
 }
 
-function describeOpenedPorts(
-  old: Exposure,
-  { name, ports }: Exposure,
-  wasPrivate: ReadonlySet<string>,
-): readonly string[] {
-  const open = ports.filter(({ limit, allow }) => limit === undefined && allow === undefined);
-  if (open.length > 0 && old.ports.some(({ allow }) => allow))
-    return [`${name} is no longer restricted, and its published ports are open to everyone.`];
-  return open
-    .filter((exposed) => wasPrivate.has(identifyPort(exposed)))
-    .map(({ port }) => `${describePort(port, name)} is no longer private, and answers everyone.`);
+function isPublic({ port, limit, allow }: ExposedPort): boolean {
+  return limit === undefined && allow === undefined && !isPrivateAddress(port.address ?? "");
+}
+
+function hasPort(ports: readonly ExposedPort[], { port }: ExposedPort): boolean {
+  return ports.some((each) => portsConflict(each.port, port) || sameValue(each.port, port));
 }
 
 function formatList(items: readonly string[]): string {
