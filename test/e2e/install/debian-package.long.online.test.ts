@@ -78,7 +78,8 @@ t.test(
     t.match(await a.shell("systemctl is-active skein"), { stdout: /inactive/ });
     t.equal(await a.must("docker ps -q"), containers, "the containers keep running");
     await a.must("systemctl enable --now skein");
-    await b.eventually("[ $(skein node ls | grep -cw ready) = 2 ]");
+    // b may not have noticed the stop, so only a can say that its daemon is back.
+    for (const host of [a, b]) await host.eventually("[ $(skein node ls | grep -cw ready) = 2 ]");
     t.equal(await a.eventually(fetchPage), "hello");
 
     await b.must("sudo skein uninstall --yes; sudo apt-get remove -y skein", "ann");
