@@ -11,3 +11,7 @@ export function compareWithRelease(version: string, release: string): number {
   const majorAndMinor = version.split(".", 2).join(".");
   return majorAndMinor.localeCompare(release, "en", { numeric: true });
 }
+
+export function isThisRelease(version: string): boolean {
+  return compareWithRelease(version, currentRelease) === 0;
+}

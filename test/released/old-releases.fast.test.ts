@@ -27,6 +27,7 @@ const gatekeepers = [
 
 /** These pass the cluster version on, or compare it with that of a peer or a record. */
 const readsClusterVersion = [
+  "src/automation/cluster-backup/backup-handlers.ts",
   "src/automation/gitops/controller/source-reconciler.ts",
   "src/features/upgrade/io/self-check.ts",
   "src/features/upgrade/io/start-upgrades.ts",

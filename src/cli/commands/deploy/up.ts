@@ -2,7 +2,7 @@
 
 import { type DeployOptions, deploy } from "../../../client/deploy/deploy.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
-import { compareWithRelease, currentRelease } from "../../../lib/releases.ts";
+import { isThisRelease } from "../../../lib/releases.ts";
 import { type Manifest, oneOffMode, type ServiceSpec } from "../../../model/spec/index.ts";
 import { describeChanges, startsOrChanges } from "../../output/format-changes.ts";
 import { withDependencies, withoutUnmetDependencies } from "../../project/dependencies.ts";
@@ -70,7 +70,7 @@ export async function up(
   const { clusterId, version } = await announceDeployTarget(session, files, manifest);
   // Validating responses takes a quarter of an unchanged deploy, and is for daemons of other
   // releases. JSON output keeps it, because it also removes undocumented fields.
-  if (session.output === "table" && compareWithRelease(version, currentRelease) === 0)
+  if (session.output === "table" && isThisRelease(version))
     session = { ...session, client: session.client.withoutValidation() };
   await assertNotRenamed(session, { files, manifest, clusterId });
   const hasBackups = chosen.some(({ volumes = {} }) =>

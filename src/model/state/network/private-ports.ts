@@ -41,8 +41,8 @@ export type ProxyPorts = {
 };
 
 const httpPort = 80;
-/** Up to this cluster version, port 9200 is private whatever listens there. */
-const versionOf06 = 10;
+/** Below this cluster version, port 9200 is private whatever listens there. */
+const searchImageMinVersion = 11;
 
 /**
  * Whether the port is open to nobody. A tunnel or load balancer points at the proxy's own ports, and
@@ -75,7 +75,7 @@ export function findLimit(
   if (namesClients) return undefined;
   const isSearch = () =>
     keeps9200Private === true ||
-    clusterVersionOf(state) <= versionOf06 ||
+    clusterVersionOf(state) < searchImageMinVersion ||
     backends.some(({ service }) => mayBeSearchServer(service.spec.template));
   const expected = expectedTarget && findDatabase({ ...port, target: expectedTarget }, isSearch);
   if (expected) return expected;
