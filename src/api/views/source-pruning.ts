@@ -19,7 +19,7 @@ import {
   listOverlappingSources,
 } from "../../model/state/automation/source-overlap.ts";
 import type { Source } from "../../model/state/automation/source-phase.ts";
-import type { ClusterState } from "../../model/state/index.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import {
   hasRecord,
   type ObjectName,
@@ -27,6 +27,7 @@ import {
   objectsInNamespace,
 } from "../../model/state/objects/stored-object.ts";
 import { isRunningMigration } from "../../model/state/releases/redeploys.ts";
+import { findMembership } from "../../model/state/releases/release.ts";
 import { pullSecretsOf, setsReadBy } from "../../model/state/secrets/value-sets.ts";
 import type { ClusterFacts } from "./service-views.ts";
 import { findRolloutOutcome } from "./source-rollout.ts";
@@ -117,8 +118,10 @@ function hasRolledOut(facts: ClusterFacts, namespace: string, entry: InventoryEn
   const live = findLive(facts.state, namespace, entry);
   if (live?.service === undefined) return true;
   if (isRunningMigration(facts.state, live.service)) return false;
-  // Its release removes it.
-  if (live.service.spec.awaitsRemoval) return false;
+  // Its release removes it. One that has failed never does, and must not hold up the next commit.
+  const { spec } = live.service;
+  const release = findMembership(facts.state, serviceKeyOf(spec))?.release;
+  if (spec.awaitsRemoval && release?.outcome === "active") return false;
   if (entry.isRemoved) return true;
   if (classifyDrift(entry, live) === "rolled_back") return false;
   return findRolloutOutcome(facts, live.service) === "succeeded";

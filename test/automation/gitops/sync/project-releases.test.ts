@@ -241,3 +241,12 @@ for (const image of ["extra:1", "extra:2"]) {
     t.strictSame(imagesOf(shop), [image, "web:1", "worker:1"]);
   });
 }
+
+t.test("an orphan of a release that could not go back does not hold up pruning", async (t) => {
+  await using shop = await SyncedCluster.start();
+  await commit(shop, { web: "web:1", old: "old:fails" });
+  await commit(shop, { web: "web:1", extra: "extra:fails" });
+  t.strictSame(outcomesOf(shop), ["failed", "failed"]);
+  await commit(shop, { web: "web:1" });
+  t.strictSame(imagesOf(shop), ["web:1"]);
+});
