@@ -63,7 +63,14 @@ export function classifyDrift(
   const kind = last.kind === "modified" && wentBack ? "rolled_back" : last.kind;
   if (!isRemoved) return applied.isTransient ? undefined : kind;
   // One that a user has created anew is theirs, unless it is identical, as after a restore.
-  return live.createdAtMs === applied.createdAtMs || !last.kind ? "extraneous" : undefined;
+  const isIdentical = last.kind === undefined || isAsSaved(entry, live);
+  return live.createdAtMs === applied.createdAtMs || isIdentical ? "extraneous" : undefined;
+}
+
+/** Whether a service has the template to which it had gone back when a backup was taken. */
+function isAsSaved({ kind, applied }: InventoryEntry, { service }: LiveResource): boolean {
+  if (kind !== composeKind || applied === undefined || service === undefined) return false;
+  return applied.earlierTemplates?.includes(fingerprintTemplate(service.spec, applied)) ?? false;
 }
 
 function compare(applied: Applied, live: LiveResource): Drift["kind"] | undefined {
@@ -134,7 +141,10 @@ function markRolledBack(
 ): InventoryEntry {
   const { applied } = entry;
   const live = findLive(state, namespace, entry);
-  if (!applied || !live?.service || classifyDrift(entry, live) !== "rolled_back") return entry;
+  if (!applied || !live?.service || classifyDrift(entry, live) === undefined) return entry;
+  // A service that waits to be pruned may have gone back too.
+  const { isRemoved: _waits, ...declared } = entry;
+  if (classifyDrift(declared, live) !== "rolled_back") return entry;
   const saved = findSpecToSave(state, live.service);
   const earlierTemplates = [fingerprintTemplate(saved, applied)];
   const template = live.isLeftOut ? noTemplate : applied.template;

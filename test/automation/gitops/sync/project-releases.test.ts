@@ -250,3 +250,21 @@ t.test("an orphan of a release that could not go back does not hold up pruning",
   await commit(shop, { web: "web:1" });
   t.strictSame(imagesOf(shop), ["web:1"]);
 });
+
+for (const [name, commits] of Object.entries({
+  "went back": [broken],
+  "went back, and whose removal failed": [broken, { web: "web:fails" }],
+})) {
+  t.test(`after a restore, a commit prunes the services that ${name}`, async (t) => {
+    await using shop = await SyncedCluster.start();
+    const { cluster } = shop.kube;
+    for (const services of [first, ...commits]) await commit(shop, services);
+    shop.restoreInventory();
+    const { specs } = listSpecsToSave(cluster.state);
+    cluster.submit({ kind: "remove_services", services: [...cluster.state.services.keys()] });
+    cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
+    shop.kube.run(60_000);
+    await commit(shop, { web: "web:3" });
+    t.strictSame(imagesOf(shop), ["web:3"]);
+  });
+}
