@@ -2,7 +2,13 @@
 
 import type { ServiceKey } from "../../src/lib/index.ts";
 import { isCompletedReplica, listCompletedSlots } from "../../src/model/state/finished-work.ts";
-import { type ClusterState, desiredReplicas, tasksOf } from "../../src/model/state/index.ts";
+import {
+  type ClusterState,
+  desiredReplicas,
+  type Task,
+  tasksOf,
+} from "../../src/model/state/index.ts";
+import { stopCodeOf } from "../../src/model/state/stored-reasons.ts";
 import { isUpToDate } from "../../src/scheduler/scheduler-view.ts";
 
 /** Counts the slots that have completed the current revision. */
@@ -15,11 +21,14 @@ export function countCompletedSlots(state: ClusterState, key: ServiceKey): numbe
   return new Set([...completed.map(({ slot }) => slot), ...listCompletedSlots(service)]).size;
 }
 
-/** Finds a service that has forgotten completed work which it still needs, and so would repeat it. */
+/** Finds a service that has forgotten completed work which it still needs, and so would repeat it unasked. */
 export function findForgottenCompletion(before: ClusterState, state: ClusterState) {
   for (const [key, service] of state.services) {
     if (service.spec.mayComplete === undefined || service.spec.isStopped) continue;
     if (before.services.get(key)?.revision !== service.revision) continue;
+    const isRerun = (task: Task) =>
+      stopCodeOf(task) === "runs_again" && (task.stoppedAtIndex ?? 0) > before.index;
+    if (tasksOf(state, key).some(isRerun)) continue;
     const slots = tasksOf(state, key)
       .filter(({ desired }) => desired === "running")
       .map(({ slot }) => slot);

@@ -170,7 +170,9 @@ export class Users {
         return { kind: "put_services", specs: [this.#next(service, action)], nowMs };
       case "redeploy": {
         const specs = [this.#next(service, action)];
-        const rerun = listReruns(this.#cluster.committed, specs, "finished");
+        // The checker knows a rerun by the tasks that it stops.
+        const mayRerun = service.completedSlots === undefined;
+        const rerun = mayRerun ? listReruns(this.#cluster.committed, specs, "finished") : [];
         return { kind: "put_services", specs, ...(rerun.length > 0 && { rerun }), nowMs };
       }
       case "scale":
