@@ -10,9 +10,9 @@ import { type Message, sourceMessages } from "./source-messages.ts";
 
 type Suggested = { readonly words: readonly string[]; readonly location: string };
 
-/** Finds commands at the start of a text or after a colon, comma or bracket. */
+/** Finds commands at the start of a text or after a colon, comma, pipe or bracket. */
 function commandsIn({ text, parts, location }: Message): readonly Suggested[] {
-  return [...text.matchAll(/(?<=[:;,] |\(|^)skein ([a-z][^:;,()\n`"]*)/g)].map((match) => {
+  return [...text.matchAll(/(?<=[:;,|] |\(|^)skein ([a-z][^:;,|()\n`"]*)/g)].map((match) => {
     const start = match.index + "skein ".length;
     let filledIn = (text.slice(0, start).match(/\ue000/g) ?? []).length;
     const line = (match[1] ?? "").replace(/\. [A-Z].*$|\.$/s, "").trim();
