@@ -33,7 +33,7 @@ import {
   tasksOf,
   volumeLocationNodes,
 } from "../../model/state/index.ts";
-import { findHooks } from "../../model/state/migrations.ts";
+import { listAllHooks } from "../../model/state/migrations.ts";
 import {
   namespacesWithObjects,
   type ObjectName,
@@ -100,8 +100,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       if (!state.services.has(key) && !isExpiredJob(state, key)) {
         throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
-      const spec = state.services.get(key)?.spec;
-      const hooks = spec === undefined ? [] : findHooks(state.services, spec);
+      const hooks = listAllHooks(state.services, key);
       const services = [key, ...hooks.map((hook) => serviceKeyOf(hook.spec))];
       const { version } = request.query;
       // A precondition has to name every service of the command.

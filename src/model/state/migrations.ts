@@ -3,7 +3,7 @@
 
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { groupIndex } from "../../lib/map-index.ts";
-import { isHookOf } from "../spec/one-off.ts";
+import { isHookOf, oneOffOrigin } from "../spec/one-off.ts";
 import { hasStableNames } from "../spec/pods/pod-update.ts";
 import { awaitedJobsOf, isJobMode, runsOncePerRevision } from "../spec/service-queries.ts";
 import type { ServiceSpec } from "../spec/service-spec.ts";
@@ -47,6 +47,19 @@ export function findHooks(
   return awaitedJobsOf(spec)
     .flatMap((name) => services.get(serviceKey(spec.namespace, name)) ?? [])
     .filter((job) => isHookOf(job.spec, spec));
+}
+
+const hooksByService = groupIndex(
+  ({ spec }: Service) => (spec.hook ? [serviceKey(spec.namespace, oneOffOrigin(spec) ?? "")] : []),
+  (a, b) => (a.spec.name < b.spec.name ? -1 : 1),
+);
+
+/** All hooks of a service, also those that only a release which went back had. */
+export function listAllHooks(
+  services: ClusterState["services"],
+  key: ServiceKey,
+): readonly Service[] {
+  return hooksByService(services).get(key) ?? [];
 }
 
 /** Whether a job's task starts again when its node drains or shuts down. */

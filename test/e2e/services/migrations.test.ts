@@ -76,10 +76,15 @@ t.test("the hooks of a service", { skip, timeout }, async (t) => {
   });
   const timedOut = await run("skein up", 1);
   t.match(timedOut.stderr, /exceeded its timeout of 2s.*\n {2}\| waiting for a lock\n/);
-  t.notMatch(await listServices(), "pre-start", "steps that the file has dropped are removed");
+  t.match(await listServices(), "pre-start", "the steps of the old version stay with it");
   await run("skein stop web && skein start web");
   t.equal(await readVersion(), "2");
 
+  writeProject("2", {});
+  await run("skein up");
+  t.notMatch(await listServices(), "-pre-", "steps that the file has dropped are removed");
+  writeProject("3", { "x-pre_deploy": shell("exit 1") });
+  await run("skein up", 1);
   await run("skein rm -y web");
   t.equal(await listServices(), "", "a hook is removed with its service");
   writeProject("4", { pre_start: [migrate] });
