@@ -168,6 +168,9 @@ export function checkReplication({ hosts, committed, leader }: SimCluster): stri
 function checkService(view: CapacityView, key: ServiceKey, service: Service): string | undefined {
   const { mode, template } = service.spec;
   if (isJobMode(mode)) return checkJob(view, key, service);
+  // Only the failure of the release that added it stops a service here.
+  if (service.spec.isStopped)
+    return view.tasksOf(key).length > 0 ? `${key} is stopped, but has tasks` : undefined;
   if (service.spec.mayComplete) return checkOneShot(view, key, service);
   if (view.isBlockedByFence(key, service)) return undefined;
   const tasks = view.tasksOf(key);

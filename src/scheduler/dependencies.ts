@@ -64,7 +64,9 @@ function isOfCurrentStart(service: Service, task: Task): boolean {
 function findUnfinishedRelease({ view }: PlanDraft, service: Service): Release | undefined {
   const { release, member } = view.membership(serviceKeyOf(service.spec)) ?? {};
   if (release === undefined || member === undefined || !isOpen(release)) return undefined;
-  return !member.isDone && isAtRelease(service, member) ? release : undefined;
+  // An orphan counts as done, but must not begin an update before its migration.
+  const isUnfinished = !member.isDone || service.spec.awaitsRemoval;
+  return isUnfinished && isAtRelease(service, member) ? release : undefined;
 }
 
 /** The active runs of the migrations with which a service has gone back. */

@@ -62,10 +62,10 @@ const cases: Readonly<Record<string, readonly Expectation[]>> = {
         …no such table…
         Release 2 was rolled back because web failed.…
         cache is new, so it was stopped.…
-        db stays on its new image…skein rollback …/db
-        old was removed and does not come back.…`,
-      lacks: /update of worker|warning: release/,
+        db stays on its new image…skein rollback …/db`,
+      lacks: /update of worker|warning: release|does not come back/,
     },
+    { line: "skein ps old", shows: "…\n…Running…" },
     { line: "skein rollout status web", status: 1, shows: "…\nRelease 2 was rolled back…\n…" },
   ],
   "-d fails for an image that cannot start, and --no-wait returns at acceptance": [
