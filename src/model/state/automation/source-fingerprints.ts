@@ -5,7 +5,7 @@ import { hashText } from "../../../lib/text-hash.ts";
 import { mapValueMounts, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, compareText, type Service } from "../cluster-state.ts";
 import { findObject, type StoredObject } from "../objects/stored-object.ts";
-import { isLeftOut, isRestored } from "../releases/undone-releases.ts";
+import { hasFailedToStart, isLeftOut, isRestored } from "../releases/undone-releases.ts";
 import { storedValueKey } from "../secrets/stored-values.ts";
 import {
   composeKind,
@@ -39,7 +39,10 @@ export function findLive(
     const service = state.services.get(serviceKey(namespace, resource.name));
     if (service === undefined || service.spec.owner) return undefined;
     const { version, createdAtMs } = service;
-    const sides = { isLeftOut: isLeftOut(state, service), isRestored: isRestored(state, service) };
+    const sides = {
+      isLeftOut: isLeftOut(state, service) || hasFailedToStart(state, service),
+      isRestored: isRestored(state, service),
+    };
     return { service, version, createdAtMs, ...sides };
   }
   const object = findObject(state, toObjectName(resource, namespace));

@@ -5,7 +5,14 @@ import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { isWithheld } from "../migrations.ts";
 import { listOwedRuns } from "./redeploys.ts";
-import { findMembership, isHalted, isUpdate, type Membership, releasesOf } from "./release.ts";
+import {
+  findMembers,
+  findMembership,
+  isHalted,
+  isUpdate,
+  type Membership,
+  releasesOf,
+} from "./release.ts";
 import type { Release } from "./release-record.ts";
 
 type State = Pick<ClusterState, "services" | "releases">;
@@ -29,6 +36,21 @@ export function isLeftOut(state: ClusterState, service: Service): boolean {
   if (isHalted(spec)) return findLastDeploy(state, serviceKeyOf(spec))?.member.isStopped === true;
   const hasRun = service.runs?.some(({ revision }) => revision === service.revision);
   return isWithheld(service) && !hasRun && listOwedRuns(state, [spec]).length > 0;
+}
+
+/**
+ * Whether a service is stopped again because the release that started it went back. A restored
+ * cluster has no other sign that the stop is not a user's.
+ */
+export function hasFailedToStart(state: State, { spec }: Service): boolean {
+  if (!spec.isStopped) return false;
+  for (const release of releasesOf(state, spec.namespace).toReversed()) {
+    const [member] = findMembers(release, spec.name);
+    if (member === undefined || member.settings?.awaitsRemoval) continue;
+    const wasStarted = member.previousSettings?.isStopped === true && !member.settings?.isStopped;
+    return wasStarted && release.outcome === "rolled_back";
+  }
+  return false;
 }
 
 /** Whether a rollback of its project, by a user or by itself, has changed a service's settings. */

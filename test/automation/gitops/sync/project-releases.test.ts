@@ -167,15 +167,10 @@ t.test("after a restore, a sync starts no finished job", async (t) => {
 
 t.test("after a restore, what went back is not healed, and joins the next commit", async (t) => {
   await using shop = await SyncedCluster.start();
-  const { cluster } = shop.kube;
   const second = { ...broken, web: `web:fails ${afterMigration}`, migrate: "job:fails" };
   await commit(shop, first);
   await commit(shop, second);
-  shop.restoreInventory();
-  const { specs } = listSpecsToSave(cluster.state);
-  cluster.submit({ kind: "remove_services", services: [...cluster.state.services.keys()] });
-  cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
-  shop.kube.run(60_000);
+  restore(shop);
   t.strictSame(await sync(shop, project(second), { corrects: "modified" }), []);
   t.strictSame(imagesOf(shop), oldSide);
   await commit(shop, { ...second, web: `web:3 ${afterMigration}`, migrate: "job:3" });
@@ -251,19 +246,35 @@ t.test("an orphan of a release that could not go back does not hold up pruning",
   t.strictSame(imagesOf(shop), ["web:1"]);
 });
 
+function restore(shop: SyncedCluster): void {
+  const { cluster } = shop.kube;
+  shop.restoreInventory();
+  const { specs } = listSpecsToSave(cluster.state);
+  cluster.submit({ kind: "remove_services", services: [...cluster.state.services.keys()] });
+  cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
+  shop.kube.run(60_000);
+}
+
+t.test("after a restore, a service that was left out outlasts further failures", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const withExtra = { ...first, extra: "extra:1" };
+  await commit(shop, first);
+  await commit(shop, { ...withExtra, web: "web:fails" });
+  restore(shop);
+  await commit(shop, { ...withExtra, worker: "worker:fails" });
+  await commit(shop, { ...first, web: "web:fails" });
+  await commit(shop, withExtra);
+  t.strictSame(imagesOf(shop), ["extra:1", "web:1", "worker:1"]);
+});
+
 for (const [name, commits] of Object.entries({
   "went back": [broken],
   "went back, and whose removal failed": [broken, { web: "web:fails" }],
 })) {
   t.test(`after a restore, a commit prunes the services that ${name}`, async (t) => {
     await using shop = await SyncedCluster.start();
-    const { cluster } = shop.kube;
     for (const services of [first, ...commits]) await commit(shop, services);
-    shop.restoreInventory();
-    const { specs } = listSpecsToSave(cluster.state);
-    cluster.submit({ kind: "remove_services", services: [...cluster.state.services.keys()] });
-    cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
-    shop.kube.run(60_000);
+    restore(shop);
     await commit(shop, { web: "web:3" });
     t.strictSame(imagesOf(shop), ["web:3"]);
   });
