@@ -122,7 +122,7 @@ function createSyncedVolumes(store: VolumeStore): PrestartHook {
 }
 
 /** Creates an in-memory blob store for the archives of copies and imports. */
-function createMemoryBlobStore(): BlobStore {
+export function createMemoryBlobStore(): BlobStore {
   const blobs = new Map<string, Buffer>();
   async function put(bytes: Bytes) {
     const all = Buffer.concat(await Array.fromAsync(bytes));

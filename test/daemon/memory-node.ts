@@ -114,7 +114,7 @@ async function createHost({ clock, resources }: LocalContext): Promise<MemoryHos
 }
 
 /** Commits every entry at once. */
-function createLog(self: NodeId, store: ClusterStore) {
+export function createLog(self: NodeId, store: ClusterStore) {
   const members = { leader: self, voters: [self], votersOutgoing: [], learners: [] };
   const fixed = { ...members, term: 1, feeder: undefined, hasQuorum: true, isSettled: true };
   const status = new Cell({ ...fixed, commitIndex: 0, appliedIndex: 0 });
@@ -134,7 +134,7 @@ function createLog(self: NodeId, store: ClusterStore) {
   };
 }
 
-function createGossip(self: NodeId) {
+export function createGossip(self: NodeId) {
   const records = new Cell<ReadonlyMap<NodeId, { readonly body: Uint8Array }>>(new Map());
   return {
     members: new Cell(new Map([[self, { status: "alive", sinceMs: 0 } as const]])),
