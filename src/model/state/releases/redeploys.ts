@@ -15,9 +15,11 @@ import { addRevision, markOutgoingRevision } from "../fsm/apply-rollback.ts";
 import {
   findDeployedRevision,
   findHooks,
+  findRequiredJobRevision,
   hasSucceededSince,
   isMigration,
   isWithheld,
+  listWaitingServices,
 } from "../migrations.ts";
 import { sameValue } from "../same-value.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -78,13 +80,23 @@ export function listOwedRuns(
   return [...keys].filter((key) => {
     const job = state.services.get(key);
     if (job === undefined || !runsOncePerRevision(submitted.get(key) ?? job.spec)) return false;
-    if (isWithheld(job)) return hasNeverSucceeded(job);
+    if (isWithheld(job)) return hasNeverSucceeded(job) || holdsBack(state, job, submitted);
     const run = job.runs?.findLast(({ revision }) => revision === job.revision);
     return run?.state === "failed" && isMigration(job.spec, state);
   });
 }
 
-function hasNeverSucceeded(job: Service): boolean {
+/** Whether a service waits for the version of a job that went back, so that only a run ends that. */
+function holdsBack(state: ClusterState, job: Service, submitted: ReadonlyMap<ServiceKey, unknown>) {
+  const restored = findDeployedRevision(job, job.revision);
+  return listWaitingServices(state.services, job).some((service) => {
+    const isToRun = !service.spec.isStopped || submitted.has(serviceKeyOf(service.spec));
+    const required = findRequiredJobRevision(service, job) ?? 0;
+    return isToRun && required > restored && !hasSucceededSince(job, required);
+  });
+}
+
+export function hasNeverSucceeded(job: Service): boolean {
   // A release goes back only to a revision that has run, whose runs may have left the history.
   if (job.revisions?.at(-1)?.source !== undefined) return false;
   return !hasSucceededSince(job, findDeployedRevision(job, job.revision));

@@ -4,7 +4,7 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { isWithheld } from "../migrations.ts";
-import { listOwedRuns } from "./redeploys.ts";
+import { hasNeverSucceeded } from "./redeploys.ts";
 import {
   findMembers,
   findMembership,
@@ -35,7 +35,7 @@ export function isLeftOut(state: ClusterState, service: Service): boolean {
   const { spec } = service;
   if (isHalted(spec)) return findLastDeploy(state, serviceKeyOf(spec))?.member.isStopped === true;
   const hasRun = service.runs?.some(({ revision }) => revision === service.revision);
-  return isWithheld(service) && !hasRun && listOwedRuns(state, [spec]).length > 0;
+  return isWithheld(service) && !hasRun && runsOncePerRevision(spec) && hasNeverSucceeded(service);
 }
 
 /**
