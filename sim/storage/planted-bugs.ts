@@ -128,8 +128,8 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     section: "invariant 6",
     seeds: 100,
     file: "model/state/secrets/prune-stored-values.ts",
-    find: "references.has(key) || backups.has(key)",
-    replace: "references.has(key)",
+    find: "referenced.length > 0 || backups.has(key)",
+    replace: "referenced.length > 0",
   },
   {
     name: "ends protection by standbys when nothing mounts the volume",

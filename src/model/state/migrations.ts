@@ -127,6 +127,13 @@ export function hasSucceededSince(job: Service, revision: number): boolean {
   );
 }
 
+/** For a job that is withheld. */
+export function hasNeverSucceeded(job: Service): boolean {
+  // A release goes back only to a revision that has run, whose runs may have left the history.
+  if (job.revisions?.at(-1)?.source !== undefined) return false;
+  return !hasSucceededSince(job, findDeployedRevision(job, job.revision));
+}
+
 /** Follows rollbacks and restarts back to the revision with which a user deployed a template. */
 export function findDeployedRevision({ revisions = [] }: Service, revision: number): number {
   let found = revision;

@@ -13,7 +13,7 @@ export async function draftReleaseRollback(
   const request = (dryRun: boolean, signal: AbortSignal, regainsAccess?: true) =>
     context.client.call("rollBackProject", {
       params: { namespace },
-      body: { to: release, dryRun, regainsAccess },
+      body: { to: release, dryRun, ...(regainsAccess && { regainsAccess }) },
       signal,
     });
   const preview = await request(true, context.signal);

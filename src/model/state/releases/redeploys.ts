@@ -16,6 +16,7 @@ import {
   findDeployedRevision,
   findHooks,
   findRequiredJobRevision,
+  hasNeverSucceeded,
   hasSucceededSince,
   isMigration,
   isWithheld,
@@ -94,12 +95,6 @@ function holdsBack(state: ClusterState, job: Service, submitted: ReadonlyMap<Ser
     const required = findRequiredJobRevision(service, job) ?? 0;
     return isToRun && required > restored && !hasSucceededSince(job, required);
   });
-}
-
-export function hasNeverSucceeded(job: Service): boolean {
-  // A release goes back only to a revision that has run, whose runs may have left the history.
-  if (job.revisions?.at(-1)?.source !== undefined) return false;
-  return !hasSucceededSince(job, findDeployedRevision(job, job.revision));
 }
 
 /**

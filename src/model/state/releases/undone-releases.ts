@@ -3,8 +3,7 @@
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { runsOncePerRevision } from "../../spec/service-queries.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { isWithheld } from "../migrations.ts";
-import { hasNeverSucceeded } from "./redeploys.ts";
+import { hasNeverSucceeded, isWithheld } from "../migrations.ts";
 import {
   findMembers,
   findMembership,
