@@ -44,7 +44,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   "public-address": 4,
   replication: 5,
   secrets: 20,
-  services: 34,
+  services: 35,
   settings: 5,
   shutdown: 8,
   takeover: 6,

@@ -11,7 +11,7 @@ import {
 } from "../../model/spec/index.ts";
 import { isHookOf } from "../../model/spec/one-off.ts";
 import { type ClusterState, imagesOf, type Service } from "../../model/state/index.ts";
-import { listProjectServices } from "../../model/state/releases/record-releases.ts";
+import { listProjectServices } from "../../model/state/releases/project-services.ts";
 import {
   findMembership,
   isAtRelease,

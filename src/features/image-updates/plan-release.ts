@@ -5,7 +5,7 @@ import { runsOncePerRevision } from "../../model/spec/service-queries.ts";
 import { isNeverUpdated } from "../../model/state/automation/newer-images.ts";
 import { type ClusterState, sameValue } from "../../model/state/index.ts";
 import { isMigration } from "../../model/state/migrations.ts";
-import { listProjectServices } from "../../model/state/releases/record-releases.ts";
+import { listProjectServices } from "../../model/state/releases/project-services.ts";
 import type { Update } from "./project.ts";
 
 /** Returns the changed specs. They differ from the deployed ones only in their images. */

@@ -13,17 +13,13 @@ import { type ClusterState, sameValue, serviceKeyOf } from "../../model/state/in
 import { planRollback } from "../../model/state/releases/plan-rollback.ts";
 import { releasesOf } from "../../model/state/releases/release.ts";
 import { promote } from "./promote.ts";
-import {
-  checkRegainedAccess,
-  describeAccessAfterFailure,
-  describeRegainedAccess,
-} from "./regained-access.ts";
 import { type ReleaseDeps, submitRelease } from "./submit-release.ts";
 
 export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
   listReleases: {
     permission: namespaceViewer,
     handle: async ({ params: { namespace } }, { facts }) => {
+      const { describeAccessAfterFailure } = await import("./regained-access.ts");
       const { state } = facts();
       const newest = releasesOf(state, namespace).at(-1);
       return releaseViews(state, namespace).map((view) =>
@@ -44,6 +40,7 @@ export const releaseHandlers: Handlers<"releases", ReleaseDeps> = {
       const { params, body, signal } = request;
       const { namespace } = params;
       const { to, dryRun } = body;
+      const { checkRegainedAccess, describeRegainedAccess } = await import("./regained-access.ts");
       // A node that lags behind would take an older release for the newest.
       if (!dryRun) await deps.raft.barrier({ signal });
       const { state } = deps.facts();

@@ -17,7 +17,6 @@ import { isPinned } from "../../model/spec/index.ts";
 import { findRevisionSpec } from "../../model/state/fsm/apply-rollback.ts";
 import { type Command, preview } from "../../model/state/index.ts";
 import { promote } from "./promote.ts";
-import { checkRegainedAccess, describeRegainedAccess } from "./regained-access.ts";
 import { collectVerdicts, type Verdicts } from "./review/verdicts.ts";
 import { requireService, withRevisions } from "./service-state.ts";
 import type { ReleaseDeps } from "./submit-release.ts";
@@ -100,6 +99,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       filter: unfiltered,
     },
     handle: async ({ params, query }, { facts }) => {
+      const { describeRegainedAccess } = await import("./regained-access.ts");
       const { state } = facts();
       const service = requireService(facts(), serviceKey(params.namespace, params.name));
       const views = historyView(state, service, {
@@ -120,6 +120,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     },
     audit: "raft-log",
     handle: async (request, { facts, clock, change }) => {
+      const { checkRegainedAccess, describeRegainedAccess } = await import("./regained-access.ts");
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
       const before = requireService(facts(), service);

@@ -9,7 +9,7 @@ import type { ApplyResult } from "./apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "./cluster-state.ts";
 import type { Command } from "./fsm/command.ts";
 import type { JobRun } from "./job-run.ts";
-import { listProjectServices } from "./releases/record-releases.ts";
+import { listProjectServices } from "./releases/project-services.ts";
 import { sameValue } from "./same-value.ts";
 import { namedStorageWithoutClaims } from "./volumes/storage-mounts.ts";
 import type { StorageRecord } from "./volumes/storage-record.ts";

@@ -12,8 +12,7 @@ import { startSecrets } from "../../../src/features/secrets/io/start-secrets.ts"
 import { assert, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { findValueVersion } from "../../../src/model/state/index.ts";
-import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
-import { nothingToTakeOver } from "../../cli/views.ts";
+import { nodeDetail, nothingToTakeOver, quietSession, statusWith } from "../../cli/views.ts";
 import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { KubeHarness } from "../../features/kubernetes/harness.ts";

@@ -14,7 +14,7 @@ import { withTargetsOf } from "../network/port-targets.ts";
 import { sameValue } from "../same-value.ts";
 import { withPresentProtection } from "../volumes/recorded-settings.ts";
 import { findDatabaseRevision } from "./database-revision.ts";
-import { listProjectServices } from "./record-releases.ts";
+import { listProjectServices } from "./project-services.ts";
 import { oldSettingsOf, restoreSpec, withoutAddresses } from "./recorded-settings.ts";
 import { findMembers, findRetained, isHalted, releasesOf, withHalt } from "./release.ts";
 import type { FormerMember, Release, ReleaseMember, Settings } from "./release-record.ts";

@@ -2,7 +2,6 @@
 // value has changed services, and that removes the orphans of the releases that have succeeded.
 
 import { serviceKey, splitServiceKey } from "../../../lib/index.ts";
-import { groupIndex } from "../../../lib/map-index.ts";
 import { diffMaps, editMap, withEntry } from "../../../lib/persistent-map.ts";
 import type { ApplyResult, CommandOf } from "../apply-result.ts";
 import type { Actor } from "../audit-record.ts";
@@ -16,6 +15,7 @@ import { sameValue } from "../same-value.ts";
 import { pruneStoredValues } from "../secrets/prune-stored-values.ts";
 import { withFormerMembers, withoutMembers } from "./former-members.ts";
 import { orderMigrations } from "./migration-order.ts";
+import { listProjectServices } from "./project-services.ts";
 import { oldSettingsOf, settingsOf } from "./recorded-settings.ts";
 import {
   completeIfDone,
@@ -32,16 +32,6 @@ import type { Release, ReleaseMember, Releases } from "./release-record.ts";
 export const maxReleases = 20;
 /** Otherwise one stuck service would let a failure undo the deploys of weeks. */
 const maxTakeoverAgeMs = 30 * 60_000;
-
-const servicesByProject = groupIndex(
-  ({ spec }: Service) => (isReleased(spec) ? [spec.namespace] : []),
-  (a, b) => compareText(a.spec.name, b.spec.name),
-);
-
-/** The services of a namespace that releases cover, by name. */
-export function listProjectServices(state: ClusterState, namespace: string): readonly Service[] {
-  return servicesByProject(state.services).get(namespace) ?? [];
-}
 
 type Deploy = CommandOf<"put_services" | "put_value">;
 
