@@ -49,7 +49,7 @@ const maxFiles: Readonly<Record<string, number>> = {
   shutdown: 8,
   takeover: 6,
   upgrade: 19,
-  volumes: 27,
+  volumes: 28,
   watch: 2,
 };
 

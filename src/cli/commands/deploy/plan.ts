@@ -131,7 +131,8 @@ function formatPlan(view: WhatIfView, project: string | undefined): string {
   const isOwn = (each: ServiceEntry) => isInProject(project, each);
   // Without a quorum, the line of a fenced volume says that its tasks stop.
   const mayStop = view.undecided !== "" && (view.volumes ?? []).length > 0;
-  const runsAgain = view.changes.some(({ details }) => details.includes("runs again"));
+  // A rerun is a detail that no changed field explains.
+  const runsAgain = view.changes.some(({ details, fields = [] }) => details.length > fields.length);
   const none =
     mayStop || runsAgain || view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
   const others = formatTaskMoves(view, (each) => !isOwn(each));
