@@ -68,14 +68,13 @@ export async function deploy(
   const removed = orphans.map(({ name }) => ({ namespace, name }));
   const submit = (dryRun: boolean, commit?: string) =>
     client.call("applyServices", {
-      query: { queue: queue ? "true" : "false", commit },
+      query: { queue: queue ? "true" : "false", commit, rerun: "finished" },
       body: {
         services,
         dryRun,
         pull,
         remove: orNothing(removed),
         restart: orNothing(restart),
-        rerun: "finished",
       },
       signal,
     });

@@ -188,6 +188,12 @@ export const routes = {
         .string()
         .regex(/^[0-9a-f]{7,64}(?:-dirty)?$/)
         .optional(),
+      /**
+       * Unchanged work to run again. `finished`: the migrations among `services`, and those that
+       * have ended, as `up` does. `outdated`: the namespace's migrations whose database is new. A
+       * daemon of 0.6 ignores this, while it would refuse an unknown field of the body.
+       */
+      rerun: z.enum(["finished", "outdated"]).optional(),
     }),
     body: z.strictObject({
       services: z.array(requestedServiceSchema).max(1_000),
@@ -202,11 +208,6 @@ export const routes = {
       remove: z.array(serviceParams).max(1_000).optional(),
       /** Those of `services` that get new containers even if they are unchanged. */
       restart: z.array(serviceParams).max(1_000).optional(),
-      /**
-       * Unchanged work to run again. `finished`: the migrations among `services`, and those that
-       * have ended, as `up` does. `outdated`: the namespace's migrations whose database is new.
-       */
-      rerun: z.enum(["finished", "outdated"]).optional(),
       /** Those of `services` that had finished in a backup. If they are new, they do not run. */
       finished: z.array(finishedServiceSchema).max(1_000).optional(),
       /** Overrides the services' pull policies for this request. */

@@ -275,10 +275,10 @@ async function applyServices(
     remove: removed.map(({ name }) => ({ namespace, name })),
     // A concurrent stop, rollback or removal fails the write, and the next attempt respects it.
     versions: readVersions(sync, [...writes, ...removed]),
-    ...(mayMigrate && { rerun: "outdated" as const }),
     dryRun: isDryRun,
   };
-  const applied = await client.call("applyServices", { query: { queue: "false" }, body, signal });
+  const query = { queue: "false", rerun: mayMigrate ? "outdated" : undefined } as const;
+  const applied = await client.call("applyServices", { query, body, signal });
   return { ...applied, writes, removed };
 }
 
