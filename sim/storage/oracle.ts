@@ -205,6 +205,8 @@ export class Oracle implements ClusterObserver {
     if (now - this.#deployedAtMs < claimWithinMs) return;
     for (const [key, { spec }] of state.services) {
       if (spec.mode.kind !== "replicated" || this.slots.has(spec.namespace)) continue;
+      // An orphan that has made way has no replicas, which says nothing about the data.
+      if (spec.awaitsRemoval) continue;
       const tasks = [...state.tasks.values()].filter(
         (task) => task.service === key && task.desired === "running",
       );
