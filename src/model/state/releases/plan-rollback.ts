@@ -170,7 +170,7 @@ type Step =
 /** `entry` is the first after the target, of a service that was removed since. */
 function planFormer({ isNew, previous }: FormerMember, successor: Service | undefined): Step {
   if (isNew) return successor ? leaveOut(successor) : { kind: "ready" };
-  if (previous === undefined) return { kind: "forgotten", version: "its version" };
+  if (previous === undefined) return { kind: "forgotten", version: "that version" };
   if (successor === undefined) return { kind: "ready", spec: previous };
   const { spec: current } = successor;
   const hasOtherImage = !imagesOf(current.template).isSubsetOf(imagesOf(previous.template));

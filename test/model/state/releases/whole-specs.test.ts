@@ -303,3 +303,30 @@ t.test("a rollback brings back a removed database that an earlier one had kept",
   shop.rollBack(2);
   t.strictSame(shop.specs, specs);
 });
+
+t.test("a blue-green update that fails after its release brings the orphans back", async (t) => {
+  const web = (tag: number) => `web:${tag} x-update: {strategy: blue-green}`;
+  const shop = new Shop({ web: web(1), worker: "worker:1", cache: "cache:1" });
+  shop.up({ web: web(1), worker: "worker:2", cache: "cache:1" });
+  const before = shop.specs;
+  shop.up({ web: web(2) });
+  t.strictSame(Object.keys(shop.specs), ["web"]);
+  shop.up({ web: web(2), cache: "cache:2" });
+  for (const { id, revision } of shop.running(keyOf("web"))) if (revision === 2) shop.fail(id);
+  shop.run(30_000);
+  t.strictSame([shop.spec("web"), shop.spec("worker")], [before["web"], before["worker"]]);
+  t.equal(shop.spec("cache")?.template.image, "cache:2", "but not over a newer one of that name");
+});
+
+t.test("only removed services get whole specs, as far as they were retained", async (t) => {
+  const shop = new Shop(
+    ...[1, 2, 3, 4, 5, 6, 7].map((tag) => ({ web: "web:1", job: `job:${tag}` })),
+  );
+  shop.up({ web: "web:2" });
+  const former = releasesOf(shop.state, "shop").flatMap(({ formerMembers = [] }) => formerMembers);
+  t.strictSame([...new Set(former.map(({ name }) => name))], ["job"]);
+  t.match(planRollback(shop.state, { namespace: "shop", to: 1, nowMs: 0 }), {
+    kind: "refused",
+    message: /that version of job is no longer retained/,
+  });
+});
