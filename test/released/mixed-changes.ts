@@ -24,6 +24,8 @@ const namespace = "site";
 function describeProject(images: { readonly web: string; readonly db: string }): string {
   const web = {
     image: images.web,
+    // Its default port is on every address, where the proxies of other tests may listen.
+    environment: { PORT: "0" },
     restart: "on-failure:3",
     deploy: { endpoint_mode: "dnsrr", update_config: { monitor: "0s" } },
   };
