@@ -15,8 +15,8 @@ import { CertificateError } from "../../../src/model/state/certificates/errors.t
 import { apply } from "../../../src/model/state/fsm/apply.ts";
 import {
   type ClusterState,
+  type Command,
   getStoredHost,
-  type HttpsCommand,
   maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { clockOf, fakeCrypto } from "./sim-world.ts";
@@ -70,7 +70,7 @@ export class OneLeader {
     return this.orders.map(({ type }) => type);
   }
 
-  commit(command: HttpsCommand) {
+  commit(command: Command) {
     const before = this.state.get();
     const { state, outcome } = apply(before, before.index + 1, command);
     this.state.set(state);
