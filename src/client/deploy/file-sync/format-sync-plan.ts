@@ -24,7 +24,7 @@ export function formatSyncPlan(
     const changeNote =
       isKnown && first.local.kind !== "missing" ? `, ${isChanged ? "changed" : "unchanged"}` : "";
     // An empty read-only mount is useless, so the path is probably mistyped.
-    const isEmpty = first.local.kind === "missing" && first.bundle && first.mount.kind !== "volume";
+    const isEmpty = first.local.kind === "missing" && first.mount.kind !== "volume";
     return `${isEmpty ? "warning" : "files"}: ${path} (${describeContent(first)}${changeNote}): ${describeDestination(first, group, known)}${describeSkipped(first)}`;
   });
 }
@@ -45,10 +45,8 @@ function describeDestination(
 ): string {
   const { kind, source, delivery } = first.mount;
   if (kind !== "volume") {
-    if (first.local.kind !== "missing") return "a read-only copy on each node that needs it";
-    return first.bundle === undefined
-      ? "the previously synced files are kept"
-      : "an empty read-only directory";
+    if (first.local.kind === "missing") return "an empty read-only directory";
+    return "a read-only copy on each node that needs it";
   }
   const volume = `${delivery.within === undefined ? "" : "in "}volume ${source}`;
   const isMultiNode = group.some(({ spec }) => runsPerNode(spec.mode));

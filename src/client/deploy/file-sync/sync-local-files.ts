@@ -8,7 +8,7 @@ import { checkSyncConflicts } from "./conflicts.ts";
 import { formatSyncPlan } from "./format-sync-plan.ts";
 import { type BaseDirectories, resolveLocalPath } from "./local-files.ts";
 import type { FileSyncOptions } from "./options.ts";
-import { planSyncMounts, type SyncMount, withSyncMounts } from "./sync-plan.ts";
+import { planSyncMounts, refuseMissingFiles, type SyncMount, withSyncMounts } from "./sync-plan.ts";
 import { uploadMissingBlobs } from "./upload.ts";
 
 /**
@@ -17,9 +17,7 @@ import { uploadMissingBlobs } from "./upload.ts";
 export async function syncLocalFiles(
   context: DeployContext,
   manifest: Manifest,
-  options: Pick<FileSyncOptions, "isDryRun" | "onConflict" | "only"> & {
-    readonly project: string;
-  },
+  options: Omit<FileSyncOptions, "files"> & { readonly project: string },
 ): Promise<ServiceSpec[]> {
   const { client, signal, environment } = context;
   const known = await context.client.call("listDeliveries", {
@@ -29,6 +27,7 @@ export async function syncLocalFiles(
   const origin = { project: realpathSync(options.project), home: environment["HOME"] || homedir() };
   const all = planSyncMounts(manifest, origin, known);
   const syncMounts = selectMounts(all, options.only);
+  if (!options.onlyCompares) refuseMissingFiles(syncMounts, known);
   const changed = syncMounts.filter(({ mount: { source, delivery } }) =>
     known.mounts.every(
       ({ mount }) =>

@@ -75,7 +75,7 @@ export function planSyncMounts(
       mount: buildMount(use, source, sync),
     });
     const deployed = findDeployedSync(use, source, known);
-    if (deployed !== undefined && (root ?? local).kind === "missing") return toSyncMount(deployed);
+    if (deployed !== undefined && root?.kind === "missing") return toSyncMount(deployed);
     const within = root === undefined ? "" : pathInVolume(root, local);
     const where = { path: local.path, ...(within !== "" && { within }) };
     if (local.kind === "missing" && root !== undefined)
@@ -146,22 +146,31 @@ function buildLayout(
   });
 }
 
-/**
- * Returns the deployed sync of a path. It is reused if this checkout lacks the path, as when Git
- * ignores it.
- */
+/** Returns the deployed sync of a path. A volume keeps it if this checkout lacks the path. */
 function findDeployedSync(
-  { local, spec }: LocalPathUse & Pick<SyncMount, "spec">,
+  { local, spec }: Pick<SyncMount, "local" | "spec">,
   source: string,
   { mounts }: FileSyncView,
 ): SyncSpec | undefined {
   const matching = mounts.filter(
     ({ mount }) => mount.source === source && mount.delivery?.path === local.path,
   );
-  const { kind, delivery: sync } =
-    (matching.find(({ service }) => service === spec.name) ?? matching[0])?.mount ?? {};
-  // An empty read-only directory consists only of its mount points, which may have changed.
-  return kind === "bind" && sync?.pieces.length === 1 && !sync.isFile ? undefined : sync;
+  return (matching.find(({ service }) => service === spec.name) ?? matching[0])?.mount.delivery;
+}
+
+/** @throws DeployError if an empty directory would replace read-only files that this checkout lacks */
+export function refuseMissingFiles(planned: readonly SyncMount[], known: FileSyncView): void {
+  for (const each of planned) {
+    const { local, mount, spec } = each;
+    if (mount.kind !== "bind" || local.kind !== "missing") continue;
+    const deployed = findDeployedSync(each, mount.source, known);
+    // The first piece is the listing, which is all that an empty directory has.
+    if (deployed === undefined || (deployed.pieces.length === 1 && !deployed.isFile)) continue;
+    throw new DeployError(
+      "conflict",
+      `Cannot deploy ${spec.name}: ${local.path} is not in this checkout, and an empty directory would replace its deployed files. Nothing was changed. Add those files, or remove the mount. To deploy an empty directory, create it with a .gitkeep.`,
+    );
+  }
 }
 
 /** Whether a folder has only placeholders, where an earlier sync had other content. */

@@ -6,6 +6,7 @@ import type { FileSyncView } from "../../../../src/api/contract/index.ts";
 import { formatSyncPlan } from "../../../../src/client/deploy/file-sync/format-sync-plan.ts";
 import {
   planSyncMounts,
+  refuseMissingFiles,
   withSyncMounts,
 } from "../../../../src/client/deploy/file-sync/sync-plan.ts";
 import { parseManifest } from "../../../../src/compose/parse-manifest.ts";
@@ -39,6 +40,7 @@ function createProject(t: Test, files: Files) {
     ]);
     const manifest = parse(JSON.stringify({ services: Object.fromEntries(services) }));
     const syncMounts = planSyncMounts(manifest, { project, home }, known);
+    refuseMissingFiles(syncMounts, known);
     const printed = formatSyncPlan(syncMounts, [], known);
     known.mounts = syncMounts.map(({ spec, mount }) => ({ service: spec.name, mount }));
     const lines = known.mounts.map(({ service, mount: { target, source = "", delivery } }) =>
@@ -143,13 +145,30 @@ t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
   t.throws(() => up({ a: ["./pipe:/p"] }), /Cannot sync \.\/pipe of a: .*absolute path/);
 });
 
-t.test("a checkout that lacks a path changes nothing", async (t) => {
-  const { up, project } = createProject(t, { "data/a": "x", "acme.json": "{}", "certs/a": "x" });
-  const a = ["./data:/d", "./acme.json:/a", "./certs:/c:ro"];
+t.test("a checkout that lacks a writable path changes nothing", async (t) => {
+  const { up, project } = createProject(t, { "data/a": "x", "acme.json": "{}" });
+  const a = ["./data:/d", "./data/a:/in-data:ro", "./acme.json:/a", "./never-there:/n:ro"];
   const { specs } = up({ a });
-  writeFiles(project, { data: null, "acme.json": null, certs: null });
+  writeFiles(project, { data: null, "acme.json": null });
   t.strictSame(up({ a }).specs, specs);
 });
+
+for (const [path, content] of [
+  ["conf/guest", "x"],
+  ["conf", "x"],
+  ["conf", ""],
+] as const) {
+  t.test(`a checkout that lacks the read-only ${path} ("${content}") is refused`, async (t) => {
+    const { up, project } = createProject(t, { [path]: content });
+    const a = ["./conf:/c:ro"];
+    up({ a });
+    writeFiles(project, { conf: null });
+    t.throws(() => up({ a }), /Cannot deploy a: \.\/conf is not in this checkout/);
+    t.throws(() => up({ renamed: a }), /Cannot deploy renamed/);
+    writeFiles(project, { "conf/.gitkeep": "" });
+    t.strictSame(up({ a }).paths, ["", ".gitkeep"], "the remedy deploys it empty");
+  });
+}
 
 t.test(
   "many files are packed into few blobs, and a change replaces one pack and the listing",
