@@ -89,7 +89,7 @@ const scheduler: readonly Bug[] = [
     seeds: 100,
     file: "scheduler/scheduler-view.ts",
     find: "report?.isEngineSilent === true) {",
-    replace: "report?.skeinVersion === undefined) {",
+    replace: "false) {",
   },
   {
     name: "leaves the task of a lost node running",

@@ -71,9 +71,13 @@ t.test("databases are safe without a key", optionsFor(chosen[0]?.name ?? ""), as
   t.comment(`pauses in ms: ${host.hosts.daemonLog(1).match(/(?<=pauseMs\W+)\d+/g)}`);
 
   await stepOfEach("the same check finds a copy that was read while in use", async (t, db) => {
-    const rows = await db.readRows();
-    await db.copyLive(`live-${db.volume}`);
-    const fault = await db.findFaultInCopy(`live-${db.volume}`, rows);
+    let fault: string | undefined;
+    // Such a copy is sometimes whole by chance, as one of MariaDB has been.
+    for (let attempt = 0; attempt < 5 && fault === undefined; attempt += 1) {
+      const rows = await db.readRows();
+      await db.copyLive(`live-${db.volume}`);
+      fault = await db.findFaultInCopy(`live-${db.volume}`, rows);
+    }
     t.match(fault, db.database.torn, db.volume);
   });
 
