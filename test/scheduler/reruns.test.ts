@@ -163,6 +163,23 @@ t.test("the storage of an unrelated service starts no migration", async (t) => {
   t.strictSame(new Project(migrated).up({ ...migrated, wiki }, "outdated", ["wiki"]), ["wiki"]);
 });
 
+t.test("a migration that a deploy removes does not run again", async (t) => {
+  const project = new Project(migrated);
+  const migrate = serviceKey("shop", "migrate");
+  const specs = compileProject({ db, web: "web" });
+  const { length } = project.service("migrate").runs ?? [];
+  project.submit({ kind: "put_services", specs, rerun: [migrate], remove: [migrate], nowMs: 1 });
+  t.notOk(project.state.services.get(migrate)?.runs?.[length]);
+});
+
+t.test("a database that a restore brings back with its data needs no migration", async (t) => {
+  const project = new Project(migrated);
+  project.submit({ kind: "remove_services", services: [serviceKey("shop", "db")] });
+  const specs = compileProject(migrated).filter(({ name }) => name === "db");
+  project.listStarts(() => project.submit({ kind: "put_services", specs, onlyNew: true, nowMs: 1 }));
+  t.strictSame(project.up(migrated, "outdated"), []);
+});
+
 t.test("a plan names what runs again, which alone is no update", async (t) => {
   const { state } = new Project(shop);
   const specs = compileProject(shop);

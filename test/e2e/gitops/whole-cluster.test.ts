@@ -206,7 +206,7 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
     t.equal(spawnSync("grep", ["-rlF", patterns.join("\n"), directory]).status, 1);
   });
 
-  await t.test("a renamed service gets its port at once, and other pruning waits", async (t) => {
+  await t.test("a failed rename prunes nothing and gives the port back", async (t) => {
     const commit = await repository.commit({
       "shop/compose.yaml": compose({ app: { ...server, command: ["false"] } }),
     });
@@ -215,7 +215,8 @@ t.test("one repository brings up a whole cluster", { skip, timeout: 600_000 }, a
       const view = await source("shop");
       return view?.synced?.commit === commit && view.rollout.state === "failed";
     });
-    t.strictSame(await listShop(), ["agent", "app", "cache"]);
+    t.strictSame(await listShop(), ["agent", "app", "cache", "web"]);
+    await untilServed(password);
     await repository.commit({ "shop/compose.yaml": compose({ app: server }) });
     await skein("source", "sync", "shop");
     t.strictSame(await listShop(), ["agent", "app"]);

@@ -1,7 +1,7 @@
 // What a node decides from a database's files, for an update and for a start.
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t, { type Test } from "tap";
 import type { LocalImageInfo } from "../../../src/agent/runtime/image-store.ts";
@@ -51,6 +51,7 @@ type Version = {
   readonly pgdata?: string;
   readonly volume?: string;
   readonly initImage?: string;
+  readonly deploy?: object;
 };
 
 /** One node, with a directory for each volume. */
@@ -70,7 +71,7 @@ class Node {
     if (kind === "Compose") {
       const mount = { type: "volume", source: volume, target, volume: { subpath } };
       const service = { volumes: [mount], environment: pgdata && { PGDATA: pgdata } };
-      const specs = toServices({ image, volume, service });
+      const specs = toServices({ image, volume, service, deploy: version.deploy ?? {} });
       return cluster.submit({ kind: "put_services", specs, nowMs: cluster.now });
     }
     const env = pgdata && [{ name: "PGDATA", value: pgdata }];
@@ -296,6 +297,39 @@ t.test("the images' variables show a downgrade that the tags hide", async (t) =>
     await node.submit(v(next, mysql));
     t.match(await node.check(), verdict, `${before}, then ${next}`);
   }
+});
+
+t.test("an older version passes where it can do no harm, or the file asks for it", async (t) => {
+  const older = "mariadb:10.11";
+  for (const [situation, more] of Object.entries({
+    "a new volume": { volume: "new" },
+    "a written rollback": { deploy: { update_config: { failure_action: "rollback" } } },
+    "a forced image": { deploy: { labels: { "skein.force-image": older } } },
+  })) {
+    await using api = await KubeHarness.start();
+    const node = new Node(t, new Workload("Compose", api));
+    await node.run(v("mariadb:latest", mysql));
+    await node.submit(v(older, { ...mysql, ...more }));
+    t.match(await node.check(), /^(passes|not checked)$/, situation);
+  }
+});
+
+t.test("a forced image starts on any files", async (t) => {
+  await using api = await KubeHarness.start();
+  const node = new Node(t, new Workload("Compose", api));
+  node.write("default_data", at(".", 16));
+  await node.submit(v("postgres:17", { deploy: { labels: { "skein.force-image": "postgres:17" } } }));
+  t.equal(await node.check(), "not checked");
+});
+
+t.test("a data directory that cannot be listed does not count as empty", async (t) => {
+  await using api = await KubeHarness.start();
+  const node = new Node(t, new Workload("Compose", api));
+  const pgdata = `${data}/pg`;
+  const volume = await node.run(v("postgres:16", { pgdata }));
+  symlinkSync("pg", join(t.testdirName, volume, "pg"));
+  await node.submit(v("postgres:17", { pgdata }));
+  t.match(await node.check(), /of version 16/);
 });
 
 t.test("a daemon that cannot read the files goes by the last image and mount", async (t) => {

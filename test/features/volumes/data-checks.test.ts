@@ -4,7 +4,7 @@ import t from "tap";
 import { startDataChecks } from "../../../src/features/volumes/data-checks.ts";
 import { StorageGuard } from "../../../src/features/volumes/storage-guard.ts";
 import { Cell, nodeId, serviceKey, silentLogger } from "../../../src/lib/index.ts";
-import type { Command } from "../../../src/model/state/index.ts";
+import { type Command, maxDataChecks, type NodeReport } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { toServices } from "../../parity/workload.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
@@ -69,4 +69,27 @@ t.test("a node does not repeat a claim that the rules of 0.6 record otherwise", 
   t.equal(await claim(), 0);
   cluster.upgrade();
   t.equal(await claim(), 1, "the guessed directory leaves the record after the upgrade");
+});
+
+t.test("an update waits for a check only if the node will report one", async (t) => {
+  const full = Array(maxDataChecks).fill({ taskId: "other", revision: 1 });
+  for (const [situation, fields, revision] of [
+    ["a check is under way", {}, 1],
+    ["a node of 0.6", { rules: 10 }, 2],
+    ["a full list", { dataChecks: full }, 2],
+  ] as const) {
+    const cluster = new (class extends FakeCluster {
+      override get observations() {
+        const { members, reports } = super.observations;
+        const report = { ...reports.get(self), dataChecks: [], ...fields } as NodeReport;
+        return { members, reports: new Map([[self, report]]) };
+      }
+    })(["n1"]);
+    for (const image of ["postgres:17.1", "postgres:17.2"]) {
+      put(cluster, image);
+      cluster.run(30_000);
+    }
+    const revisions = cluster.running(serviceKey("default", "web")).map((task) => task.revision);
+    t.strictSame(revisions, [revision], situation);
+  }
 });
