@@ -176,7 +176,9 @@ t.test("a database that a restore brings back with its data needs no migration",
   const project = new Project(migrated);
   project.submit({ kind: "remove_services", services: [serviceKey("shop", "db")] });
   const specs = compileProject(migrated).filter(({ name }) => name === "db");
-  project.listStarts(() => project.submit({ kind: "put_services", specs, onlyNew: true, nowMs: 1 }));
+  project.listStarts(() =>
+    project.submit({ kind: "put_services", specs, onlyNew: true, nowMs: 1 }),
+  );
   t.strictSame(project.up(migrated, "outdated"), []);
 });
 

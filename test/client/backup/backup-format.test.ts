@@ -26,16 +26,20 @@ t.test("port 9200 stays private only in a backup of the state of 0.6", async (t)
     body: "",
   };
   const record = { type: "frontend", selector: {}, ports } as const;
+  const { services: specs } = parseValid(file);
   const saved = {
-    services: [...parseValid(file).services],
-    objects: [{ object, record, createdAtMs: 0 }],
+    services: specs,
+    objects: [
+      { object, record, createdAtMs: 0 },
+      { object: { ...object, kind: "Deployment" }, spec: specs[0], createdAtMs: 0 },
+    ],
   };
   for (const clusterVersion of [undefined, 10, 11]) {
     const text = serializeBackup({ ...emptyBackup, ...saved, clusterVersion } as never);
     const { services, objects = [] } = parseBackup(Buffer.from(text), "backup");
-    const marks = [services[0], objects[0]?.record].map(
+    const marks = [services[0], objects[0]?.record, objects[1]?.spec].map(
       (each) => "keeps9200Private" in (each ?? {}),
     );
-    t.strictSame(marks, [clusterVersion !== 11, clusterVersion !== 11], `${clusterVersion}`);
+    t.strictSame(marks, Array(3).fill(clusterVersion !== 11), `${clusterVersion}`);
   }
 });

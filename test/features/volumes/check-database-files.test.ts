@@ -318,7 +318,9 @@ t.test("a forced image starts on any files", async (t) => {
   await using api = await KubeHarness.start();
   const node = new Node(t, new Workload("Compose", api));
   node.write("default_data", at(".", 16));
-  await node.submit(v("postgres:17", { deploy: { labels: { "skein.force-image": "postgres:17" } } }));
+  await node.submit(
+    v("postgres:17", { deploy: { labels: { "skein.force-image": "postgres:17" } } }),
+  );
   t.equal(await node.check(), "not checked");
 });
 
