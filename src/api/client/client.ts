@@ -211,7 +211,5 @@ function buildPath(pattern: string, params: object, query: object): string {
 }
 
 async function joinLines(lines: AsyncIterable<string>): Promise<string> {
-  const parts: string[] = [];
-  for await (const line of lines) parts.push(line);
-  return parts.join("\n");
+  return (await Array.fromAsync(lines)).join("\n");
 }

@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
+import { lazy } from "../../../lib/lazy.ts";
 import type { ExecStream } from "../../contract/exec/link.ts";
 import {
   execPath,
@@ -19,7 +20,6 @@ import type { ApiTransport, TransportResponse } from "../client.ts";
 import { parseRetrySeconds } from "../retry-transport.ts";
 import { FrameSocket } from "./frame-socket.ts";
 import { pipeRequestBody, readResponseBytes, splitResponseLines } from "./http-bodies.ts";
-import type { TlsPool } from "./tls-pool.ts";
 import { isSigningSecret, signTokenProof } from "./token-proof.ts";
 import { isConnectionReset, TransportError } from "./transport-error.ts";
 
@@ -87,10 +87,9 @@ export function tlsTransport(options: {
     const bearer = createBearerToken({ tokenId, secret }, socket as TLSSocket);
     outgoing.setHeader("authorization", `Bearer ${bearer}`);
   };
-  let pool: Promise<TlsPool> | undefined;
+  const loadPool = lazy(() => import("./tls-pool.ts").then(({ TlsPool }) => new TlsPool(options)));
   const connectionFor = async ({ signal }: Abortable): Promise<Connection> => {
-    pool ??= import("./tls-pool.ts").then(({ TlsPool }) => new TlsPool(options));
-    const agent = await pool;
+    const agent = await loadPool();
     const onSocket: Connection["onSocket"] = (outgoing, socket) => {
       if (!outgoing.hasHeader("authorization")) authorize(outgoing, socket);
       if (outgoing.reusedSocket) agent.failIfHostIsGone(outgoing);

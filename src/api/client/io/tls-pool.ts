@@ -1,5 +1,6 @@
 // Opens and reuses TLS connections to a node's cluster port, with the CA that a token pins.
 
+import { once } from "node:events";
 import type { ClientRequest, ClientRequestArgs } from "node:http";
 import { connect as connectTcp } from "node:net";
 import type { Duplex } from "node:stream";
@@ -111,17 +112,12 @@ export async function connectTls(
     // Accept any node of the cluster.
     checkServerIdentity: () => undefined,
   });
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  socket.once("secureConnect", resolve);
-  socket.once("error", reject);
   try {
-    await raceAbort(promise, signal);
+    await raceAbort(once(socket, "secureConnect"), signal);
     return socket;
   } catch (error) {
     socket.destroy();
     throw error;
-  } finally {
-    socket.off("error", reject);
   }
 }
 
@@ -141,13 +137,15 @@ async function fetchPinnedCa(
     rejectUnauthorized: false,
     timeout: connectTimeoutMs,
   });
+  const { X509Certificate } = process.getBuiltinModule("node:crypto");
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   socket.on("error", reject);
   socket.on("timeout", () => reject(new Error("no response within 5 s")));
   socket.on("secureConnect", () => {
     for (const certificate of collectChain(socket.getPeerCertificate(true))) {
       const fingerprint = certificate.fingerprint256.replaceAll(":", "").toLowerCase();
-      if (fingerprint === caFingerprint.toLowerCase()) resolve(encodePem(certificate.raw));
+      if (fingerprint === caFingerprint.toLowerCase())
+        resolve(new X509Certificate(certificate.raw).toString());
     }
     reject(
       new TransportError(
@@ -169,9 +167,4 @@ function collectChain(first: DetailedPeerCertificate): readonly DetailedPeerCert
     next = next.issuerCertificate;
   }
   return chain;
-}
-
-function encodePem(der: Buffer): string {
-  const lines = der.toString("base64").match(/.{1,64}/g) ?? [];
-  return `-----BEGIN CERTIFICATE-----\n${lines.join("\n")}\n-----END CERTIFICATE-----\n`;
 }
