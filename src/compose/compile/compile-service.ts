@@ -315,7 +315,7 @@ function compileCapabilities(
   return [...new Set(names)].sort();
 }
 
-function sortedNumbers(numbers: readonly number[]): number[] {
+export function sortedNumbers(numbers: readonly number[]): number[] {
   return [...new Set(numbers)].sort((left, right) => left - right);
 }
 

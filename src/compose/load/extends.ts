@@ -2,7 +2,7 @@
 
 import { didYouMean } from "../../lib/did-you-mean.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
-import { excerpt, type MapEntry, type MapTree, type Tree } from "../schema/tree.ts";
+import { excerpt, type MapEntry, type MapTree, nullTree, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { mergeTrees } from "./merge-trees.ts";
 import { measureTree, type ProjectBudget } from "./project-budget.ts";
@@ -129,8 +129,4 @@ export class ExtendsResolver {
     this.#files.set(path, file);
     return file;
   }
-}
-
-function nullTree(position: Position): Tree {
-  return { kind: "scalar", type: "null", text: "", position };
 }

@@ -1,7 +1,6 @@
 // Merges the YAML trees of Compose files.
 
 import type { SectionName, ValueType } from "../schema/key-schema.ts";
-import { keyTable } from "../schema/key-table.ts";
 import {
   hostsAsList,
   type ListTree,
@@ -12,6 +11,7 @@ import {
   type Tree,
 } from "../schema/tree.ts";
 import { expandBuild } from "./build-tree.ts";
+import { findKeySchema } from "./check-key.ts";
 import { itemIdentity } from "./item-identity.ts";
 import type { ProjectBudget } from "./project-budget.ts";
 
@@ -90,8 +90,7 @@ function hasOtherDriver(base: Tree, override: Tree): boolean {
 const anything: ValueType = { kind: "any" };
 
 function keyType(section: SectionName, key: string): ValueType {
-  const schemas = keyTable[section];
-  return (Object.hasOwn(schemas, key) ? schemas[key]?.type : undefined) ?? anything;
+  return findKeySchema(section, key)?.type ?? anything;
 }
 
 function mergeMaps(

@@ -1,8 +1,8 @@
 import { joinPosixPath, normalizeLocalPath } from "../../model/spec/storage/posix-paths.ts";
 import type { SectionName, ValueType } from "../schema/key-schema.ts";
-import { keyTable } from "../schema/key-table.ts";
 import type { MapEntry, Tree } from "../schema/tree.ts";
 import { rebaseBuild } from "./build-tree.ts";
+import { findKeySchema } from "./check-key.ts";
 
 /**
  * Makes the paths in a manifest from another directory relative to the first manifest's, so that
@@ -44,5 +44,5 @@ function rebaseMount(tree: Tree, directory: string): Tree {
 
 function typeInside(type: ValueType, section: SectionName, key: string): ValueType | undefined {
   if (type.kind === "named") return { kind: "section", section };
-  return Object.hasOwn(keyTable[section], key) ? keyTable[section][key]?.type : undefined;
+  return findKeySchema(section, key)?.type;
 }

@@ -167,12 +167,7 @@ export class Section {
 
   /** Reads a list of strings with their positions. A single string counts as a list. */
   texts(key: string): readonly PositionedText[] {
-    const texts: PositionedText[] = [];
-    for (const item of this.#listItems(key)) {
-      if (isText(item)) texts.push(item);
-      else this.#reportInvalidItem(key, item);
-    }
-    return texts;
+    return this.#selectTexts(key, this.#listItems(key));
   }
 
   /** Reads a map of strings, or a list of `KEY=value`. Null becomes `undefined`. */
@@ -197,8 +192,7 @@ export class Section {
 
   /** Opens a nested section. */
   child(key: string): Section | undefined {
-    const { type } = this.#schema(key);
-    assert(type.kind === "section", `\`${key}\` is a section`);
+    const type = this.#typeOf(key, "section");
     const tree = this.tree(key);
     if (tree === undefined || (type.mayBeEmpty && isNull(tree))) return undefined;
     if (tree.kind === "map") return this.#open(tree, { section: type.section, path: key });
@@ -213,8 +207,7 @@ export class Section {
 
   /** Reads a key that has a short string form and a long map form. */
   short(key: string): PositionedText | Section | undefined {
-    const { type } = this.#schema(key);
-    assert(type.kind === "short", `\`${key}\` has a short form`);
+    const type = this.#typeOf(key, "short");
     const tree = this.tree(key);
     if (tree === undefined) return undefined;
     if (isText(tree)) return tree;
@@ -227,16 +220,9 @@ export class Section {
   namedOrShort(
     key: string,
   ): readonly { readonly name: string; readonly value: PositionedText | Section }[] {
-    const { type } = this.#schema(key);
-    assert(type.kind === "named", `\`${key}\` is a map of names`);
-    const tree = this.tree(key);
-    if (tree === undefined || isNull(tree)) return [];
-    if (tree.kind !== "map") {
-      this.#reportInvalid(key, tree);
-      return [];
-    }
+    const type = this.#typeOf(key, "named");
     const found: { readonly name: string; readonly value: PositionedText | Section }[] = [];
-    for (const [name, { value }] of tree.entries) {
+    for (const [name, { value }] of this.#listEntries(key)) {
       const path = `${key}.${name}`;
       if (isText(value)) found.push({ name, value });
       else if (value.kind === "map") {
@@ -252,16 +238,9 @@ export class Section {
     readonly position: Position;
     readonly section: Section;
   }[] {
-    const { type } = this.#schema(key);
-    assert(type.kind === "references", `\`${key}\` holds names`);
-    const tree = this.tree(key);
-    if (tree === undefined || isNull(tree)) return [];
-    const map = namesAsMap(tree, type.section);
-    if (map.kind !== "map") {
-      this.#reportInvalid(key, tree);
-      return [];
-    }
-    return [...map.entries].flatMap(([name, { keyPosition, value }]) => {
+    const type = this.#typeOf(key, "references");
+    const entries = this.#listEntries(key, (tree) => namesAsMap(tree, type.section));
+    return entries.flatMap(([name, { keyPosition, value }]) => {
       const path = `${key}.${name}`;
       // A bare `front:` is a network without options, but a dependency needs a map.
       const isBare = isNull(value) && type.section !== "depends_on";
@@ -284,17 +263,12 @@ export class Section {
       this.#reportInvalid(key, tree);
       return [];
     }
-    return list.items.flatMap((item) => {
-      if (isText(item)) return [item];
-      this.#reportInvalidItem(key, item);
-      return [];
-    });
+    return this.#selectTexts(key, list.items);
   }
 
   /** Reads a list whose items are strings, or maps opened as sections. */
   items(key: string): readonly (PositionedText | Section)[] {
-    const { type } = this.#schema(key);
-    assert(type.kind === "items", `\`${key}\` is a list of items`);
+    const type = this.#typeOf(key, "items");
     const items: (PositionedText | Section)[] = [];
     for (const item of this.#listItems(key)) {
       if (isText(item)) items.push(item);
@@ -311,15 +285,8 @@ export class Section {
     where: (name: string) => string,
     diagnosticsFor: (tree: Tree, name: string) => Diagnostics = () => this.#options.diagnostics,
   ): readonly { readonly name: string; readonly position: Position; readonly section: Section }[] {
-    const { type } = this.#schema(key);
-    assert(type.kind === "named", `\`${key}\` is a map of names`);
-    const tree = this.tree(key);
-    if (tree === undefined || isNull(tree)) return [];
-    if (tree.kind !== "map") {
-      this.#reportInvalid(key, tree);
-      return [];
-    }
-    return [...tree.entries].flatMap(([name, { keyPosition, value }]) => {
+    const type = this.#typeOf(key, "named");
+    return this.#listEntries(key).flatMap(([name, { keyPosition, value }]) => {
       const diagnostics = diagnosticsFor(value, name);
       // A bare `data:` is a volume without options.
       const map = isNull(value) ? { ...noEntries, position: keyPosition } : value;
@@ -365,8 +332,7 @@ export class Section {
     kind: Kind,
     read: (type: Extract<ValueType, { kind: Kind }>, tree: ScalarTree) => Value | undefined,
   ): Value | undefined {
-    const { type } = this.#schema(key);
-    assert(isOfKind(type, kind), `the key table says that \`${key}\` is a ${kind}`);
+    const type = this.#typeOf(key, kind);
     const tree = this.tree(key);
     if (tree === undefined) return undefined;
     const value = isText(tree) ? read(type, tree) : undefined;
@@ -379,6 +345,27 @@ export class Section {
     // An unsupported key may still be read, to explain what is wrong with it.
     assert(schema !== undefined && schema.type.kind !== "any", `the key table knows \`${key}\``);
     return schema;
+  }
+
+  #typeOf<Kind extends ValueType["kind"]>(key: string, kind: Kind) {
+    const { type } = this.#schema(key);
+    assert(isOfKind(type, kind), `the key table says that \`${key}\` is a ${kind}`);
+    return type;
+  }
+
+  /** Reports a value that is neither empty nor, after `normalize`, a map. */
+  #listEntries(key: string, normalize = (tree: Tree) => tree): [string, MapEntry][] {
+    const tree = this.tree(key);
+    if (tree === undefined || isNull(tree)) return [];
+    const map = normalize(tree);
+    if (map.kind === "map") return [...map.entries];
+    this.#reportInvalid(key, tree);
+    return [];
+  }
+
+  #selectTexts(key: string, items: readonly Tree[]): readonly PositionedText[] {
+    for (const item of items) if (!isText(item)) this.#reportInvalidItem(key, item);
+    return items.filter(isText);
   }
 
   #reportInvalid(key: string, tree: Tree): void {

@@ -20,6 +20,7 @@ import {
   type MapEntry,
   type MapTree,
   type MergeTag,
+  nullTree,
   type ScalarTree,
   type Tree,
 } from "../schema/tree.ts";
@@ -270,10 +271,6 @@ export function checkValueCount<Value extends Tree>(tree: Value): Value {
 
 export const tooDeep = `values are nested more than ${maxDepth} deep`;
 export const tooManyValues = `this contains more than ${maxValues} values with its aliases expanded`;
-
-function nullTree(position: Position): ScalarTree {
-  return { kind: "scalar", type: "null", text: "", position };
-}
 
 function mergeTagOf(node: Node): MergeTag | undefined {
   const tag = isScalar(node) || isMap(node) || isSeq(node) ? node.tag : undefined;

@@ -86,7 +86,7 @@ export function pairsAsMap(tree: Tree): MapTree | undefined {
     const key = equals < 0 ? item.text : item.text.slice(0, equals);
     const value: ScalarTree =
       equals < 0
-        ? { kind: "scalar", type: "null", text: "", position }
+        ? nullTree(position)
         : { kind: "scalar", type: "text", text: item.text.slice(equals + 1), position };
     entries.set(key, { keyPosition: position, value });
   }
@@ -167,7 +167,7 @@ export function treeToJson(tree: Tree): Json {
 
 /** The inverse of {@link treeToJson}, for a generated value. All its parts get one position. */
 export function jsonToTree(value: Json, position: Position): Tree {
-  if (value === null) return { kind: "scalar", type: "null", text: "", position };
+  if (value === null) return nullTree(position);
   if (typeof value === "string") return { kind: "scalar", type: "text", text: value, position };
   if (typeof value !== "object") {
     const type = typeof value === "number" ? "number" : "boolean";
@@ -179,4 +179,8 @@ export function jsonToTree(value: Json, position: Position): Tree {
     ([key, inner]) => [key, { keyPosition: position, value: jsonToTree(inner, position) }] as const,
   );
   return { kind: "map", entries: new Map(entries), position };
+}
+
+export function nullTree(position: Position): ScalarTree {
+  return { kind: "scalar", type: "null", text: "", position };
 }

@@ -28,7 +28,7 @@ export function compileEnvironment(
     if (value === undefined) values.delete(key);
     else values.set(key, value);
   }
-  return toRecord(values);
+  return toSortedRecord(values);
 }
 
 /** Compiles the `environment` of a section that has no `env_file`. */
@@ -39,7 +39,7 @@ export function compileVariables(
   const values = new Map<string, string>();
   for (const [key, value] of readInlineVariables(section, context))
     if (value !== undefined) values.set(key, value);
-  return toRecord(values);
+  return toSortedRecord(values);
 }
 
 /** Reads `environment`. A variable that should be inherited but is unset maps to `undefined`. */
@@ -107,7 +107,7 @@ export function compileLabelFiles(
       } else labels.set(key, value);
     }
   }
-  return toRecord(labels);
+  return toSortedRecord(labels);
 }
 
 /** Compiles a section's `labels`, and rejects those reserved for Skein. */
@@ -131,10 +131,12 @@ export function compileLabels(
       diagnostics.problem(position, message, "use a name that does not start with `skein.`");
     } else labels.set(key, text ?? "");
   }
-  return toRecord(labels);
+  return toSortedRecord(labels);
 }
 
 /** Sorted, and safe for keys such as `__proto__`. */
-function toRecord(values: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
-  return Object.fromEntries([...values].sort(([left], [right]) => (left < right ? -1 : 1)));
+export function toSortedRecord<Value>(
+  entries: Iterable<readonly [string, Value]>,
+): Record<string, Value> {
+  return Object.fromEntries([...entries].sort(([left], [right]) => (left < right ? -1 : 1)));
 }

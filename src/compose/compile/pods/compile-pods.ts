@@ -4,7 +4,7 @@ import { isJobMode, isSwitchedOff } from "../../../model/spec/service-queries.ts
 import type { PodContainer, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Dependency } from "../compile-relations.ts";
-import type { CompiledService } from "../compile-service.ts";
+import { type CompiledService, sortedNumbers } from "../compile-service.ts";
 import { compileAutoscale } from "../deploy/autoscale.ts";
 import { compileReplacement } from "../deploy/compile-replacement.ts";
 import { sortByDependencies } from "../start-order.ts";
@@ -52,7 +52,7 @@ export function compilePod(
   const template: TaskTemplate = {
     ...own,
     // The containers share a network namespace, so the ports belong to the pod.
-    exposedPorts: sortUnique(longRunning.flatMap((each) => each.spec.template.exposedPorts)),
+    exposedPorts: sortedNumbers(longRunning.flatMap((each) => each.spec.template.exposedPorts)),
     hostPorts: longRunning.flatMap((each) => each.spec.template.hostPorts),
     restart: spec.template.restart,
     ...mountSources(main),
@@ -214,10 +214,6 @@ function collectExtensions(main: Member, others: readonly Member[]) {
     ...(extensions !== undefined && { extensions }),
     ...(theirs.length > 0 && { containerExtensions: Object.fromEntries(theirs) }),
   };
-}
-
-function sortUnique(all: readonly number[]): number[] {
-  return [...new Set(all)].sort((left, right) => left - right);
 }
 
 /** Returns the dependencies on services outside the pod. */

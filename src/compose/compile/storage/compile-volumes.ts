@@ -10,7 +10,7 @@ import { storageKind } from "../../../model/spec/storage/volume-drivers.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { defaultKeptExports } from "../../schema/volume-keys.ts";
-import { compileLabels } from "../container/compile-environment.ts";
+import { compileLabels, toSortedRecord } from "../container/compile-environment.ts";
 import { compileCron } from "../deploy/compile-job.ts";
 import { readExternal } from "../external.ts";
 import { compileProtection } from "./compile-protection.ts";
@@ -130,10 +130,4 @@ function compileExport(volume: Section): VolumeSettings["export"] {
     ...(directory !== undefined && { directory }),
     ...(section?.boolean("stop") && { stops: true }),
   };
-}
-
-function toSortedRecord<Value>(
-  entries: readonly (readonly [string, Value])[],
-): Record<string, Value> {
-  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
