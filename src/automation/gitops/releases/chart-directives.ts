@@ -2,7 +2,7 @@
 
 import { type KubeObject, nameOf, withMetadata } from "../../../features/kubernetes/object.ts";
 import { readDirectives } from "../directives/read-directives.ts";
-import { type ChartOutput, RenderError } from "../render/rendered.ts";
+import { type ChartOutput, renderFailure } from "../render/rendered.ts";
 import { runOnceKinds } from "../sync/desired-objects.ts";
 import { hookEventsOf } from "./release.ts";
 
@@ -10,8 +10,7 @@ import { hookEventsOf } from "./release.ts";
 export function refuseSkippedJobs({ objects }: ChartOutput): void {
   for (const { object, place } of objects) {
     if (!runOnceKinds.includes(object.kind) || !readDirectives(object).isIgnored) continue;
-    throw new RenderError(
-      "render_failed",
+    throw renderFailure(
       `${place}: ${object.kind}/${nameOf(object)} is held back only by a directive of Flux or Argo CD, so \`helm rollback\` would run it. Remove it, or give it a \`helm.sh/hook\` such as post-delete.`,
     );
   }

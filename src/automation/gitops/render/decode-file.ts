@@ -1,9 +1,9 @@
 import { decodeText } from "../../../lib/text.ts";
-import { RenderError } from "./rendered.ts";
+import { renderFailure } from "./rendered.ts";
 
 /** Decodes a file of a commit. @throws RenderError if it is not UTF-8 */
 export function decodeFile(name: string, bytes: Uint8Array): string {
   return decodeText(bytes, name, {
-    toError: (message) => new RenderError("render_failed", message),
+    toError: renderFailure,
   });
 }

@@ -146,3 +146,7 @@ export type Rendered = (RenderedCompose | RenderedObjects | DownloadableChart) &
 export class RenderError extends CodedError<
   "fetch_failed" | "unavailable" | "too_large" | "render_failed"
 > {}
+
+export function renderFailure(message: string): RenderError {
+  return new RenderError("render_failed", message);
+}

@@ -6,7 +6,7 @@ import type { JsonObject } from "../../../../features/kubernetes/schema/json.ts"
 import { joinPath, withPlace } from "../../render/io/checkout.ts";
 import type { RenderContext } from "../../render/io/render-context.ts";
 import { readMapping } from "../../render/io/render-objects.ts";
-import { RenderError } from "../../render/rendered.ts";
+import { type RenderError, renderFailure } from "../../render/rendered.ts";
 import { maxRemoteCharts, type RemoteChart } from "../remote-chart.ts";
 import { listDependencies, readLockedVersions } from "./chart-lock.ts";
 import { checkWrapperValues } from "./wrapper-values.ts";
@@ -114,5 +114,5 @@ function linkCharts(root: string, folder: string, paths: readonly string[]): voi
 }
 
 function invalid(place: string, problem: string): RenderError {
-  return new RenderError("render_failed", `${place}: ${problem}`);
+  return renderFailure(`${place}: ${problem}`);
 }

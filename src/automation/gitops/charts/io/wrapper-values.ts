@@ -6,7 +6,7 @@ import { asObject, type JsonObject } from "../../../../features/kubernetes/schem
 import { decodeFile } from "../../render/decode-file.ts";
 import type { RenderContext } from "../../render/io/render-context.ts";
 import { readMapping } from "../../render/io/render-objects.ts";
-import { RenderError } from "../../render/rendered.ts";
+import { renderFailure } from "../../render/rendered.ts";
 import { listDependencies } from "./chart-lock.ts";
 
 /**
@@ -29,7 +29,7 @@ export async function checkWrapperValues(context: RenderContext): Promise<void> 
     const message = `${file.name}: no chart reads the key ${unused}. Indent a dependency's values under its name: ${names.join(", ")}.`;
     // Beside values that are in the right place, a key may only hold YAML anchors.
     if (keys.some((key) => names.includes(key))) context.warn(message);
-    else throw new RenderError("render_failed", message);
+    else throw renderFailure(message);
   }
 }
 

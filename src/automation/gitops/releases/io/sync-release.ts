@@ -8,7 +8,7 @@ import { withTimeout } from "../../../../lib/async.ts";
 import { assert, codeOf, messageOf } from "../../../../lib/index.ts";
 import { emptyInventory } from "../../../../model/state/automation/source-inventory.ts";
 import { upgradeTimeoutMinutes } from "../../render/limits.ts";
-import { type ChartOutput, RenderError } from "../../render/rendered.ts";
+import { type ChartOutput, RenderError, renderFailure } from "../../render/rendered.ts";
 import type { SyncChange, SyncRequest, SyncResult } from "../../sync/sync-request.ts";
 import { refuseSkippedJobs, reviewHooks } from "../chart-directives.ts";
 import { digestRevision, planNextRevision, planRelease, type Upgrade } from "../plan-release.ts";
@@ -233,8 +233,7 @@ function leaveUnchanged({ request }: ReleaseSync, warning: string): SyncResult {
 }
 
 function releaseFailure(cause: string): RenderError {
-  return new RenderError(
-    "render_failed",
+  return renderFailure(
     `${cause}. Helm runs again when the chart or its values change, or when you request a sync.`,
   );
 }

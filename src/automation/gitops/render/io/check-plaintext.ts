@@ -1,7 +1,7 @@
 // Keeps decrypted values out of the parts of the cluster's state that are not encrypted.
 
 import { listStrings } from "../list-strings.ts";
-import { RenderError } from "../rendered.ts";
+import { renderFailure } from "../rendered.ts";
 import type { RenderContext } from "./render-context.ts";
 
 /** Their values are Skein's or Kubernetes' own words, which a decrypted value may happen to equal. */
@@ -22,9 +22,6 @@ export function checkPlaintext(
   if (found === undefined) return;
   const problem = `${subject}: ${found.path} has a decrypted value, which is stored unencrypted there. Read it from a secret or a secret's variable, or commit it unencrypted`;
   if (settings.refusesPlaintext)
-    throw new RenderError(
-      "render_failed",
-      `${problem}. An admin can accept it with --allow-plaintext.`,
-    );
+    throw renderFailure(`${problem}. An admin can accept it with --allow-plaintext.`);
   warn(problem);
 }

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { chmodSync, readFileSync, symlinkSync, unlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { maxRepositoryEntries } from "../limits.ts";
-import { RenderError } from "../rendered.ts";
+import { RenderError, renderFailure } from "../rendered.ts";
 import type { TreeEntry } from "./git.ts";
 
 const modes = { directory: "040000", link: "120000", submodule: "160000" };
@@ -36,10 +36,7 @@ export class Checkout {
     this.root = root;
     this.#entries = new Map(entries.map((entry) => [entry.path, entry]));
     if (this.#entries.size < entries.length)
-      throw new RenderError(
-        "render_failed",
-        "The commit has two files of one name. Rename one of them.",
-      );
+      throw renderFailure("The commit has two files of one name. Rename one of them.");
     this.#children = Map.groupBy(entries, ({ path }) => dirname(path));
     this.#links = new Map(
       entries
@@ -168,7 +165,7 @@ export class Checkout {
 }
 
 function unusable(path: string, problem: string): RenderError {
-  return new RenderError("render_failed", `${path} ${problem}.`);
+  return renderFailure(`${path} ${problem}.`);
 }
 
 /** Adds the place that refers to a path to the errors about it. */

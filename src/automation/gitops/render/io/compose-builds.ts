@@ -25,7 +25,7 @@ import {
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { mapImages } from "../../../../model/spec/pod.ts";
-import { type PrepareRequest, RenderError, type RenderSettings } from "../rendered.ts";
+import { type PrepareRequest, type RenderSettings, renderFailure } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 import { requireProgram } from "./run-limited.ts";
@@ -44,14 +44,12 @@ export function confineBuilds(manifest: Manifest, { allowsBuilds }: RenderSettin
   const names = new Map<string, string>();
   const builds = (manifest.builds ?? []).map(({ service, image, keys }): BuildSpec => {
     if (!allowsBuilds)
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `Cannot build ${service}: this source may not build, because a build can read the images of other namespaces. Use an image from a registry, or as an admin: skein source set ${namespace} --allow-builds`,
       );
     const refused = findRefusedKey(keys);
     if (refused !== undefined)
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `Cannot build ${service}: \`build.${refused}\` reaches outside the repository, which a source may not do. Remove it, or build the image elsewhere.`,
       );
     const tag = hash("sha256", `${namespace}/${service}`).slice(0, 16);
@@ -103,8 +101,7 @@ export function digestBuilds(
   const digests = new Map<string, string>();
   const digestFolder = (path: string, hasOwnIgnoreFile: boolean) => {
     if (checkout.kindOf(path) !== "directory")
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `the context ${path} is not a directory in this commit. Correct the path.`,
       );
     const file = hasOwnIgnoreFile ? undefined : checkout.findFile(path, [".dockerignore"]);

@@ -15,7 +15,7 @@ import { type ParseManifestOptions, parseManifest } from "../../../../compose/pa
 import { messageOf } from "../../../../lib/index.ts";
 import type { ManifestProblem } from "../../../../model/spec/index.ts";
 import { decodeFile } from "../decode-file.ts";
-import { RenderError } from "../rendered.ts";
+import { type RenderError, renderFailure } from "../rendered.ts";
 import type { RenderContext } from "./render-context.ts";
 
 export async function loadCompose(context: RenderContext) {
@@ -120,9 +120,9 @@ function createReader({ checkout, decryptor }: RenderContext, encrypted: Set<str
 
 function decode(name: string, bytes: Buffer): string {
   if (bytes.length <= maxFileLength) return decodeFile(name, bytes);
-  throw new RenderError("render_failed", `${name} is larger than 1 MiB. Split it.`);
+  throw renderFailure(`${name} is larger than 1 MiB. Split it.`);
 }
 
 function invalid(problems: readonly ManifestProblem[]): RenderError {
-  return new RenderError("render_failed", problems.map(formatProblem).join("\n"));
+  return renderFailure(problems.map(formatProblem).join("\n"));
 }

@@ -25,7 +25,7 @@ import {
 } from "../../../../model/spec/index.ts";
 import { withoutRestartRules } from "../../../../model/spec/restart-rules.ts";
 import { maxValueBytes } from "../../../../model/spec/storage/stored-value-spec.ts";
-import { RenderError, type RenderedCompose } from "../rendered.ts";
+import { type RenderedCompose, renderFailure } from "../rendered.ts";
 import { checkPlaintext } from "./check-plaintext.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import { buildChangedImages, confineBuilds, digestBuilds } from "./compose-builds.ts";
@@ -161,8 +161,7 @@ async function readValues(context: RenderContext, manifest: Manifest): Promise<M
         const bytes =
           withPlace(place, () => decryptor.peek(path)) ?? (await decryptor.read(path, context));
         if (bytes.length > maxValueBytes[kind])
-          throw new RenderError(
-            "render_failed",
+          throw renderFailure(
             `${place}: ${path} is larger than ${formatBytes(maxValueBytes[kind])}. Split it.`,
           );
         budget.spend({ length: bytes.length }, file.key);
@@ -182,10 +181,6 @@ function measureValue(file: FileSpec, variables: Readonly<Record<string, string>
   if (source.kind === "content") return source.text.length;
   const content = source.kind === "file" ? source.read?.() : readValue(file, variables);
   return content?.length ?? 0;
-}
-
-function renderFailure(message: string): RenderError {
-  return new RenderError("render_failed", message);
 }
 
 /** An absolute source is a host mount, on which admission decides. */

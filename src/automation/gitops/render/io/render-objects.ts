@@ -24,7 +24,7 @@ import {
 import { formatBytes } from "../../../../lib/units.ts";
 import { decodeFile } from "../decode-file.ts";
 import { maxOutputBytes } from "../limits.ts";
-import { RenderError } from "../rendered.ts";
+import { RenderError, renderFailure } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 import { runSandboxed, sandboxRoot } from "./sandbox.ts";
@@ -110,15 +110,13 @@ async function prepareReferences(
   seen.add(file);
   const kustomization = await readMapping(context, file, objectLists);
   if (kustomization["helmCharts"])
-    throw new RenderError(
-      "render_failed",
+    throw renderFailure(
       `${file}: \`helmCharts\` is not supported. Commit the chart, and use it as the source's path.`,
     );
   const { manifests, others } = listReferences(kustomization);
   for (const reference of [...manifests, ...others]) {
     if (/^(?:[\w+:]+:\/\/|[\w-]+@[\w.-]+:|github\.com\/)/.test(reference))
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `${file}: remote bases and files are not fetched. Commit them, as with: kustomize localize`,
       );
     const path = joinPath(real, reference);

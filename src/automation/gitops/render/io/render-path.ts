@@ -10,10 +10,10 @@ import type { ManifestObject } from "../../../../features/kubernetes/client/mani
 import { nameOf } from "../../../../features/kubernetes/object.ts";
 import { decodeFile } from "../decode-file.ts";
 import {
-  RenderError,
   type RenderedChart,
   type RenderedCompose,
   type RenderedObjects,
+  renderFailure,
 } from "../rendered.ts";
 import { checkPlaintext } from "./check-plaintext.ts";
 import { joinPath } from "./checkout.ts";
@@ -77,8 +77,7 @@ function refuseNestedProjects(context: RenderContext): void {
       : ["Chart.yaml", ...kustomizationNames].includes(basename(file)),
   );
   if (nested === undefined) return;
-  throw new RenderError(
-    "render_failed",
+  throw renderFailure(
     `${nested} is in a subfolder of the source's path, where only plain manifests are read. Choose the folder to deploy, as with: --path ${dirname(nested)}`,
   );
 }
@@ -87,8 +86,7 @@ function locateFiles({ checkout, settings }: Pick<RenderContext, "checkout" | "s
   const path = joinPath(".", settings.path);
   const kind = checkout.kindOf(path);
   if (kind === undefined)
-    throw new RenderError(
-      "render_failed",
+    throw renderFailure(
       `The path ${path} does not exist in this commit. Restore it, or change the source's path.`,
     );
   const directory = kind === "file" ? dirname(path) : path;
@@ -123,16 +121,14 @@ function checkObjects(
   objects: RenderedObjects["objects"],
 ): RenderedObjects {
   if (objects.length === 0)
-    throw new RenderError(
-      "render_failed",
+    throw renderFailure(
       `The path ${context.directory} renders nothing. It needs a Compose file, or a kustomization, chart or manifests with at least one object.`,
     );
   const encrypted = objects.find(({ object }) =>
     JSON.stringify(object).includes('"ENC[AES256_GCM,'),
   );
   if (encrypted !== undefined)
-    throw new RenderError(
-      "render_failed",
+    throw renderFailure(
       `${encrypted.place}: a value is still encrypted. Keep the \`sops\` section of its file. In a chart, encrypt only values files.`,
     );
   for (const { object, place } of objects)

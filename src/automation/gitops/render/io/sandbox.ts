@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { Abortable } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { maxMemoryBytes, maxOutputBytes } from "../limits.ts";
-import { RenderError } from "../rendered.ts";
+import { RenderError, renderFailure } from "../rendered.ts";
 import { requireProgram, runLimited } from "./run-limited.ts";
 
 /** Where a program sees the checkout. */
@@ -60,8 +60,7 @@ export async function runSandboxed(
     signal,
   });
   if (outcome.kind === "done") return outcome.stdout;
-  const failure = (cause: string) =>
-    new RenderError("render_failed", `${subject}: ${name} ${cause}`);
+  const failure = (cause: string) => renderFailure(`${subject}: ${name} ${cause}`);
   if (outcome.kind === "overflow")
     throw failure(
       `exceeds the limit of ${formatBytes(maxOutputBytes)} of output. Split the source.`,

@@ -9,7 +9,7 @@ import type { Abortable } from "../../../../lib/index.ts";
 import { decodeFile } from "../decode-file.ts";
 import { maxEncryptedFiles } from "../limits.ts";
 import { redactValues } from "../redact.ts";
-import { RenderError, type RenderSettings } from "../rendered.ts";
+import { RenderError, type RenderSettings, renderFailure } from "../rendered.ts";
 import { ageRecipients, type ClusterAgeKeys, deriveNamespaceKey, toRecipient } from "./age-key.ts";
 import type { Checkout } from "./checkout.ts";
 import { runSandboxed } from "./sandbox.ts";
@@ -85,8 +85,7 @@ export class Decryptor {
       for (const document of readValidDocuments({ name: path, text }))
         refuseMergedObjects(document);
       // The errors of sops can quote a decrypted value, or an unkeyed hash of all values.
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `${path}: cannot decrypt it: it is damaged, was edited without sops, or needs further keys. Encrypt it again.`,
       );
     });
@@ -144,14 +143,12 @@ export class Decryptor {
     const isEncryptedTo = (keys: Keys) =>
       listIdentities(keys).some((identity) => stored.includes(toRecipient(identity)));
     if (!isEncryptedTo(this.#keys))
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `${path}: it is encrypted neither for this cluster nor for namespace ${namespace}. Encrypt it to the age recipient ${recipients.namespace}, or import its key with --age-key-file.`,
       );
     if (!isEncryptedTo({ ...this.#keys, oldAgeKeys: [] })) this.#oldKeyFiles.add(path);
     if (this.#plaintexts.size >= maxEncryptedFiles)
-      throw new RenderError(
-        "render_failed",
+      throw renderFailure(
         `${path}: a source may use at most ${maxEncryptedFiles} SOPS files. Merge some of them.`,
       );
   }
