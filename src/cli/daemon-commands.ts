@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { LaunchInfo } from "../daemon/run-daemon.ts";
 import type { DaemonFlags } from "../node/settings.ts";
 import { addOptions, clientAction, localAction, withSession } from "./command-action.ts";
-import { stringList, yesFlag } from "./groups/arguments.ts";
+import { collect, stringList, yesFlag } from "./groups/arguments.ts";
 import type { RunningPackage } from "./install/install.ts";
 import { requireLinux } from "./session/require-linux.ts";
 
@@ -232,8 +232,4 @@ function addInstallCommands(program: Command, skeinPackage: RunningPackage): voi
     async (session, _, flags) =>
       (await import("./install/uninstall.ts")).uninstall(session, flags, skeinPackage),
   );
-}
-
-function collect(value: string, before: readonly string[] | undefined): readonly string[] {
-  return [...(before ?? []), value];
 }

@@ -2,17 +2,15 @@
 
 import type { Option } from "commander";
 import type { SshTarget } from "../../api/client/io/ssh-transport.ts";
-import { messageOf, pluralize } from "../../lib/index.ts";
-import { readFileBounded } from "../../lib/io/bounded-file.ts";
+import { pluralize } from "../../lib/index.ts";
 import { systemDataDirectory } from "../../lib/io/service-unit.ts";
-import { decodeText } from "../../lib/text.ts";
 import { configuredAddress } from "../../node/identity/advertise-address.ts";
 import { type DaemonFlags, readSettings, type Settings } from "../../node/settings.ts";
 import { validateContextName } from "../commands/cluster/context.ts";
 import { type DaemonVariables, flagsToVariables } from "../install/variables.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { YesFlag } from "../session/confirm.ts";
-import { parseSshUrl } from "../session/connection.ts";
+import { parseSshUrl, readCredentialFile } from "../session/connection.ts";
 
 export type AddFlags = DaemonFlags &
   YesFlag & {
@@ -110,15 +108,5 @@ function splitPerHost(
 
 function readPassword(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
-  let bytes: Buffer;
-  try {
-    bytes = readFileBounded(file);
-  } catch (cause) {
-    throw new CliError(
-      "usage",
-      `Cannot read the password file ${file}: ${messageOf(cause)}. Check the path and its permissions.`,
-      { cause },
-    );
-  }
-  return decodeText(bytes, `The password file ${file}`).split(/\r?\n/).at(0);
+  return readCredentialFile(file, "password").split(/\r?\n/).at(0);
 }

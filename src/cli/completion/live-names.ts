@@ -43,7 +43,7 @@ export const liveNames: Readonly<Record<string, NameSource>> = {
   NAMESPACE: namespaces,
   NS: namespaces,
   source: async ({ client, signal }) =>
-    (await client.call("listSources", { signal })).map(({ name, namespace }) => name ?? namespace),
+    (await client.call("listSources", { signal })).map(({ name }) => name),
   "--namespace": namespaces,
   "--project-name": namespaces,
   secret: values("secret"),

@@ -1,8 +1,8 @@
 import type { ApiClient } from "../../api/client/client.ts";
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { taskId } from "../../lib/index.ts";
-import type { ShellTarget } from "../../ui/tui/index.ts";
 import type { Tty } from "../../ui/tui/io/tty.ts";
+import type { ShellTarget } from "../../ui/tui/screen-content.ts";
 import { makeRaw, runExecSession } from "./exec-session.ts";
 
 const shellCommand = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];

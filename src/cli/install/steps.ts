@@ -57,3 +57,7 @@ export async function removeWithFolder(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true });
   await rmdir(dirname(path)).catch(() => undefined);
 }
+
+export function planRemoval(path: string): InstallStep {
+  return { description: `remove ${path}`, apply: () => rm(path, { recursive: true, force: true }) };
+}

@@ -1,9 +1,10 @@
 // Makes `sudo skein` work where sudo does not search /usr/local/bin, as on RHEL and its relatives.
 
-import { accessSync, constants, lstatSync } from "node:fs";
+import { lstatSync } from "node:fs";
 import { readlink, rm, symlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "../../lib/io/atomic-file.ts";
+import { isWritable } from "../session/connection.ts";
 import type { Session } from "../session/session.ts";
 import { installPaths } from "./paths.ts";
 import type { InstallStep } from "./steps.ts";
@@ -20,6 +21,7 @@ export async function planSudoLink(
   if (searched === undefined || searched.includes(dirname(command))) return [];
   // An earlier installation's link, or the Debian package's.
   if (lstatSync(sudoCommand, { throwIfNoEntry: false }) !== undefined) return [];
+  // /usr may be read-only, as on Fedora CoreOS.
   if (!searched.includes(dirname(sudoCommand)) || !isWritable(dirname(sudoCommand))) {
     note(
       `warning: ${dirname(command)} is not on sudo's path. With sudo, type ${command} in full.\n`,
@@ -51,14 +53,4 @@ export async function planSudoLinkRemoval({
 async function readSecurePath(): Promise<readonly string[] | undefined> {
   const settings = await execProgram("sudo", "-V").catch(() => "");
   return /^Value to override user's \$PATH with: (.*)$/m.exec(settings)?.[1]?.split(":");
-}
-
-/** False where /usr is read-only, as on Fedora CoreOS. */
-function isWritable(directory: string): boolean {
-  try {
-    accessSync(directory, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }

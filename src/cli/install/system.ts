@@ -7,6 +7,7 @@ import { socketTransport } from "../../api/client/io/http-transport.ts";
 import type { StatusView } from "../../api/contract/index.ts";
 import { hasReason } from "../../api/contract/problem.ts";
 import { codeOf } from "../../lib/index.ts";
+import { toolEnvironment } from "../../lib/io/run-tool.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
 import { requireLinux } from "../session/require-linux.ts";
@@ -19,7 +20,7 @@ const statusTimeoutMs = 10_000;
 /** Runs a program and resolves with its stdout. */
 export function execProgram(program: string, ...args: readonly string[]): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
+  const env = toolEnvironment();
   execFile(program, args, { env, timeout: programTimeoutMs }, (error, stdout, stderr) => {
     if (error === null) return resolve(stdout.trim());
     const reason = stderr.trim() || error.message;

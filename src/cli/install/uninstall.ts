@@ -41,7 +41,13 @@ import { planGroupRemoval } from "./operator-group.ts";
 import { installPaths } from "./paths.ts";
 import { planPoolCleanup } from "./pool-cleanup.ts";
 import { type MemberIds, RuntimeResources } from "./runtime-resources.ts";
-import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
+import {
+  applySteps,
+  formatSteps,
+  type InstallStep,
+  planRemoval,
+  removeWithFolder,
+} from "./steps.ts";
 import { planSudoLinkRemoval } from "./sudo-path.ts";
 import {
   execProgram,
@@ -318,13 +324,7 @@ async function planServiceRemoval(): Promise<readonly InstallStep[]> {
     ...(isLinked ? [installPaths.command] : []),
     installPaths.copies,
   ];
-  for (const path of paths.filter((each) => existsSync(each))) {
-    steps.push({
-      description: `remove ${path}`,
-      apply: () => rm(path, { recursive: true, force: true }),
-    });
-  }
-  return steps;
+  return [...steps, ...paths.filter((each) => existsSync(each)).map(planRemoval)];
 }
 
 /** Removes the firewall rules and the route that outlive this daemon and its proxy. */

@@ -1,10 +1,10 @@
 // Plans the removal of the CLI's caches from home directories during `skein uninstall`.
 
 import { existsSync } from "node:fs";
-import { readdir, readFile, rm } from "node:fs/promises";
+import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Settings } from "../../node/settings.ts";
-import type { InstallStep } from "./steps.ts";
+import { type InstallStep, planRemoval } from "./steps.ts";
 import { execProgram, succeeds } from "./system.ts";
 
 /** The compile cache and the record of where each project was deployed. */
@@ -51,10 +51,7 @@ export async function planNpxCacheRemoval(): Promise<readonly InstallStep[]> {
       !existsSync(join(path, "node_modules/skein/deploy/skein.service"))
     )
       continue;
-    steps.push({
-      description: `remove ${path}`,
-      apply: () => rm(path, { recursive: true, force: true }),
-    });
+    steps.push(planRemoval(path));
   }
   return steps;
 }

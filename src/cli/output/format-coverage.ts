@@ -3,6 +3,7 @@
 import type { CoverageRow } from "../../api/contract/cluster/cluster-backup.ts";
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { formatBytesCompact, formatDurationCompact } from "../../lib/units.ts";
+import { formatList } from "../../ui/model/formats.ts";
 import { formatTable } from "./table.ts";
 
 const headings = ["DATA", "NAMESPACE", "NODE", "STATE", "LAST BACKUP", "SIZE", "NOTE"];
@@ -34,8 +35,7 @@ function formatRemedies(rows: readonly CoverageRow[]): string {
     .sort((a, b) => Number(lacksBackup(b)) - Number(lacksBackup(a)));
   const lines = [...Map.groupBy(affected, ({ remedy }) => remedy)].map(([remedy, group]) => {
     const names = [...new Set(group.map(({ volume }) => volume))];
-    const more = names.length > maxNames ? ` and ${names.length - maxNames} more` : "";
-    return `${escapeControls(`${names.slice(0, maxNames).join(", ")}${more}: ${remedy}`)}\n`;
+    return `${escapeControls(`${formatList(names, maxNames)}: ${remedy}`)}\n`;
   });
   if (lines.length === 0) return "";
   const rest = lines.length > maxRemedies ? "For all remedies: skein backup --status --json\n" : "";

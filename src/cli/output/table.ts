@@ -2,10 +2,7 @@
 
 import { formatDurationCompact } from "../../lib/units.ts";
 
-/** Shortens an image's digest to 12 characters. */
-export function shortImage(image: string): string {
-  return image.replace(/(@(?:sha256|content):[a-f0-9]{12})[a-f0-9]+$/, "$1");
-}
+export { shortenImageDigest as shortImage } from "../../ui/model/formats.ts";
 
 type Rows = readonly (readonly string[])[];
 type TableFitter = (rows: Rows, spare: readonly string[]) => string;

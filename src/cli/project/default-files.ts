@@ -9,8 +9,12 @@ import { defaultFiles } from "../../compose/load/file-kinds.ts";
 export function suggestParentProject(directory: string): string {
   const parent = dirname(directory);
   if (parent === directory) return "";
-  const isProject = defaultFiles.some((name) => existsSync(join(parent, name)));
-  return isProject
+  return findFirstFile(parent, defaultFiles)
     ? ` For the project in ${parent}, change to that folder.`
     : suggestParentProject(parent);
+}
+
+/** Returns the first of the names that exists in the directory. */
+export function findFirstFile(directory: string, names: readonly string[]): string | undefined {
+  return names.find((name) => existsSync(join(directory, name)));
 }

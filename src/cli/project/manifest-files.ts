@@ -1,6 +1,6 @@
 // Finds and reads a project's Compose files, `.env` variables and profiles.
 
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { readList, reportIgnoredSettings } from "../../compose/load/compose-settings.ts";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
@@ -21,7 +21,7 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles, readTextFile } from "../session/text-file.ts";
 import { validateNamespace } from "../session/validate-namespace.ts";
-import { suggestParentProject } from "./default-files.ts";
+import { findFirstFile, suggestParentProject } from "./default-files.ts";
 import { rejectKubernetesManifests } from "./kubernetes-files.ts";
 import { loadProjectVariables, type VariableFlags } from "./variables.ts";
 
@@ -168,22 +168,18 @@ export async function readServiceNames(
 /** Whether a Compose file can be found without `-f`. */
 export async function hasDefaultManifest(context: ProjectContext): Promise<boolean> {
   const { files } = await loadProjectVariables(context, {});
-  return (files ?? findFirst(context.workingDirectory, defaultFiles)) !== undefined;
-}
-
-function findFirst(directory: string, names: readonly string[]): string | undefined {
-  return names.find((name) => existsSync(resolve(directory, name)));
+  return (files ?? findFirstFile(context.workingDirectory, defaultFiles)) !== undefined;
 }
 
 /** Finds the default Compose file and its override file. */
 function findDefaultFiles(directory: string): readonly string[] {
-  const found = findFirst(directory, defaultFiles);
+  const found = findFirstFile(directory, defaultFiles);
   if (found === undefined) {
     throw new CliError(
       "usage",
       `There is no ${defaultFiles[0]} in ${directory}.${suggestParentProject(directory)} Name the file with: -f FILE`,
     );
   }
-  const override = findFirst(directory, defaultOverrides);
+  const override = findFirstFile(directory, defaultOverrides);
   return override === undefined ? [found] : [found, override];
 }

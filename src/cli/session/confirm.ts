@@ -6,8 +6,8 @@ import type { Session } from "./session.ts";
 export type YesFlag = { readonly yes?: boolean | undefined };
 
 type Confirmation = YesFlag & {
-  /** Whole lines that describe the effect. A function is called only if the user is prompted. */
-  readonly preview?: string | (() => Promise<string>);
+  /** Whole lines that describe the effect. They are printed only if the user is prompted. */
+  readonly preview?: string;
   readonly question: string;
   /** A word to type instead of `y`. */
   readonly word?: string;
@@ -38,7 +38,7 @@ export async function askYesNo(
     if (refusal !== undefined) throw new CliError("usage", refusal);
     return true;
   }
-  if (preview !== undefined) note(typeof preview === "string" ? preview : await preview());
+  if (preview !== undefined) note(preview);
   if (word === undefined) return /^y(es)?$/i.test((await ask(`${question} [y/N] `)).trim());
   return (await ask(`${question} Type "${word}": `)).trim() === word;
 }

@@ -13,6 +13,7 @@ import type { SshTarget } from "../../api/client/io/ssh-transport.ts";
 import { messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled, systemDataDirectory } from "../../lib/io/service-unit.ts";
+import { lazy } from "../../lib/lazy.ts";
 import { decodeText } from "../../lib/text.ts";
 import { CliError } from "./cli-error.ts";
 import type { NamedContext } from "./contexts/select-context.ts";
@@ -41,7 +42,7 @@ export function findLocalSocket(environment: NodeJS.ProcessEnv): string {
       : `${dataDirectory}/skein.sock`;
   const paths = [systemSocket];
   if (home !== undefined) paths.push(`${home}/.local/share/skein/skein.sock`);
-  return paths.find(isUsable) ?? paths.find((each) => existsSync(each)) ?? systemSocket;
+  return paths.find(isWritable) ?? paths.find((each) => existsSync(each)) ?? systemSocket;
 }
 
 /**
@@ -102,17 +103,11 @@ function connectWithLogin(
   dial: Dial,
   loadSource: (dial: Dial) => Promise<CredentialSource>,
 ): ApiClient {
-  let loaded: HttpTransport | undefined;
   const transport = lazyTransport(async () => {
     const { renewingTransport } = await import("./login/renewing-transport.ts");
-    loaded = renewingTransport(await loadSource(dial), dial);
-    return loaded;
+    return renewingTransport(await loadSource(dial), dial);
   });
-  return createApiClient({
-    ...transport,
-    currentHost: () => loaded?.currentHost?.(),
-    currentCredential: () => loaded?.currentCredential?.(),
-  });
+  return createApiClient(transport);
 }
 
 /** No part can begin with a dash, and user and host are safe in a `ProxyCommand`. */
@@ -145,13 +140,11 @@ function createTransport(
   const isTunnelled = hosts.some((host) => parseSshUrl(host) !== undefined);
   if (first !== undefined && others.length === 0)
     return { ...first.open(), isTunnelled, currentHost: () => first.name };
-  let loaded: HttpTransport | undefined;
   const failover = lazyTransport(async () => {
     const { failoverTransport } = await import("../../api/client/io/failover-transport.ts");
-    loaded = failoverTransport(endpoints);
-    return loaded;
+    return failoverTransport(endpoints);
   });
-  return { ...failover, isTunnelled, currentHost: () => loaded?.currentHost?.() };
+  return { ...failover, isTunnelled };
 }
 
 function createTransportFactory(
@@ -187,9 +180,9 @@ function createTransportFactory(
     });
 }
 
-function isUsable(socketPath: string): boolean {
+export function isWritable(path: string): boolean {
   try {
-    accessSync(socketPath, constants.W_OK);
+    accessSync(path, constants.W_OK);
     return true;
   } catch {
     return false;
@@ -197,14 +190,16 @@ function isUsable(socketPath: string): boolean {
 }
 
 function lazyTransport(make: () => Promise<HttpTransport>): HttpTransport {
-  let made: Promise<HttpTransport> | undefined;
-  const transport = () => {
-    made ??= make();
+  let made: HttpTransport | undefined;
+  const transport = lazy(async () => {
+    made = await make();
     return made;
-  };
+  });
   return {
     send: async (request) => (await transport()).send(request),
     openExecStream: async (options) => (await transport()).openExecStream(options),
+    currentHost: () => made?.currentHost?.(),
+    currentCredential: () => made?.currentCredential?.(),
   };
 }
 
@@ -215,17 +210,22 @@ export function readToken(
 ): string | undefined {
   if (tokenFile === undefined && environment["SKEIN_TOKEN"]) return environment["SKEIN_TOKEN"];
   const file = tokenFile ?? environment["SKEIN_TOKEN_FILE"];
-  if (file === undefined || file === "") return undefined;
+  return file ? readCredentialFile(file, "token").trim() : undefined;
+}
+
+/** @throws CliError `usage` */
+export function readCredentialFile(file: string, what: "token" | "password"): string {
   let bytes: Buffer;
   try {
     bytes = readFileBounded(file);
   } catch (error) {
     throw new CliError(
       "usage",
-      `Cannot read the token file ${file}: ${messageOf(error)}. Check the path and its permissions.`,
+      `Cannot read the ${what} file ${file}: ${messageOf(error)}. Check the path and its permissions.`,
+      { cause: error },
     );
   }
-  return decodeText(bytes, `The token file ${file}`).trim();
+  return decodeText(bytes, `The ${what} file ${file}`);
 }
 
 export function parseHostAddress(text: string): { readonly host: string; readonly port: number } {

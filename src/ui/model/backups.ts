@@ -2,6 +2,7 @@
 
 import type { AlertView } from "../../api/contract/index.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
+import { formatList } from "./formats.ts";
 import type { Mirror } from "./mirror.ts";
 import type { Phrase } from "./status-labels.ts";
 import type { VolumeRow } from "./volumes.ts";
@@ -68,12 +69,8 @@ export function listBackupRemedies(
   const advised = rows.filter(({ backupAdvice }) => backupAdvice).sort((a, b) => rank(a) - rank(b));
   return [...Map.groupBy(advised, ({ backupAdvice = "" }) => backupAdvice)].map(
     ([advice, group]) => {
-      const names = group
-        .slice(0, maxNames)
-        .map(({ id }) => id)
-        .join(", ");
-      const more = group.length - maxNames;
-      return { names: more > 0 ? `${names} and ${more} more` : names, advice };
+      const ids = group.map(({ id }) => id);
+      return { names: formatList(ids, maxNames), advice };
     },
   );
 }

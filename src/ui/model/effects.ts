@@ -2,6 +2,7 @@
 
 import type { PendingView, WhatIfView } from "../../api/contract/index.ts";
 import { pluralize } from "../../lib/index.ts";
+import { formatList } from "./formats.ts";
 import type { Phrase } from "./status-labels.ts";
 
 type Move = WhatIfView["services"][number]["moves"][number];
@@ -137,7 +138,5 @@ function describePending(pending: readonly PendingView[]): readonly Phrase[] {
 
 /** Formats distinct names as `n1, n2, n3, n4 and 7 more`. */
 export function formatDistinctNames(names: readonly string[]): string {
-  const distinct = [...new Set(names)];
-  const more = distinct.length > 4 ? ` and ${distinct.length - 4} more` : "";
-  return distinct.slice(0, 4).join(", ") + more;
+  return formatList([...new Set(names)], 4);
 }

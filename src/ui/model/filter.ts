@@ -8,6 +8,7 @@ import {
 } from "../../api/contract/index.ts";
 import { describeEvent } from "./actors.ts";
 import type { Mirror } from "./mirror.ts";
+import { listNodeLabels } from "./objects.ts";
 import {
   describeNodeState,
   describeServiceState,
@@ -45,7 +46,7 @@ export const searchableText = {
   node: (node: LiveNode, mirror: Mirror): string =>
     [
       `${node.name} ${describeNodeState(node, mirror).text} ${node.role} ${node.address} ${node.version}`,
-      ...Object.entries(node.labels).map(([name, value]) => `${name}=${value}`),
+      ...listNodeLabels(node),
     ].join(" "),
   volume: ({ id, state, nodes, backup, services }: VolumeRow): string =>
     [id, state.text, nodes, backup.text, ...services].join(" "),

@@ -69,3 +69,9 @@ export function shortenImageDigest(image: string): string {
 export function formatImageCell(image: string): string {
   return shortenImageDigest(image.replace(/(:[^/:@]+)@.*$/, "$1"));
 }
+
+/** Names the first `limit` items, and counts the others: `a, b and 3 more`. */
+export function formatList(items: readonly string[], limit: number): string {
+  const more = items.length - limit;
+  return items.slice(0, limit).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}

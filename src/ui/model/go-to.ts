@@ -55,16 +55,14 @@ const views: readonly View[] = [
   { names: "doctor", route: { kind: "doctor" } },
 ];
 
+const maxDestinations = 8;
+
 type Candidate = GoToDestination & { readonly names: readonly string[] };
 
 /**
  * Returns the matches, best first, for input such as `po`, `po shop`, `web.2`, `n1` or `logs web`.
  */
-export function findDestinations(
-  input: string,
-  mirror: Mirror,
-  limit = 8,
-): readonly GoToDestination[] {
+export function findDestinations(input: string, mirror: Mirror): readonly GoToDestination[] {
   const [first = "", second] = input.trim().toLowerCase().split(/\s+/);
   const view = views.find(({ names }) => names.split(" ").includes(first));
   const isNarrowed = view !== undefined && (second !== undefined || view.route === undefined);
@@ -74,7 +72,7 @@ export function findDestinations(
     .map((candidate) => ({ candidate, rank: rankMatch(candidate.names, term) }))
     .filter(({ rank }) => rank >= 0)
     .sort((a, b) => a.rank - b.rank)
-    .slice(0, limit)
+    .slice(0, maxDestinations)
     .map(({ candidate: { text, category, route } }) => ({ text, category, route }));
 }
 

@@ -53,6 +53,7 @@ export {
   formatOutputObject,
   formatSlotLogObject,
   formatTaskObject,
+  listNodeLabels,
   objectName,
   serviceOf,
   toServiceParams,

@@ -1,4 +1,4 @@
-import type { LiveTask, LogEntry } from "../../api/contract/index.ts";
+import type { LiveNode, LiveTask, LogEntry } from "../../api/contract/index.ts";
 
 /** Formats object names for API requests, and classifies tasks on unreachable nodes. */
 
@@ -66,4 +66,8 @@ export function objectName(object: string): string {
   // A source has the name of its namespace, which its events repeat.
   if (object.startsWith("source/")) return object.slice(object.lastIndexOf("/") + 1);
   return object.slice(object.indexOf("/") + 1);
+}
+
+export function listNodeLabels({ labels }: LiveNode): string[] {
+  return Object.entries(labels).map(([name, value]) => `${name}=${value}`);
 }

@@ -34,10 +34,7 @@ export function summarizeHealth(
     };
   }
   const { length, 0: worst } = mirror.alerts.all;
-  if (worst !== undefined) {
-    const text = length === 1 ? "1 alert" : `${length} alerts`;
-    return { text, tone: worst.severity };
-  }
+  if (worst !== undefined) return { text: pluralize(length, "alert"), tone: worst.severity };
   if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
   if (condition === "empty") return { text: "No services yet", tone: "plain" };
   // Alerts do not consider metrics.

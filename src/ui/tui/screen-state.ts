@@ -50,9 +50,7 @@ export class ScreenState {
   }
 
   widthsOf(table: string): Map<string, number> {
-    const widths = this.#widths.get(table) ?? new Map<string, number>();
-    this.#widths.set(table, widths);
-    return widths;
+    return this.#widths.getOrInsert(table, new Map());
   }
 
   /** Applies the text filter and "problems only". */

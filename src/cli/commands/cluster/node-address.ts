@@ -1,14 +1,13 @@
 // Implements `skein node address set`, `show` and `rm`.
 
 import type { PublicAddressView } from "../../../api/contract/network/public-address.ts";
-import { codeOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   addressConstraintSchema,
   ipAddressSchema,
 } from "../../../model/state/automation/public-address.ts";
 import { formatDetails, formatTable } from "../../output/table.ts";
-import { CliError } from "../../session/cli-error.ts";
+import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { confirmDropped, repeatedFlag, singleFlag } from "../../session/confirm-dropped.ts";
@@ -39,29 +38,18 @@ export async function setAddress(
   const hook = flags.hook && parseHook(flags.hook);
   const spec = { address, hook, constraints: (flags.constraint ?? []).map(parseConstraint) };
   const body = { spec, token: await readHookToken(session, hook, flags.hookTokenFile) };
-  const current = await findAddress(session);
+  const { client, signal } = session;
+  const current = await client.call("getPublicAddress", { signal }).catch(ignoreNotFound);
   await confirmDropped(session, flags, {
     subject: "the settings of the public address",
     before: current ? listAddressSettings(current) : [],
     after: listAddressSettings(spec),
   });
-  const { warnings } = await session.client.call("setPublicAddress", {
-    body,
-    signal: session.signal,
-  });
+  const { warnings } = await client.call("setPublicAddress", { body, signal });
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
   if (hook && "command" in hook)
     session.note(`notice: any node may become the leader, so install ${hook.command[0]} on all\n`);
   show(session, await awaitHolder(session), formatOutcome);
-}
-
-async function findAddress({ client, signal }: Session): Promise<PublicAddressView | undefined> {
-  try {
-    return await client.call("getPublicAddress", { signal });
-  } catch (error) {
-    if (codeOf(error) === "not_found") return undefined;
-    throw error;
-  }
 }
 
 function listAddressSettings({

@@ -1,11 +1,11 @@
 // Implements `skein node hook set`, `show` and `rm`.
 
 import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
-import { codeOf, pluralize } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { durationLiteral, formatBytes, formatCpus } from "../../../lib/units.ts";
 import { nodeHookSchemas } from "../../../model/state/automation/node-hook.ts";
 import { type DetailRows, formatDetails, formatTable } from "../../output/table.ts";
-import { CliError } from "../../session/cli-error.ts";
+import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDropped, type Setting, singleFlag } from "../../session/confirm-dropped.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -26,7 +26,8 @@ export async function setNodeHook(
 ): Promise<void> {
   const spec = { hook: parseHook(words), ...parseLimits(flags) };
   const body = { spec, token: await readHookToken(session, spec.hook, flags.hookTokenFile) };
-  const current = await findNodeHook(session);
+  const { client, signal } = session;
+  const current = await client.call("getNodeHook", { signal }).catch(ignoreNotFound);
   await confirmDropped(session, flags, {
     subject: "the settings of the node hook",
     before: current ? listChosenLimits(current.spec) : [],
@@ -37,7 +38,7 @@ export async function setNodeHook(
       ...singleFlag("--join-timeout", flags.joinTimeout),
     ],
   });
-  const result = await session.client.call("setNodeHook", { body, signal: session.signal });
+  const result = await client.call("setNodeHook", { body, signal });
   show(
     session,
     result,
@@ -51,15 +52,6 @@ export async function setNodeHook(
     session.note(
       "warning: join tokens are sent unencrypted; use https outside a private network\n",
     );
-}
-
-async function findNodeHook({ client, signal }: Session): Promise<NodeHookView | undefined> {
-  try {
-    return await client.call("getNodeHook", { signal });
-  } catch (error) {
-    if (codeOf(error) === "not_found") return undefined;
-    throw error;
-  }
 }
 
 /** The flags whose values differ from the defaults, to which an omitted flag returns. */

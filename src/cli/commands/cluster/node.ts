@@ -1,6 +1,7 @@
 // Implements `skein node inspect`, `label`, `drain` and `resume`.
 
 import type { NodeDetail } from "../../../api/contract/index.ts";
+import type { RouteInput } from "../../../api/contract/routes.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
   formatBytes,
@@ -8,6 +9,7 @@ import {
   formatCpuUsage,
   formatElapsed,
 } from "../../../lib/units.ts";
+import { formatList } from "../../../ui/model/formats.ts";
 import { type DetailRows, formatAge, formatDetails, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -149,11 +151,8 @@ export async function drainNode(
   { wait, detach, ignoreBudgets }: DrainOptions,
 ): Promise<void> {
   const limitMs = wait === undefined ? undefined : parseDurationFlag("--wait", wait);
-  const node = await session.client.call("setEligibility", {
-    params: { node: name },
-    body: { eligibility: "drain", ignoresBudgets: ignoreBudgets },
-    signal: session.signal,
-  });
+  const change = { eligibility: "drain", ignoresBudgets: ignoreBudgets } as const;
+  const node = await setEligibility(session, name, change);
   const moves = new DrainMoves(
     session,
     node.name,
@@ -289,28 +288,24 @@ function listPacedStops({ name, pendingReasons = [] }: NodeDetail): readonly str
 function formatProgress(node: NodeDetail): string {
   const { name, taskList } = node;
   const names = taskList.map((task) => `${task.namespace}/${task.name}`);
-  const some = names.slice(0, 5).join(", ");
-  const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
-  const remaining = `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
+  const remaining = `${name}: ${pluralize(taskList.length, "task")} left: ${formatList(names, 5)}`;
   return [remaining, ...listPacedStops(node)].join("\n  ");
 }
 
 /** `skein node cordon NAME` */
 export async function cordonNode(session: Session, name: string): Promise<void> {
-  const node = await session.client.call("setEligibility", {
-    params: { node: name },
-    body: { eligibility: "cordon" },
-    signal: session.signal,
-  });
+  const node = await setEligibility(session, name, { eligibility: "cordon" });
   show(session, node, (view) => `${view.name} keeps its tasks and accepts no new ones\n`);
 }
 
 /** `skein node resume NAME` */
 export async function resumeNode(session: Session, name: string): Promise<void> {
-  const node = await session.client.call("setEligibility", {
-    params: { node: name },
-    body: { eligibility: "active" },
-    signal: session.signal,
-  });
+  const node = await setEligibility(session, name, { eligibility: "active" });
   show(session, node, (view) => `${view.name} accepts tasks again\n`);
+}
+
+type EligibilityChange = RouteInput<"setEligibility">["body"];
+
+function setEligibility({ client, signal }: Session, node: string, body: EligibilityChange) {
+  return client.call("setEligibility", { params: { node }, body, signal });
 }

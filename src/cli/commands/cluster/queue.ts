@@ -89,9 +89,11 @@ export async function applyQueued(session: Session, text: string): Promise<void>
     body: {},
     signal: session.signal,
   });
-  if (session.output === "json") session.print(`${JSON.stringify({ left }, undefined, 2)}\n`);
-  else if (left === null) session.print(`applied ${params.number}. See: skein ls\n`);
-  else session.print(formatQueueTable([left], session.now()));
+  show(session, { left }, () =>
+    left === null
+      ? `applied ${params.number}. See: skein ls\n`
+      : formatQueueTable([left], session.now()),
+  );
   if (left !== null) {
     session.setExitCode(left.state === "refused" ? exitCode.conflict : exitCode.noQuorum);
   }

@@ -16,7 +16,7 @@ import {
 } from "../../session/confirm-dropped.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
-import { listCoveredNamespaces, parseClientRole, resolveNamespaces } from "./token.ts";
+import { clientRoles, listCoveredNamespaces, parseRole, resolveNamespaces } from "./token.ts";
 
 type TrustFlags = Parameters<typeof resolveNamespaces>[2] &
   YesFlag & {
@@ -37,7 +37,7 @@ export async function setTrustRule(
 ): Promise<void> {
   const { client, signal } = session;
   const { issuer, clientId, claim = [] } = flags;
-  const role = parseClientRole(flags.role);
+  const role = parseRole(flags.role, clientRoles);
   const namespaces = resolveNamespaces(session, role, flags);
   const claims = claim.map(parseClaim);
   const ttlMs = flags.ttl === undefined ? defaultTtlMs : parseTtl(flags.ttl);

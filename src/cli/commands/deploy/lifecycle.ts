@@ -2,7 +2,7 @@
 
 import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
-import { isHookOf } from "../../../model/spec/index.ts";
+import { isHookOf, mountsOf } from "../../../model/spec/index.ts";
 import { staysDownAfterFailure } from "../../../model/spec/restart-rules.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/format-changes.ts";
@@ -60,8 +60,7 @@ export async function scale(
       body: { replicas },
       signal: session.signal,
     });
-    if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
-    else session.print(describeChanges(applied, false));
+    show(session, applied, () => describeChanges(applied, false));
     for (const notice of applied.notices ?? []) session.note(`warning: ${notice}\n`);
     if (replicas > service.desired) await warnOfStorage(session, service, applied.notices);
     const scaled = { replicas, index: applied.index };
@@ -201,10 +200,9 @@ function noteNoReplicas(session: Session, { namespace, name, spec }: ServiceView
 
 /** Notes that a restart does not pick up edits to mounted files, unlike in Compose. */
 function noteSyncedFiles(session: Session, { namespace, name, spec }: ServiceView): void {
-  const { template } = spec;
-  const paths = [template, ...(template.pod?.others ?? [])]
-    .flatMap(({ mounts }) => mounts)
-    .flatMap(({ delivery: sync }) => (sync?.pieces.length ? sync.path : []));
+  const paths = mountsOf(spec.template).flatMap(({ delivery }) =>
+    delivery?.pieces.length ? delivery.path : [],
+  );
   if (paths.length === 0) return;
   session.note(
     `notice: ${namespace}/${name} keeps ${[...new Set(paths)].join(", ")} as deployed. Only \`up\` syncs your later edits.\n`,

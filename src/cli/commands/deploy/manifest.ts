@@ -18,7 +18,7 @@ import {
 import { CliError } from "../../session/cli-error.ts";
 import { requireKnownSettings } from "../../session/daemon-version.ts";
 import { addTargetFlags, toProjectArguments } from "../../session/qualify-commands.ts";
-import { type Session, warnWithoutQuorum } from "../../session/session.ts";
+import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
 type ConfigFlags = ManifestFlags & {
   readonly format?: string;
@@ -64,13 +64,8 @@ export async function lint(
   }
   const { warnings } = linted;
   const target = { ...flags, project: toProjectArguments(undefined, flags) };
-  if (session.output === "json") session.print(`${JSON.stringify(warnings, undefined, 2)}\n`);
-  else
-    session.print(
-      formatNotices(warnings)
-        .map((line) => `${addTargetFlags(line, target)}\n`)
-        .join(""),
-    );
+  const lines = formatNotices(warnings).map((line) => `${addTargetFlags(line, target)}\n`);
+  show(session, warnings, () => lines.join(""));
   if (flags.strict && warnings.some(({ isAdvisory }) => !isAdvisory)) session.setExitCode(1);
 }
 

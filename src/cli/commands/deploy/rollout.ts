@@ -114,20 +114,9 @@ async function findWorkload(
 
 /** `skein rollout pause NAME` */
 export async function pauseRollout(session: Session, text: string): Promise<void> {
-  const { namespace, name } = await findWorkload(session, text);
-  const params = { namespace, name };
-  const { signal } = session;
-  const paused = await session.client.call("steerRollout", {
-    params,
-    body: { action: "pause" },
-    signal,
-  });
-  const service = `${namespace}/${name}`;
-  show(
-    session,
-    paused,
-    () => `paused ${service}; continue with: skein rollout resume ${service}\n`,
-  );
+  const { namespace, name, response } = await steerRollout(session, text, "pause");
+  const key = `${namespace}/${name}`;
+  show(session, response, () => `paused ${key}; continue with: skein rollout resume ${key}\n`);
 }
 
 /** `skein rollout resume NAME`: resumes a rollout and waits for it. */
@@ -136,15 +125,16 @@ export async function resumeRollout(
   text: string,
   { detach }: { readonly detach?: boolean },
 ): Promise<void> {
-  const { namespace, name } = await findWorkload(session, text);
-  const params = { namespace, name };
-  const { signal } = session;
-  const resumed = await session.client.call("steerRollout", {
-    params,
-    body: { action: "resume" },
-    signal,
-  });
-  show(session, resumed, () => `resumed ${namespace}/${name}\n`);
+  const { namespace, name, response } = await steerRollout(session, text, "resume");
+  show(session, response, () => `resumed ${namespace}/${name}\n`);
   if (detach) return;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, joinsReleases: true });
+}
+
+async function steerRollout(session: Session, text: string, action: "pause" | "resume") {
+  const { client, signal } = session;
+  const { namespace, name } = await findWorkload(session, text);
+  const params = { namespace, name };
+  const response = await client.call("steerRollout", { params, body: { action }, signal });
+  return { ...params, response };
 }

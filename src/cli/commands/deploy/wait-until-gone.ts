@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { codeOf, pluralize } from "../../../lib/index.ts";
+import { pluralize } from "../../../lib/index.ts";
 import { awaitAccepted } from "../../session/await-accepted.ts";
-import { CliError } from "../../session/cli-error.ts";
+import { CliError, ignoreNotFound } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 
 const pollMs = 250;
@@ -39,16 +39,11 @@ export async function waitUntilStopped(
   });
 }
 
-async function wasRestarted(session: Session, query: Required<TaskQuery>): Promise<boolean> {
+async function wasRestarted({ client, signal }: Session, query: Required<TaskQuery>) {
   const params = { namespace: query.namespace, name: query.service };
-  try {
-    const { spec } = await session.client.call("getService", { params, signal: session.signal });
-    return spec.isStopped !== true;
-  } catch (error) {
-    // The service was removed, which also stops its tasks.
-    if (codeOf(error) === "not_found") return false;
-    throw error;
-  }
+  // Removing the service also stops its tasks.
+  const service = await client.call("getService", { params, signal }).catch(ignoreNotFound);
+  return service !== undefined && service.spec.isStopped !== true;
 }
 
 type Task = { readonly status: string; readonly desired: string };

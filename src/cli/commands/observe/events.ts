@@ -9,7 +9,7 @@ import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { qualifyEventObject } from "../../session/qualify-names.ts";
-import type { Session } from "../../session/session.ts";
+import { type Session, show } from "../../session/session.ts";
 import { noteUnreachableNodes } from "./why-at.ts";
 
 type EventsOptions = {
@@ -40,11 +40,7 @@ export async function events(
   const notedReasons = new Set<string>();
   if (!options.follow) {
     const view = await client.call("listEvents", { query, signal });
-    session.print(
-      session.output === "json"
-        ? `${JSON.stringify(view.events, undefined, 2)}\n`
-        : new EventTable(session.now()).format(view.events),
-    );
+    show(session, view.events, (all) => new EventTable(session.now()).format(all));
     noteRemedies(session, view, notedReasons);
     noteOmissions(session, view);
     return;

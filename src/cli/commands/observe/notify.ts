@@ -1,13 +1,14 @@
 // Implements `skein notify`. No message repeats a URL, because it may be a credential.
 
 import { readSecretText } from "../../../client/deploy/secrets/read-secret-file.ts";
-import { durationLiteral, invalidDuration, parseDuration } from "../../../lib/units.ts";
+import { durationLiteral } from "../../../lib/units.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { askHidden } from "../../session/ask-hidden.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDropped, repeatedFlag, singleFlag } from "../../session/confirm-dropped.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type UrlOptions = { readonly url?: string; readonly urlFile?: string };
@@ -218,9 +219,7 @@ export async function setHeartbeat(
     await client.call("removeHeartbeat", { signal });
     return show(session, { heartbeat: null }, () => describeHeartbeat(null));
   }
-  const intervalMs = parseDuration(options.interval);
-  if (intervalMs === undefined)
-    throw new CliError("usage", invalidDuration("--interval", options.interval));
+  const intervalMs = parseDurationFlag("--interval", options.interval);
   const { href: url } = await readUrl(session, options);
   await client.call("putHeartbeat", { body: { url, intervalMs }, signal });
   const { heartbeat } = await client.call("getNotifications", { signal });

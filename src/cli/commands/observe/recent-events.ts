@@ -1,3 +1,4 @@
+import { basename } from "node:path/posix";
 import type { EventView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatTable } from "../../output/table.ts";
@@ -25,7 +26,7 @@ export function formatRecentEvents(events: readonly EventView[], nowMs: number):
   const rows = events.map(({ time, reason, object, message }) => [
     formatLocalTime(time, nowMs),
     reason,
-    object.slice(object.lastIndexOf("/") + 1),
+    basename(object),
     message,
   ]);
   return rows.length === 0 ? "" : `\n${formatTable(["TIME", "EVENT", "OBJECT", "MESSAGE"], rows)}`;

@@ -3,6 +3,7 @@
 import type { ReleaseView } from "../../../api/contract/index.ts";
 import { formatActor } from "../../../lib/format-actor.ts";
 import { describeReleaseOutcome } from "../../../lib/release-outcome.ts";
+import { formatList } from "../../../ui/model/formats.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { listProjectServices } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -78,9 +79,4 @@ function formatMember(
   if (previous === undefined) return cause === "rollback" ? name : `${name} (new)`;
   const changed = fields.map(({ field }) => field);
   return changed.length === 0 ? name : `${name} (${formatList(changed, maxListedFields)})`;
-}
-
-function formatList(items: readonly string[], limit: number): string {
-  const more = items.length - limit;
-  return items.slice(0, limit).join(", ") + (more > 0 ? ` and ${more} more` : "");
 }

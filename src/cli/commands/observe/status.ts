@@ -201,5 +201,5 @@ function formatAlerts(alerts: readonly AlertView[], nowMs: number): string {
       12,
     ),
   );
-  return [`${count === 1 ? "1 alert" : `${count} alerts`}:\n`, ...blocks].join("\n");
+  return [`${pluralize(count, "alert")}:\n`, ...blocks].join("\n");
 }

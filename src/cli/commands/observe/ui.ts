@@ -1,8 +1,9 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { systemClock } from "../../../lib/io/system.ts";
-import { type CliReport, runTui } from "../../../ui/tui/index.ts";
 import { Tty } from "../../../ui/tui/io/tty.ts";
+import { runTui } from "../../../ui/tui/run.ts";
+import type { CliReport } from "../../../ui/tui/screen-state.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { qualifyCommands, type TargetFlags } from "../../session/qualify-commands.ts";
 import type { Session } from "../../session/session.ts";

@@ -1,3 +1,4 @@
+import { basename } from "node:path/posix";
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { parseAtFlag } from "../../output/parse-time.ts";
@@ -37,7 +38,7 @@ function formatPast(view: PastView, nowMs: number): string {
     ...view.tasks.map((task) => formatTask(task, view, nowMs)),
     ...view.pending.map((event) => {
       const waited = formatAge(event.time, Date.parse(view.at));
-      return `${nameOf(event)}  ${event.reason} for ${waited}\n  ${event.message}\n`;
+      return `${basename(event.object)}  ${event.reason} for ${waited}\n  ${event.message}\n`;
     }),
   ].join("");
 }
@@ -57,8 +58,4 @@ export function formatEventLines(events: readonly EventView[], nowMs: number): r
     const time = formatLocalTime(event.time, nowMs);
     return `  ${time}  ${event.reason.padEnd(width)}  ${event.message}${index}\n`;
   });
-}
-
-function nameOf({ object }: EventView): string {
-  return object.slice(object.lastIndexOf("/") + 1);
 }

@@ -27,7 +27,7 @@ export async function listSources(session: Session): Promise<void> {
         "REPOSITORY",
         "NAMESPACE",
       ],
-      sources.map(({ namespace, name = namespace, phase, rollout, synced, ref, path, url }) => [
+      sources.map(({ namespace, name, phase, rollout, synced, ref, path, url }) => [
         name,
         toWords(phase),
         synced ? rollout.state : "-",
@@ -48,10 +48,7 @@ export async function fetchStatusRows({ client, signal }: Session): Promise<Deta
   const lines = sources
     .toSorted((a, b) => Number(a.phase === "synced") - Number(b.phase === "synced"))
     .slice(0, maxStatusRows)
-    .map(
-      ({ namespace, name = namespace, phase, synced }) =>
-        `${name}: ${toWords(phase)}, commit ${formatCommit(synced)}`,
-    );
+    .map(({ name, phase, synced }) => `${name}: ${toWords(phase)}, commit ${formatCommit(synced)}`);
   const more = sources.length - lines.length;
   return toRows("sources", more > 0 ? [...lines, `and ${more} more. See: skein source ls`] : lines);
 }

@@ -3,6 +3,7 @@
 import type { TaskView } from "../../../api/contract/index.ts";
 import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
+import { ignoreNotFound } from "../../session/cli-error.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { ExecByteStream } from "../byte-stream.ts";
@@ -60,9 +61,7 @@ export class ForwardTarget {
   }
 
   async #find(): Promise<TaskView | undefined> {
-    const found = await findTask(this.#session, this.#name).catch((error: unknown) => {
-      if (codeOf(error) !== "not_found") throw error;
-    });
+    const found = await findTask(this.#session, this.#name).catch(ignoreNotFound);
     if (found?.status !== "running") return undefined;
     if (found.id !== this.#task.id)
       this.#session.note(`switched to ${found.name} on ${found.node}\n`);

@@ -7,6 +7,7 @@ import {
   formatCpuUseCell,
   formatSizeCell,
   isNodeReady,
+  listNodeLabels,
   missingValue,
 } from "../../model/index.ts";
 import { useDashboard } from "../context.ts";
@@ -81,7 +82,11 @@ export function NodeTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
             class: "short wide quiet",
             cell: ({ version }) => version || missingValue,
           },
-          { title: "Labels", class: "word widest quiet", cell: formatNodeLabels },
+          {
+            title: "Labels",
+            class: "word widest quiet",
+            cell: (it) => listNodeLabels(it).join(", "),
+          },
         ]}
       />
       <ul class="legend" aria-label="Gauge legend">
@@ -94,12 +99,6 @@ export function NodeTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
       </ul>
     </div>
   );
-}
-
-export function formatNodeLabels({ labels }: LiveNode): string {
-  return Object.entries(labels)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(", ");
 }
 
 function NodeName({ node }: { readonly node: LiveNode }) {

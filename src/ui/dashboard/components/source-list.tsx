@@ -30,9 +30,9 @@ export function SourceList() {
     <Section title="Git sources">
       <dl class="facts">
         {sources.map(({ name, namespace, phase, synced, attemptedCommit }) => (
-          <div key={name ?? namespace}>
+          <div key={name}>
             <dt>
-              <Link to={{ kind: "services", namespace }}>{name ?? namespace}</Link>
+              <Link to={{ kind: "services", namespace }}>{name}</Link>
             </dt>
             <dd>
               <Phase of={phase} />{" "}

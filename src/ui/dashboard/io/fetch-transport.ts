@@ -45,9 +45,9 @@ export function fetchWithKey(key: string, request: FetchRequest): Promise<Respon
   });
 }
 
-function throwUnreachable(signal: AbortSignal): (cause: unknown) => never {
+export function throwUnreachable(signal?: AbortSignal): (cause: unknown) => never {
   return (cause) => {
-    signal.throwIfAborted();
+    signal?.throwIfAborted();
     throw new ApiError(
       "unreachable",
       `${location.host} is not responding. Check that the daemon or \`skein ui --web\` is still running.`,

@@ -8,6 +8,7 @@ import {
   sessionPath,
   tokenProofPayload,
 } from "../../../api/contract/index.ts";
+import { throwUnreachable } from "./fetch-transport.ts";
 
 /**
  * Local storage is scoped to the origin, including the port. A session needs this key and a cookie.
@@ -64,13 +65,7 @@ async function requestSession<Result>(
   method: string,
   headers: Record<string, string>,
 ): Promise<Result> {
-  const response = await fetch(sessionPath, { method, headers }).catch((cause: unknown) => {
-    throw new ApiError(
-      "unreachable",
-      `${location.host} is not responding. Check that the daemon or \`skein ui --web\` is still running.`,
-      { cause },
-    );
-  });
+  const response = await fetch(sessionPath, { method, headers }).catch(throwUnreachable());
   if (!response.ok) throw parseProblem(response.status, await response.text());
   return (await response.json()) as Result;
 }

@@ -50,19 +50,8 @@ function DoctorResults() {
             {mergeFindings(
               view.findings,
               view.nodes.map(({ name }) => name),
-            ).map(({ severity, message, remedy, alsoOn }) => (
-              <li key={message}>
-                <Icon name={severity === "problem" ? "broken" : "warning"} />
-                <div>
-                  <p>
-                    <Prose text={message} />
-                  </p>
-                  <p class="remedy">
-                    <Prose text={remedy} />
-                  </p>
-                  {alsoOn.length > 0 && <p>Also on {formatSortedNames(alsoOn)}.</p>}
-                </div>
-              </li>
+            ).map((finding) => (
+              <Finding key={finding.message} {...finding} />
             ))}
             {view.findings.length === 0 && (
               <li>
@@ -70,7 +59,7 @@ function DoctorResults() {
               </li>
             )}
           </ul>
-          <Checklist advice={view.advice ?? []} />
+          <Checklist advice={view.advice} />
           <Section title="Nodes">
             <CheckedNodes nodes={view.nodes} />
           </Section>
@@ -88,21 +77,33 @@ function Checklist({ advice }: { readonly advice: readonly Advice[] }) {
   return (
     <Section title="Open items of the production checklist">
       <ul class="alerts findings">
-        {advice.map(({ message, remedy }) => (
-          <li key={message}>
-            <Icon name="warning" />
-            <div>
-              <p>
-                <Prose text={message} />
-              </p>
-              <p class="remedy">
-                <Prose text={remedy} />
-              </p>
-            </div>
-          </li>
+        {advice.map((item) => (
+          <Finding key={item.message} {...item} />
         ))}
       </ul>
     </Section>
+  );
+}
+
+type FindingProps = Pick<Advice, "message" | "remedy"> & {
+  readonly severity?: string;
+  readonly alsoOn?: readonly string[];
+};
+
+function Finding({ severity, message, remedy, alsoOn = [] }: FindingProps) {
+  return (
+    <li>
+      <Icon name={severity === "problem" ? "broken" : "warning"} />
+      <div>
+        <p>
+          <Prose text={message} />
+        </p>
+        <p class="remedy">
+          <Prose text={remedy} />
+        </p>
+        {alsoOn.length > 0 && <p>Also on {formatSortedNames(alsoOn)}.</p>}
+      </div>
+    </li>
   );
 }
 

@@ -8,13 +8,14 @@ import {
   formatSizeCell,
   formatTaskCounts,
   hasNodeProblem,
+  listNodeLabels,
   searchableText,
   type UiRoute,
 } from "../../model/index.ts";
 import { AlertList } from "../components/alert-list.tsx";
 import { Actions, Heading, NotFound, useHasExisted } from "../components/heading.tsx";
 import { MetricCharts, nodeCharts } from "../components/metric-charts.tsx";
-import { formatNodeLabels, NodeTable } from "../components/node-table.tsx";
+import { NodeTable } from "../components/node-table.tsx";
 import {
   Link,
   PolledResult,
@@ -180,7 +181,7 @@ function Details({ node, detail }: { readonly node: LiveNode; readonly detail: N
           "Disk",
           disk && `${formatSizeCell(disk.capacityBytes)}, ${formatSizeCell(disk.usedBytes)} used`,
         ],
-        ["Labels", formatNodeLabels(node)],
+        ["Labels", listNodeLabels(node).join(", ")],
         ["Version", node.version],
         ["Runtime", [detail.runtime, detail.platform].filter(Boolean).join(", ")],
         ["Replicates from", detail.feeder],

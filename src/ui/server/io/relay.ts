@@ -16,6 +16,7 @@ import {
   refuseUpgrade,
 } from "../../../api/server/io/exec-handshake.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
+import { readTextBounded, TooLongError } from "../../../lib/io/bounded-stream.ts";
 import { http } from "../../../lib/io/http.ts";
 import { BrowserAuth } from "./browser-auth.ts";
 import { dataHeaders, sendProblem } from "./responses.ts";
@@ -146,19 +147,15 @@ async function forwardRequest(
 }
 
 async function readBody(request: IncomingMessage): Promise<string | undefined> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    size += (chunk as Buffer).byteLength;
-    if (size > maxRequestBytes) {
-      throw new ApiError(
-        "too_large",
-        `The request exceeds the limit of ${maxRequestBytes} bytes. Use the CLI for larger requests.`,
-      );
-    }
-    chunks.push(chunk as Buffer);
-  }
-  return size === 0 ? undefined : Buffer.concat(chunks).toString();
+  const chunks = request.iterator({ destroyOnReturn: false });
+  const text = await readTextBounded(chunks, maxRequestBytes).catch((error: unknown) => {
+    if (!(error instanceof TooLongError)) throw error;
+    throw new ApiError(
+      "too_large",
+      `The request exceeds the limit of ${maxRequestBytes} bytes. Use the CLI for larger requests.`,
+    );
+  });
+  return text || undefined;
 }
 
 async function forwardExec(

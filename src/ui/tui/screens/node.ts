@@ -1,7 +1,7 @@
 // The detail screen of a node.
 
 import type { LiveNode } from "../../../api/contract/index.ts";
-import { describeNodeState, formatSizeCell } from "../../model/index.ts";
+import { describeNodeState, formatSizeCell, listNodeLabels } from "../../model/index.ts";
 import { nodeKeyCommands } from "../key-commands.ts";
 import { blank, bold, type Line, phraseSpan, quiet, span } from "../line.ts";
 import { gap, propertyRows, row, type ScreenContent, section } from "../screen-content.ts";
@@ -15,7 +15,7 @@ import { taskRows } from "./tasks.ts";
 
 export function nodeScreen(node: LiveNode, outer: ScreenContext): ScreenContent {
   const { mirror, screenState } = outer;
-  const { id, name, role, address, version, labels } = node;
+  const { id, name, role, address, version } = node;
   const object = `node/${name}`;
   const metrics = screenState.feeds.metrics({ of: ["tasks", "nodes"], node: name });
   const detail = screenState.feeds.polled(
@@ -59,12 +59,7 @@ export function nodeScreen(node: LiveNode, outer: ScreenContext): ScreenContent 
             ],
             ["address", address],
             ["version", [version, runtime, platform].filter(Boolean).join(", ")],
-            [
-              "labels",
-              Object.entries(labels)
-                .map((pair) => pair.join("="))
-                .join(", "),
-            ],
+            ["labels", listNodeLabels(node).join(", ")],
             ...pending.map((reason) => ["drain", span(reason, "warning")] as const),
           ],
           context.width,

@@ -7,6 +7,7 @@ import {
   formatCpuUseCell,
   formatSizeCell,
   hasNodeProblem,
+  listNodeLabels,
   type MetricsIndex,
   searchableText,
 } from "../../model/index.ts";
@@ -66,7 +67,6 @@ export function nodeRows(
   const reserved = (what: "cpu" | "memory") => (node: LiveNode) => [
     span(describeNodeLoad(node, metrics)[what].reserved),
   ];
-  const labels = (node: LiveNode) => Object.entries(node.labels).map((pair) => pair.join("="));
   return table(
     screenState.sortItems(nodes, ({ name }) => metrics.get(`node/${name}`)),
     {
@@ -104,7 +104,7 @@ export function nodeRows(
           heading: "LABELS",
           dropOrder: 0,
           minWidth: 16,
-          cell: (node) => [quiet(labels(node).join(" "))],
+          cell: (node) => [quiet(listNodeLabels(node).join(" "))],
         },
       ],
       rowOptions: (node) => ({ key: `node ${node.id}`, commands: () => nodeKeyCommands(node) }),
