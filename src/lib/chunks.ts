@@ -1,6 +1,6 @@
 /** Regroups a byte stream into buffers of at least `size` bytes. The last may be smaller. */
 export async function* batchChunks(
-  bytes: AsyncIterable<Uint8Array>,
+  bytes: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   size: number,
 ): AsyncGenerator<Buffer> {
   const chunks: Uint8Array[] = [];

@@ -47,6 +47,11 @@ export function messageOf(error: unknown): string {
   return explainFileError(error) ?? error.message;
 }
 
+/** Returns any thrown value as an Error. */
+export function toError(error: unknown): Error {
+  return error instanceof Error ? error : new Error(String(error));
+}
+
 /** Explanations and remedies for filesystem error codes. */
 const fileProblems: Readonly<Record<string, string>> = {
   EACCES: "access is denied (run it as the user who owns the file)",
@@ -82,4 +87,11 @@ function explainFileError(error: Error): string | undefined {
 export function codeOf(error: unknown): string | undefined {
   if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
+}
+
+/** Returns an error handler that turns the errors with these codes into undefined. */
+export function ignoreCodes(...codes: readonly string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!codes.includes(codeOf(error) ?? "")) throw error;
+  };
 }

@@ -20,9 +20,17 @@ export {
   type Watchable,
   whenCell,
 } from "./cell.ts";
-export { type Clock, elapsedMs, isFarAhead, maxClockSkewMs, type SleepOptions } from "./clock.ts";
+export { type Clock, elapsedMs, isFarAhead, maxClockSkewMs } from "./clock.ts";
 export { type Controller, startController } from "./controller.ts";
-export { assert, assertNever, CodedError, codeOf, messageOf } from "./errors.ts";
+export {
+  assert,
+  assertNever,
+  CodedError,
+  codeOf,
+  ignoreCodes,
+  messageOf,
+  toError,
+} from "./errors.ts";
 export {
   type NodeId,
   nodeId,

@@ -78,3 +78,11 @@ export async function* readChunks(file: OpenFile, buffer: Buffer, maxBytes = Inf
     left -= bytesRead;
   }
 }
+
+/** Reads the end of a file, and tells whether anything precedes it. */
+export async function readTail(path: string, maxBytes: number) {
+  await using file = await openFile(path);
+  const position = Math.max(0, (await file.stat()).size - maxBytes);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(maxBytes), { position });
+  return { bytes: buffer.subarray(0, bytesRead), isPartial: position > 0 };
+}

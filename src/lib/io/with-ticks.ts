@@ -9,13 +9,10 @@ export async function* withTicks<T>(
   let next = iterator.next();
   try {
     for (;;) {
-      const timer = new AbortController();
-      const tick = new Promise<undefined>((resolve) => {
-        const handle = setTimeout(() => resolve(undefined), Math.min(everyMs, longestTimerMs));
-        timer.signal.addEventListener("abort", () => clearTimeout(handle));
-      });
-      const result = await Promise.race([next, tick]);
-      timer.abort();
+      const tick = Promise.withResolvers<undefined>();
+      const timer = setTimeout(tick.resolve, Math.min(everyMs, longestTimerMs), undefined);
+      const result = await Promise.race([next, tick.promise]);
+      clearTimeout(timer);
       if (result === undefined) {
         yield undefined;
       } else if (result.done === true) {

@@ -1,6 +1,7 @@
 // Binds the cgroup and /proc readers to the real filesystem.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
+import { tryReadFile as read } from "../../io/read-file.ts";
 import { findCgroup, type KernelCounters } from "../cgroup.ts";
 import {
   measureProcessTree,
@@ -12,6 +13,10 @@ import type { TaskCounters } from "../task-meter.ts";
 
 type HostCounters = { readHostNetworkBytes(): NetworkBytes | undefined };
 
+/**
+ * Reads are synchronous, because the kernel responds from memory faster than a thread pool handoff.
+ * They may fail, since a cgroup is removed with its container.
+ */
 export const kernelCounters: KernelCounters & TaskCounters & HostCounters = {
   findCgroup: (container) => findCgroup(container, read),
   oomKills: () => Number(/^oom_kill (\d+)$/m.exec(read("/proc/vmstat") ?? "")?.[1] ?? 0),
@@ -19,16 +24,6 @@ export const kernelCounters: KernelCounters & TaskCounters & HostCounters = {
   readNetworkBytes: (pid) => readNetworkBytes(pid, read),
   readHostNetworkBytes: () => readHostNetworkBytes(read),
 };
-
-/** Synchronous, because the kernel responds from memory faster than a thread pool handoff. */
-function read(path: string): string | undefined {
-  try {
-    // With any other encoding, Node allocates 64 KiB for a file that reports no size.
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined; // A cgroup is removed with its container.
-  }
-}
 
 function list(folder: string): readonly string[] {
   try {
