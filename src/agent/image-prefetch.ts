@@ -18,6 +18,7 @@ import {
   sameValue,
   type TaskStatus,
 } from "../model/state/index.ts";
+import { abortUnwanted } from "./abort-unwanted.ts";
 import type { ContainerRuntime } from "./runtime/index.ts";
 import { toStartFailure } from "./start-failure.ts";
 
@@ -54,11 +55,7 @@ export function startImagePrefetch(options: ImagePrefetchOptions): ImagePrefetch
   };
   const reconcile = () => {
     const needed = imagesToPrefetchOnNode(state.get(), self, statuses.get());
-    for (const [image, { abort }] of pulls) {
-      if (needed.has(image)) continue;
-      abort.abort();
-      pulls.delete(image);
-    }
+    abortUnwanted(pulls, needed);
     for (const image of needed) {
       if (pulls.has(image)) continue;
       const pull = { abort: new AbortController(), status: { image, isThere: false, failures: 0 } };

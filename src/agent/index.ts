@@ -6,7 +6,7 @@ export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";
 export type { HealthProbeResult, Probes } from "./health/health.ts";
 export type { ListeningSocket, SocketOwner, SocketScanner } from "./health/sockets.ts";
-export { type ImagePrefetcher, startImagePrefetch } from "./image-prefetch.ts";
+export { startImagePrefetch } from "./image-prefetch.ts";
 export type { TaskIncident } from "./incident.ts";
 export {
   findNetworkHolder,

@@ -32,6 +32,7 @@ import {
   describeUnhealthyStop,
   hasStartGrace,
   isKeptAfterFailure,
+  isRunning,
   recordFencedOff,
   recordInterrupted,
   recordRunning,
@@ -50,7 +51,7 @@ const defaultGraceMs = 10_000;
  * containers can be removed outside Skein.
  */
 export function planNode(input: NodePlanInput): NodePlan {
-  const containers = groupByTask(input.containers);
+  const containers = Map.groupBy(input.containers, ({ taskId }) => taskId);
   const records = new Map<TaskId, TaskRecord>();
   const actions: NodeAction[] = [];
   let nextWakeMs: number | undefined;
@@ -379,18 +380,4 @@ function buildStopAction(
     };
   });
   return { kind: "stop", taskId: task.id, containers: requests };
-}
-
-function isRunning({ state }: Container): boolean {
-  return state.kind === "running";
-}
-
-function groupByTask(containers: readonly Container[]): ReadonlyMap<TaskId, readonly Container[]> {
-  const groups = new Map<TaskId, Container[]>();
-  for (const container of containers) {
-    const group = groups.get(container.taskId);
-    if (group === undefined) groups.set(container.taskId, [container]);
-    else group.push(container);
-  }
-  return groups;
 }

@@ -26,6 +26,7 @@ import {
   emptyTaskRecord,
   hasStartGrace,
   isKeptAfterFailure,
+  isRunning,
   restartsOf,
   type TaskRecord,
 } from "./task-record.ts";
@@ -382,10 +383,6 @@ function keepMonotonic(next: TaskStatus, previous: TaskStatus | undefined): Task
     next.restarts < restarts ||
     (next.restarts === restarts && phaseOrder[next.phase] < phaseOrder[phase]);
   return isRegression ? { ...next, restarts, phase, sinceMs: previous.sinceMs } : next;
-}
-
-function isRunning({ state }: Container): boolean {
-  return state.kind === "running";
 }
 
 const maxListedPorts = 5;

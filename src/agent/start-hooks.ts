@@ -4,6 +4,7 @@ import { codeOf, messageOf } from "../lib/index.ts";
 import { formatHook } from "../model/reasons/failure.ts";
 import type { FailureDetails } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
+import { abortUnwanted } from "./abort-unwanted.ts";
 import { type ContainerHealth, startingHealth } from "./health/health.ts";
 import { describeHook, type HookDependencies, runHook, toHookFailure } from "./hooks.ts";
 import { containerRunKey, pruneRunCounters, type RunCounters } from "./run-counters.ts";
@@ -64,19 +65,11 @@ export class StartHookRunner implements Disposable {
       );
     }
     this.#unready = unready;
-    this.#cancelAllExcept(due);
+    abortUnwanted(this.#attempts, due);
   }
 
   [Symbol.dispose](): void {
-    this.#cancelAllExcept(new Set());
-  }
-
-  #cancelAllExcept(runKeys: ReadonlySet<string>): void {
-    for (const [runKey, { abort }] of this.#attempts) {
-      if (runKeys.has(runKey)) continue;
-      abort.abort();
-      this.#attempts.delete(runKey);
-    }
+    abortUnwanted(this.#attempts, new Set());
   }
 
   /** Never rejects. */

@@ -258,3 +258,7 @@ export function volumeOwnerOf(task: Task, name: string): string | undefined {
   const slotName = `${task.service}.${task.slot}`;
   return name === "" ? slotName : `${slotName}/${name}`;
 }
+
+export function isRunning({ state }: Container): boolean {
+  return state.kind === "running";
+}

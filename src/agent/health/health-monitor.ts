@@ -3,6 +3,7 @@
 import { quoteErrorLines } from "../../lib/error-lines.ts";
 import { codeOf, elapsedMs, messageOf, withTimeout } from "../../lib/index.ts";
 import type { HealthCheckSpec } from "../../model/spec/index.ts";
+import { abortUnwanted } from "../abort-unwanted.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import {
   applyImageHealth,
@@ -99,11 +100,7 @@ export class HealthMonitor implements AsyncDisposable {
       imageHealth.set(id, withStartGrace(before, next, target, now));
     }
     this.#imageHealth = imageHealth;
-    for (const [id, { abort }] of this.#loops) {
-      if (probeTargets.has(id)) continue;
-      abort.abort();
-      this.#loops.delete(id);
-    }
+    abortUnwanted(this.#loops, probeTargets);
     for (const [id, target] of probeTargets) {
       const known = this.#loops.get(id);
       if (known === undefined) this.#loops.set(id, this.#startLoop(target));

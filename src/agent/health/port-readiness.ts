@@ -2,6 +2,7 @@
 // connections.
 
 import { backoffMs, type Clock, withTimeout } from "../../lib/index.ts";
+import { abortUnwanted } from "../abort-unwanted.ts";
 import type { Container } from "../runtime/index.ts";
 import {
   type ContainerHealth,
@@ -83,12 +84,7 @@ export class PortReadinessMonitor implements AsyncDisposable {
 
   /** Replaces the set of monitored containers. */
   watch(targets: readonly PortTarget[]): void {
-    const ids = new Set(targets.map(({ containerId }) => containerId));
-    for (const [id, { abort }] of this.#loops) {
-      if (ids.has(id)) continue;
-      abort.abort();
-      this.#loops.delete(id);
-    }
+    abortUnwanted(this.#loops, new Set(targets.map(({ containerId }) => containerId)));
     for (const target of targets) {
       if (this.#loops.has(target.containerId)) continue;
       this.#loops.set(target.containerId, this.#startLoop(target));

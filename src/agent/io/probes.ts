@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { connect } from "node:net";
 import { messageOf, raceAbort } from "../../lib/index.ts";
 import { http } from "../../lib/io/http.ts";
@@ -102,16 +103,9 @@ async function probeTcp(
   signal: AbortSignal,
 ): Promise<HealthProbeResult> {
   signal.throwIfAborted();
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const socket = connect(target);
-  socket.once("connect", resolve);
-  socket.on("error", reject);
-  try {
-    await raceAbort(promise, signal);
-    return passed;
-  } finally {
-    socket.destroy();
-  }
+  await raceAbort(once(socket, "connect"), signal).finally(() => socket.destroy());
+  return passed;
 }
 
 function toFailedProbe(error: unknown): HealthProbeResult {

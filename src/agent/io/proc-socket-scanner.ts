@@ -3,7 +3,7 @@
 import { readlinkSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { codeOf } from "../../lib/index.ts";
+import { ignoreCodes } from "../../lib/index.ts";
 import type { ListeningSocket, SocketOwner, SocketScanner } from "../index.ts";
 import { countSockets, type KernelListener, readListeners, readProcFile } from "./socket-tables.ts";
 
@@ -93,6 +93,4 @@ async function forEachNumbered(
   }
 }
 
-function ignoreGone(error: unknown): void {
-  if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ESRCH") throw error;
-}
+const ignoreGone = ignoreCodes("ENOENT", "ESRCH");

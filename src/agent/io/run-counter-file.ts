@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { codeOf, type Logger, messageOf } from "../../lib/index.ts";
+import { type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
+import { tryReadJson } from "../../lib/io/read-file.ts";
 import type { RunCounters } from "../run-counters.ts";
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });
@@ -11,7 +11,13 @@ const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(),
  * writing fails, the counters are still kept in memory.
  */
 export function openRunCounterFile(file: string, logger: Logger): RunCounters {
-  const counters = new Map(read(file, logger));
+  const stored = tryReadJson(file, fileSchema, (error) =>
+    logger.warn(
+      { file, reason: messageOf(error) },
+      "cannot read container run counters, starting without them; no action is needed",
+    ),
+  );
+  const counters = new Map(Object.entries(stored?.notes ?? {}));
   const save = () => {
     try {
       const text = JSON.stringify({ version: 1, notes: Object.fromEntries(counters) });
@@ -34,17 +40,4 @@ export function openRunCounterFile(file: string, logger: Logger): RunCounters {
       if (counters.delete(runKey)) save();
     },
   };
-}
-
-function read(file: string, logger: Logger): readonly [string, number][] {
-  try {
-    return Object.entries(fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes);
-  } catch (error) {
-    if (codeOf(error) !== "ENOENT")
-      logger.warn(
-        { file, reason: messageOf(error) },
-        "cannot read container run counters, starting without them; no action is needed",
-      );
-    return [];
-  }
 }

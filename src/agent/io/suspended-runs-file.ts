@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { Cell, codeOf, type Logger, messageOf } from "../../lib/index.ts";
+import { type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
+import { tryReadJson } from "../../lib/io/read-file.ts";
 import type { SuspendedRuns } from "../shutdown.ts";
 
 const fileSchema = z.object({ version: z.literal(1), runs: z.array(z.string()) });
@@ -13,16 +13,11 @@ export function openSuspendedRunsFile(file: string, logger: Logger): SuspendedRu
       { file, error: messageOf(error) },
       "cannot access the list of containers stopped for a shutdown, so their exit codes decide whether they restart; check the data directory's disk",
     );
-  const current = new Cell<readonly string[]>([]);
-  try {
-    current.set(fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).runs);
-  } catch (error) {
-    if (codeOf(error) !== "ENOENT") warn(error);
-  }
+  let current: readonly string[] = tryReadJson(file, fileSchema, warn)?.runs ?? [];
   return {
-    get: () => current.get(),
+    get: () => current,
     set: (runs) => {
-      current.set(runs);
+      current = runs;
       try {
         writeFileAtomicSync(file, JSON.stringify({ version: 1, runs }));
       } catch (error) {

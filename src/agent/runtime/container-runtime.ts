@@ -243,6 +243,10 @@ export type SandboxOptions = Abortable & {
 /** `containerId` selects one of a pod's containers. */
 export type AttachOptions = Abortable & { readonly containerId?: string };
 
+export type StopOptions = Abortable & { readonly graceMs: number; readonly stopSignal?: string };
+
+export type ExecResult = { readonly exitCode: number; readonly output: string };
+
 export type RemoveOptions = {
   /** Removes the container only if it has exited or never started. */
   readonly onlyIfStopped?: boolean;
@@ -323,14 +327,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    */
   listOrphans?(options: Abortable): Promise<readonly string[]>;
   /** Sends the stop signal, waits for `graceMs`, then kills. */
-  stop(
-    containerId: string,
-    options: {
-      readonly graceMs: number;
-      readonly stopSignal?: string;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void>;
+  stop(containerId: string, options: StopOptions): Promise<void>;
   /**
    * Kills the container if it is running, and removes it with its anonymous volumes.
    * @throws RuntimeError `still_running` if `onlyIfStopped` is set and the container is running.
@@ -343,11 +340,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * rejects with the signal's reason if the command was slow, or with `engine_unreachable` if the
    * engine was. The latter implies nothing about the container.
    */
-  exec(
-    containerId: string,
-    argv: readonly string[],
-    options: Abortable,
-  ): Promise<{ readonly exitCode: number; readonly output: string }>;
+  exec(containerId: string, argv: readonly string[], options: Abortable): Promise<ExecResult>;
   /** Starts an exec session. The command runs until it exits or the session is disposed. */
   openExec(
     containerId: string,

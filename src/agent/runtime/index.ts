@@ -15,20 +15,14 @@ export type {
   RemoveOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
-export type {
-  ContainerSession,
-  ExecRequest,
-  SessionOutcome,
-  SessionOutput,
-  TerminalSize,
-} from "./container-session.ts";
+export type { ContainerSession, ExecRequest } from "./container-session.ts";
 export type { RuntimeErrorCode } from "./errors.ts";
 export {
   MemoryHost,
   type MemoryHostOptions,
   type MemoryProcess,
 } from "./memory-host.ts";
-export { MemoryRuntime, type MemoryRuntimeOptions } from "./memory-runtime.ts";
+export { MemoryRuntime } from "./memory-runtime.ts";
 export type { MemoryCommand } from "./memory-session.ts";
 export {
   isAnonymousVolume,

@@ -5,6 +5,7 @@ import type {
   Container,
   ContainerLogLine,
   ContainerRequest,
+  ExecResult,
   RuntimeInfo,
 } from "./container-runtime.ts";
 import type { ExecRequest } from "./container-session.ts";
@@ -27,8 +28,6 @@ export type MemoryProcess = {
 
 type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
-export type MemoryExecResult = { readonly exitCode: number; readonly output: string };
-
 export type MemoryHostOptions = {
   readonly clock: Clock;
   readonly info?: Partial<RuntimeInfo>;
@@ -39,7 +38,7 @@ export type MemoryHostOptions = {
   /** Simulates the container's process. By default, it runs until it is stopped. */
   readonly program?: (running: MemoryProcess) => void;
   /** Simulates health check commands. Default: exit code 0. */
-  readonly exec?: (request: ContainerRequest, argv: readonly string[]) => MemoryExecResult;
+  readonly exec?: (request: ContainerRequest, argv: readonly string[]) => ExecResult;
   /** Simulates exec sessions. By default, the command echoes its input until that ends. */
   readonly command?: (command: MemoryCommand) => void;
 };
@@ -246,7 +245,7 @@ export class MemoryHost {
     else container.onSignal(signal);
   }
 
-  exec(container: MemoryContainer, argv: readonly string[]): MemoryExecResult {
+  exec(container: MemoryContainer, argv: readonly string[]): ExecResult {
     return this.#options.exec?.(container.request, argv) ?? { exitCode: 0, output: "" };
   }
 

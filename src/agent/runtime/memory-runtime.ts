@@ -9,9 +9,11 @@ import type {
   ContainerRequest,
   ContainerRunOptions,
   ContainerRuntime,
+  ExecResult,
   RemovalHook,
   RemoveOptions,
   RuntimeInfo,
+  StopOptions,
 } from "./container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import { RuntimeError, stillRunningError } from "./errors.ts";
@@ -83,14 +85,7 @@ export class MemoryRuntime implements ContainerRuntime {
     }
   }
 
-  async stop(
-    containerId: string,
-    options: {
-      readonly graceMs: number;
-      readonly stopSignal?: string;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void> {
+  async stop(containerId: string, options: StopOptions): Promise<void> {
     const { signal, graceMs } = options;
     this.#assertReachable(signal);
     const container = this.#find(containerId);
@@ -131,7 +126,7 @@ export class MemoryRuntime implements ContainerRuntime {
     containerId: string,
     argv: readonly string[],
     { signal }: Abortable,
-  ): Promise<{ readonly exitCode: number; readonly output: string }> {
+  ): Promise<ExecResult> {
     this.#assertReachable(signal);
     const container = this.#require(containerId);
     if (container.state.kind === "running") return this.#host.exec(container, argv);

@@ -3,6 +3,7 @@
 import { backoffMs, elapsedMs } from "../../lib/index.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import type { LifecycleSpec, ProbeSpec } from "../../model/spec/pods/lifecycle-spec.ts";
+import { abortUnwanted } from "../abort-unwanted.ts";
 import { firstProbeIntervalMs, type HealthProbeResult } from "../health/health.ts";
 import type { RunCounters } from "../run-counters.ts";
 import type { Container } from "../runtime/index.ts";
@@ -65,12 +66,7 @@ export class ProbeMonitor implements AsyncDisposable {
 
   /** Replaces the set of monitored containers. */
   watch(targets: readonly ProbedContainer[]): void {
-    const ids = new Set(targets.map(({ id }) => id));
-    for (const [id, prober] of this.#probers) {
-      if (ids.has(id)) continue;
-      prober.abort.abort();
-      this.#probers.delete(id);
-    }
+    abortUnwanted(this.#probers, new Set(targets.map(({ id }) => id)));
     for (const target of targets) {
       if (!this.#probers.has(target.id))
         this.#probers.set(target.id, new Prober(this.#options, target));

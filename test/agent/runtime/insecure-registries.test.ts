@@ -7,7 +7,7 @@ t.test("a registry is insecure if the engine lists its name or its address range
     IndexConfigs: { "127.0.0.1:5000": { Secure: false }, "127.0.189.2": { Secure: true } },
     InsecureRegistryCIDRs: ["127.0.189.0/24", "::1/128"],
   };
-  const engine = { call: async () => ({ RegistryConfig }) } as unknown as DockerEngine;
+  const engine = { info: async () => ({ RegistryConfig }) } as unknown as DockerEngine;
   const cases = {
     "127.0.0.1:5000": true,
     "127.0.0.1:5001": false,

@@ -5,7 +5,14 @@ import { once } from "node:events";
 import { accessSync, constants, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { type Abortable, type Clock, codeOf, type Logger, messageOf } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  type Clock,
+  codeOf,
+  ignoreCodes,
+  type Logger,
+  messageOf,
+} from "../../../lib/index.ts";
 import { inheritOomScore } from "../../../lib/io/oom-score.ts";
 import { toolEnvironment } from "../../../lib/io/run-tool.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
@@ -169,6 +176,4 @@ function readIfPresent(path: string): string | undefined {
 }
 
 /** A cgroup is removed with its container. */
-function ignoreRemoved(error: unknown): undefined {
-  if (!["ENOENT", "ENODEV", "ESRCH"].includes(codeOf(error) ?? "")) throw error;
-}
+const ignoreRemoved = ignoreCodes("ENOENT", "ENODEV", "ESRCH");

@@ -2,11 +2,13 @@
 // this host.
 
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { readFile, realpath } from "node:fs/promises";
-import { connect, createServer, type Server } from "node:net";
+import { createServer } from "node:net";
 import { join, posix } from "node:path";
 import { codeOf, type NodeId } from "../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../lib/io/atomic-file.ts";
+import { isListening } from "../../../lib/io/private-socket.ts";
 import { findMount, isPathWithin, readMounts } from "./mount-table.ts";
 
 /**
@@ -75,18 +77,12 @@ function livenessSocketName(nodeId: string): string {
 
 /** Shows other daemons on this host that the node is running, even if its data has moved. */
 export async function openLivenessSocket(nodeId: NodeId): Promise<Disposable> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const server: Server = createServer((socket) => socket.destroy());
-  server.once("listening", resolve).on("error", () => resolve());
-  server.listen(livenessSocketName(nodeId)).unref();
-  await promise;
+  const server = createServer((socket) => socket.destroy()).on("error", () => undefined);
+  await once(server.listen(livenessSocketName(nodeId)).unref(), "listening").catch(() => undefined);
   return { [Symbol.dispose]: () => void server.close() };
 }
 
 /** Whether the node's daemon is running on this host. */
 export async function isNodeRunningLocally(nodeId: string): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const socket = connect(livenessSocketName(nodeId));
-  socket.once("connect", () => resolve(true)).once("error", () => resolve(false));
-  return await promise.finally(() => socket.destroy());
+  return await isListening(livenessSocketName(nodeId));
 }

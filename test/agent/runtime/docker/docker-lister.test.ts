@@ -20,7 +20,7 @@ t.test("an image's check that has failed in a pause is inconclusive, until the n
   const inspections = new InspectionCache();
   inspections.setConnected(true);
   const lister = new DockerLister({
-    engine: { call: async () => [{ Id: "c1", State: "running", Labels: {} }] },
+    engine: { listContainers: async () => [{ Id: "c1", State: "running", Labels: {} }] },
     labels: [],
     containers: { inspect },
     inspections,

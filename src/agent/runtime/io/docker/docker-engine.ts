@@ -170,6 +170,33 @@ export class DockerEngine implements Disposable {
     );
   }
 
+  info(options: EngineCallOptions) {
+    return this.call("Cannot get the engine's info", () => this.#docker.info(), options);
+  }
+
+  listContainers(
+    errorPrefix: string,
+    query: Docker.ContainerListOptions,
+    options: EngineCallOptions,
+  ) {
+    const list = (abortSignal: AbortSignal) =>
+      this.#docker.listContainers({ ...query, abortSignal });
+    return this.call(errorPrefix, list, options);
+  }
+
+  inspectContainer(id: string, options: EngineCallOptions) {
+    const inspect = (abortSignal: AbortSignal) =>
+      this.#docker.getContainer(id).inspect({ abortSignal });
+    return this.call(`Cannot inspect container ${id}`, inspect, options);
+  }
+
+  /** Succeeds if the container does not exist. Only closing the engine cancels it. */
+  async forceRemoveContainer(id: string): Promise<void> {
+    const remove = () => this.#docker.getContainer(id).remove({ force: true });
+    const options = { signal: this.closedSignal };
+    await this.call(`Cannot remove container ${id}`, remove, options).catch(ignoreStatus(404));
+  }
+
   [Symbol.dispose](): void {
     this.#closed.abort(
       new RuntimeError(
@@ -188,10 +215,8 @@ export class DockerEngine implements Disposable {
   async #negotiate(abortSignal: AbortSignal): Promise<EngineIdentity> {
     if (this.#identity !== undefined) return this.#identity;
     const request = dial(this.#createClient(undefined), "/version", { abortSignal });
-    const response = await raceAbort(request, abortSignal).catch((error: unknown) => {
-      // A proxy in front of the socket may hide this endpoint.
-      if (engineStatusOf(error) !== 403 && engineStatusOf(error) !== 404) throw error;
-    });
+    // A proxy in front of the socket may hide this endpoint.
+    const response = await raceAbort(request, abortSignal).catch(ignoreStatus(403, 404));
     this.#identity = parseEngineIdentity(response);
     this.#docker = this.#createClient(this.#identity.apiVersion);
     return this.#identity;
@@ -252,6 +277,13 @@ export function engineStatusOf(error: unknown): number | undefined {
   if (thrown.statusCode === 500)
     return podmanCauses.find(([cause]) => cause.test(messageOf(thrown)))?.[1] ?? 500;
   return typeof thrown.statusCode === "number" ? thrown.statusCode : undefined;
+}
+
+/** Returns an error handler that turns these statuses into undefined. */
+export function ignoreStatus(...statuses: readonly number[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!statuses.includes(engineStatusOf(error) ?? 0)) throw error;
+  };
 }
 
 /** Matches the errors of runc and crun for a missing executable. */

@@ -22,6 +22,7 @@ import type {
   ContainerRunOptions,
   ContainerRuntime,
   EngineDns,
+  ExecResult,
   LoginCheck,
   OomEvent,
   PinImageOptions,
@@ -30,6 +31,7 @@ import type {
   RemoveOptions,
   RuntimeInfo,
   SandboxOptions,
+  StopOptions,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -192,11 +194,7 @@ class DockerRuntime implements ContainerRuntime {
   }
 
   async info({ signal }: Abortable): Promise<RuntimeInfo> {
-    const info = await this.#engine.call(
-      "Cannot get the engine's info",
-      () => this.#engine.docker.info(),
-      { signal },
-    );
+    const info = await this.#engine.info({ signal });
     const { name, version, apiVersion } = await this.#engine.identify({ signal });
     const remappedRoot = parseRemappedRoot(info);
     const devices = parseEngineDevices(info);
@@ -266,14 +264,7 @@ class DockerRuntime implements ContainerRuntime {
     return (await this.#orphans.find(options)).map(containerDisplayName);
   }
 
-  async stop(
-    containerId: string,
-    options: {
-      readonly graceMs: number;
-      readonly stopSignal?: string;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void> {
+  async stop(containerId: string, options: StopOptions): Promise<void> {
     using _mutation = this.#lister.trackMutation();
     await this.#containers.stop(containerId, options);
   }
@@ -298,7 +289,7 @@ class DockerRuntime implements ContainerRuntime {
     containerId: string,
     argv: readonly string[],
     { signal }: Abortable,
-  ): Promise<{ readonly exitCode: number; readonly output: string }> {
+  ): Promise<ExecResult> {
     const target = { containers: this.#containers, containerId };
     return await execInDocker(this.#engine, target, argv, { signal });
   }

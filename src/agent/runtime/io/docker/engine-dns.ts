@@ -1,8 +1,9 @@
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { z } from "zod";
+import { tryReadFile } from "../../../../lib/io/read-file.ts";
 import type { EngineDns } from "../../container-runtime.ts";
 
 const list = z.array(z.string()).optional().catch(undefined);
@@ -23,8 +24,8 @@ const flags = {
 export function readEngineDns(socketPath: string): EngineDns {
   const socket = existsSync(socketPath) ? realpathSync(socketPath) : socketPath;
   if (basename(socket).includes("podman")) return {};
-  const pid = Number(readOrEmpty(join(dirname(socket), "docker.pid")));
-  const args = readOrEmpty(`/proc/${pid}/cmdline`).split("\0");
+  const pid = Number(tryReadFile(join(dirname(socket), "docker.pid")) ?? "");
+  const args = (tryReadFile(`/proc/${pid}/cmdline`) ?? "").split("\0");
   const { values } = parseArgs({ args, options: flags, strict: false });
   const flag = (name: keyof typeof flags) => list.parse(values[name]);
   const config = readConfig(flag("config-file")?.at(-1) ?? defaultConfigFile(socket));
@@ -45,16 +46,8 @@ function defaultConfigFile(socket: string): string {
 
 function readConfig(file: string): z.infer<typeof configSchema> {
   try {
-    return configSchema.parse(JSON.parse(readOrEmpty(file).trim()));
+    return configSchema.parse(JSON.parse((tryReadFile(file) ?? "").trim()));
   } catch {
     return {};
-  }
-}
-
-function readOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return "";
   }
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Abortable } from "../../../../lib/index.ts";
-import { type DockerEngine, engineStatusOf } from "./docker-engine.ts";
+import { type DockerEngine, ignoreStatus } from "./docker-engine.ts";
 
 const networkSchema = z.object({ Options: z.record(z.string(), z.string()).nullish() });
 
@@ -11,13 +11,8 @@ export async function isNetworkIsolated(
   options: Abortable,
 ): Promise<boolean> {
   const inspect = () => engine.docker.getNetwork(encodeURIComponent(network)).inspect();
-  try {
-    const { Options } = networkSchema.parse(
-      await engine.call(`Cannot inspect network ${network}`, inspect, options),
-    );
-    return /^(?:0|f|false)$/i.test(Options?.["com.docker.network.bridge.enable_icc"] ?? "");
-  } catch (error) {
-    if (engineStatusOf(error) === 404) return false;
-    throw error;
-  }
+  const found = await engine
+    .call(`Cannot inspect network ${network}`, inspect, options)
+    .then((inspection) => networkSchema.parse(inspection), ignoreStatus(404));
+  return /^(?:0|f|false)$/i.test(found?.Options?.["com.docker.network.bridge.enable_icc"] ?? "");
 }

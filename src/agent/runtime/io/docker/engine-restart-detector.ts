@@ -1,13 +1,14 @@
 // Detects engine restarts and host reboots, so that the container exits they cause are not counted
 // as failures.
 
-import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { json } from "node:stream/consumers";
 import { z } from "zod";
 import { type Abortable, type Logger, messageOf } from "../../../../lib/index.ts";
 import { createDirectorySync, writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
+import { readBootId } from "../../../../lib/io/boot-id.ts";
 import { http } from "../../../../lib/io/http.ts";
+import { tryReadJson } from "../../../../lib/io/read-file.ts";
 import { systemClock, timeoutSignal } from "../../../../lib/io/system.ts";
 import type { Container } from "../../container-runtime.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -82,7 +83,7 @@ export class EngineRestartDetector {
     containers: readonly Container[],
     options: Abortable,
   ): Promise<readonly Container[]> {
-    const record = await this.#read();
+    const record = this.#read();
     const exited = containers.flatMap((each) =>
       each.state.kind === "exited" ? [{ ...each, state: each.state }] : [],
     );
@@ -149,7 +150,7 @@ export class EngineRestartDetector {
     if (hasReconnected) hasLiveRestore = await readSetting().catch(() => before?.hasLiveRestore);
     const bridge = await this.#readBridgeId(options);
     if (before !== undefined && bridge !== before.bridge) hasLiveRestore = await readSetting();
-    return { bridge, bootId: await readBootId(), hasLiveRestore };
+    return { bridge, bootId: await readBootId().catch(() => ""), hasLiveRestore };
   }
 
   /** Returns the default bridge's id, or an empty string if it is disabled. */
@@ -184,13 +185,12 @@ export class EngineRestartDetector {
     }
   }
 
-  async #read(): Promise<EngineRecord | undefined> {
+  #read(): EngineRecord | undefined {
     const { file } = this.#options;
     if (this.#hasRead || file === undefined) return this.#record;
-    const text = await readFile(file, "utf8").catch(() => undefined);
     this.#hasRead = true;
     // Treat a corrupt file as missing. Exits are then judged by their exit codes.
-    this.#record = text === undefined ? undefined : recordSchema.safeParse(tryParseJson(text)).data;
+    this.#record = tryReadJson(file, recordSchema);
     return this.#record;
   }
 
@@ -225,18 +225,4 @@ function hasStoppedContainers(before: EngineFacts, now: EngineFacts): boolean {
 /** Identifies an exit. A container can exit more than once. */
 function exitKey({ id, state }: { readonly id: string; readonly state: ExitedState }): string {
   return `${id} ${state.finishedAtMs}`;
-}
-
-/** Returns an id that changes with every boot, or an empty string if the system has none. */
-async function readBootId(): Promise<string> {
-  const text = await readFile("/proc/sys/kernel/random/boot_id", "utf8").catch(() => "");
-  return text.trim();
-}
-
-function tryParseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { type Abortable, codeOf, messageOf, onAbort } from "../../../../lib/index.ts";
 import { killGroup } from "../../../../lib/io/kill-group.ts";
+import type { ExecResult } from "../../container-runtime.ts";
 
 const maxOutputBytes = 4 * 1024;
 /** The shell's exit code for a missing command. */
@@ -17,13 +18,10 @@ export async function execOnHost(
     readonly environment: Readonly<Record<string, string>>;
   },
   { signal }: Abortable,
-): Promise<{ readonly exitCode: number; readonly output: string }> {
+): Promise<ExecResult> {
   signal.throwIfAborted();
   const [command = "", ...rest] = argv;
-  const { promise, resolve, reject } = Promise.withResolvers<{
-    exitCode: number;
-    output: string;
-  }>();
+  const { promise, resolve, reject } = Promise.withResolvers<ExecResult>();
   const child = spawn(command, rest, {
     cwd: container.workingDirectory,
     env: container.environment,

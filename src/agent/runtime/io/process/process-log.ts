@@ -4,7 +4,7 @@ import { fstatSync, ftruncateSync } from "node:fs";
 import { rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { type Clock, codeOf, elapsedMs, type Wakeup } from "../../../../lib/index.ts";
+import { type Clock, codeOf, elapsedMs, ignoreCodes, type Wakeup } from "../../../../lib/index.ts";
 import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import { type OpenFile, openFile } from "../../../../lib/io/open-file.ts";
 import type { ContainerLogLine, ContainerLogOptions } from "../../container-runtime.ts";
@@ -182,7 +182,9 @@ export class ProcessLog {
   async #collectOnce({ isLast }: { readonly isLast: boolean }): Promise<void> {
     if (!this.#isLoaded) await this.#load();
     for (const stream of streams) {
-      await using file = await openIfPresent(join(this.#folder, stream));
+      await using file = await openFile(join(this.#folder, stream), "r+").catch(
+        ignoreCodes("ENOENT"),
+      );
       if (file !== undefined) await this.#collectStream(stream, file, { isLast });
     }
   }
@@ -253,14 +255,5 @@ export class ProcessLog {
 
   #wake(): void {
     for (const wakeup of this.#followers) wakeup.wake();
-  }
-}
-
-async function openIfPresent(path: string): Promise<OpenFile | undefined> {
-  try {
-    return await openFile(path, "r+");
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
   }
 }

@@ -1,5 +1,11 @@
 import { type FSWatcher, watch } from "node:fs";
-import { type Clock, type Logger, messageOf, Wakeup } from "../../../../lib/index.ts";
+import {
+  type Abortable,
+  type Clock,
+  type Logger,
+  messageOf,
+  Wakeup,
+} from "../../../../lib/index.ts";
 import type { Container } from "../../container-runtime.ts";
 import { ProcessLog } from "./process-log.ts";
 import { type ProcessRecord, readProcessState } from "./process-record.ts";
@@ -9,6 +15,8 @@ import {
   readIdentity,
   signalGroup,
 } from "./process-supervisor.ts";
+
+type WaitOptions = Abortable & { readonly atMostMs: number };
 
 /**
  * Monitors one container of the process runtime for output and exit, through filesystem events.
@@ -104,33 +112,13 @@ export class ProcessMonitor {
   }
 
   /** Waits for the program to exit. Returns false on timeout. */
-  async waitForExit({
-    atMostMs,
-    signal,
-  }: {
-    readonly atMostMs: number;
-    readonly signal: AbortSignal;
-  }): Promise<boolean> {
-    return await this.#waitUntil(
-      async () => (await this.check()).kind === "exited",
-      atMostMs,
-      signal,
-    );
+  waitForExit(options: WaitOptions): Promise<boolean> {
+    return this.#waitUntil(({ kind }) => kind === "exited", options);
   }
 
   /** Waits until the program has started. It may already have exited. */
-  async waitForStart({
-    atMostMs,
-    signal,
-  }: {
-    readonly atMostMs: number;
-    readonly signal: AbortSignal;
-  }): Promise<boolean> {
-    return await this.#waitUntil(
-      async () => (await this.check()).kind !== "created",
-      atMostMs,
-      signal,
-    );
+  waitForStart(options: WaitOptions): Promise<boolean> {
+    return this.#waitUntil(({ kind }) => kind !== "created", options);
   }
 
   async signal(name: string): Promise<boolean> {
@@ -200,9 +188,8 @@ export class ProcessMonitor {
   }
 
   async #waitUntil(
-    test: () => Promise<boolean>,
-    atMostMs: number,
-    signal: AbortSignal,
+    test: (state: Container["state"]) => boolean,
+    { atMostMs, signal }: WaitOptions,
   ): Promise<boolean> {
     const deadlineMs = this.#clock.monotonic() + atMostMs;
     const wakeup = new Wakeup();
@@ -210,7 +197,7 @@ export class ProcessMonitor {
     try {
       for (;;) {
         wakeup.reset(); // Reset before checking, so that no change is missed.
-        if (await test()) return true;
+        if (test(await this.check())) return true;
         const remainingMs = deadlineMs - this.#clock.monotonic();
         if (remainingMs <= 0) return false;
         await wakeup.wait(this.#clock, { atMostMs: Math.min(remainingMs, 1_000), signal });

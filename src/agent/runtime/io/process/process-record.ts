@@ -3,7 +3,7 @@
 import { readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { codeOf, taskId } from "../../../../lib/index.ts";
+import { codeOf, ignoreCodes, taskId } from "../../../../lib/index.ts";
 import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import type { Container } from "../../container-runtime.ts";
 import { isAlive, readIdentity, readIfPresent } from "./process-supervisor.ts";
@@ -121,9 +121,7 @@ export async function clearRun(folder: string): Promise<void> {
 /** Marks a container as exited again after a failed restart. */
 export async function markRestartFailed(folder: string): Promise<void> {
   await writeFile(join(folder, "exit"), `${unknownExitCode}\n`, { flag: "wx" }).catch(
-    (error: unknown) => {
-      if (codeOf(error) !== "EEXIST") throw error;
-    },
+    ignoreCodes("EEXIST"),
   );
 }
 
@@ -154,10 +152,5 @@ async function readExit(folder: string): Promise<Container["state"] | undefined>
 }
 
 async function modifiedAtMs(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).mtimeMs;
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
+  return (await stat(path).catch(ignoreCodes("ENOENT")))?.mtimeMs;
 }

@@ -23,9 +23,11 @@ import type {
   ContainerRequest,
   ContainerRunOptions,
   ContainerRuntime,
+  ExecResult,
   RemovalHook,
   RemoveOptions,
   RuntimeInfo,
+  StopOptions,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError, stillRunningError } from "../../errors.ts";
@@ -271,14 +273,7 @@ class ProcessRuntime implements ContainerRuntime {
     return found.map(({ program }) => String(program.processId));
   }
 
-  async stop(
-    containerId: string,
-    options: {
-      readonly graceMs: number;
-      readonly stopSignal?: string;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void> {
+  async stop(containerId: string, options: StopOptions): Promise<void> {
     const { graceMs, signal } = options;
     signal.throwIfAborted();
     const monitor = this.#containers.find(containerId);
@@ -311,17 +306,10 @@ class ProcessRuntime implements ContainerRuntime {
     containerId: string,
     argv: readonly string[],
     { signal }: Abortable,
-  ): Promise<{ readonly exitCode: number; readonly output: string }> {
-    const monitor = this.#require(containerId);
-    if ((await monitor.check()).kind === "running") {
-      return await execOnHost(await wrapInResolverNamespace(monitor, argv), monitor.record, {
-        signal,
-      });
-    }
-    throw new RuntimeError(
-      "invalid_request",
-      `The container ${containerId} is not running. Check its task with: skein ps`,
-    );
+  ): Promise<ExecResult> {
+    const monitor = await this.#requireRunning(containerId);
+    const wrapped = await wrapInResolverNamespace(monitor, argv);
+    return await execOnHost(wrapped, monitor.record, { signal });
   }
 
   async openExec(
@@ -329,18 +317,10 @@ class ProcessRuntime implements ContainerRuntime {
     request: ExecRequest,
     { signal }: Abortable,
   ): Promise<ContainerSession> {
-    const monitor = this.#require(containerId);
-    if ((await monitor.check()).kind === "running") {
-      const argv = await wrapInResolverNamespace(monitor, request.argv, request.workingDirectory);
-      return await openProcessExec({ ...request, argv }, monitor.record, {
-        signal,
-        endSignal: monitor.endSignal,
-      });
-    }
-    throw new RuntimeError(
-      "invalid_request",
-      `The container ${containerId} is not running. Check its task with: skein ps`,
-    );
+    const monitor = await this.#requireRunning(containerId);
+    const argv = await wrapInResolverNamespace(monitor, request.argv, request.workingDirectory);
+    const { record, endSignal } = monitor;
+    return await openProcessExec({ ...request, argv }, record, { signal, endSignal });
   }
 
   attach(): Promise<never> {
@@ -401,6 +381,15 @@ class ProcessRuntime implements ContainerRuntime {
     throw new RuntimeError(
       "engine_failed",
       `The container ${monitor.record.id} is still running ${formatSeconds(killWaitMs)} after SIGKILL. Check its host for a hung disk or network mount.`,
+    );
+  }
+
+  async #requireRunning(containerId: string): Promise<ProcessMonitor> {
+    const monitor = this.#require(containerId);
+    if ((await monitor.check()).kind === "running") return monitor;
+    throw new RuntimeError(
+      "invalid_request",
+      `The container ${containerId} is not running. Check its task with: skein ps`,
     );
   }
 

@@ -14,6 +14,7 @@ import type {
 } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
 import { OutputQueue } from "../../output-queue.ts";
+import { writeInput } from "../write-input.ts";
 import { assertSupportedByProcess } from "./process-command.ts";
 
 const killAfterMs = 2_000;
@@ -98,15 +99,7 @@ class ProcessSession implements ContainerSession {
 
   async write(bytes: Uint8Array): Promise<void> {
     const { stdin } = this.#child;
-    if (stdin === null || !stdin.writable || stdin.write(bytes)) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const resume = () => resolve();
-    stdin.once("drain", resume);
-    stdin.once("close", resume);
-    await promise.finally(() => {
-      stdin.off("drain", resume);
-      stdin.off("close", resume);
-    });
+    if (stdin !== null) await writeInput(stdin, bytes);
   }
 
   endInput(): void {

@@ -1,7 +1,8 @@
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { codeOf } from "../../../../lib/index.ts";
+import { codeOf, ignoreCodes } from "../../../../lib/index.ts";
 
 /**
  * The supervisor: one shell per container (about 1 MB, against 45 MB for Node). It starts the
@@ -53,7 +54,6 @@ export async function spawnSupervisor(options: {
   readonly environment: Readonly<Record<string, string>>;
   readonly workingDirectory: string;
 }): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const comment = `# ${options.service.replace(/[^\w./-]/g, "")}\n`; // Sanitized, so that it stays a shell comment.
   const argv = [
     "-c",
@@ -69,11 +69,8 @@ export async function spawnSupervisor(options: {
     detached: true,
     stdio: "ignore",
   });
-  child.once("error", reject).once("spawn", () => {
-    child.unref();
-    resolve();
-  });
-  await promise;
+  await once(child, "spawn");
+  child.unref();
 }
 
 /** Returns undefined if the process has not written the file. */
@@ -112,13 +109,7 @@ export async function signalGroup(leader: ProcessIdentity, signal: string): Prom
 }
 
 export async function readIfPresent(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    const code = codeOf(error);
-    if (code === "ENOENT" || code === "ESRCH" || code === "ENOTDIR") return undefined;
-    throw error;
-  }
+  return await readFile(path, "utf8").catch(ignoreCodes("ENOENT", "ESRCH", "ENOTDIR"));
 }
 
 /** Parses fields 3, 4 and 22 of /proc/PID/stat. The name before them can contain anything. */

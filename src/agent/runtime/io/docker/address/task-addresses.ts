@@ -181,12 +181,7 @@ export class TaskAddresses {
     const ociRuntime = template.engine?.ociRuntime;
     if (ociRuntime !== undefined) return hasOwnKernel(ociRuntime);
     if (this.#usesHostKernel) return false;
-    const { engine } = this.#options;
-    const info = await engine.call(
-      "Cannot get the engine's info",
-      () => engine.docker.info(),
-      options,
-    );
+    const info = await this.#options.engine.info(options);
     this.#usesHostKernel = !hasOwnKernel(String(info.DefaultRuntime));
     return !this.#usesHostKernel;
   }

@@ -1,6 +1,7 @@
 // Maps a template's pass-through engine options to Docker's `Config` and `HostConfig` fields.
 
 import type { ContainerCreateOptions } from "dockerode";
+import { omitUndefined } from "../../../../../lib/omit-undefined.ts";
 import type { EngineOptions } from "../../../../../model/spec/index.ts";
 
 type HostConfig = NonNullable<ContainerCreateOptions["HostConfig"]>;
@@ -106,12 +107,4 @@ function mapEntries<Value, Item>(
   toItem: (name: string, value: Value) => Item,
 ): Item[] | undefined {
   return record && Object.entries(record).map(([name, value]) => toItem(name, value));
-}
-
-function omitUndefined<Values extends object>(
-  values: Values,
-): { [Key in keyof Values]?: NonNullable<Values[Key]> } {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {
-    [Key in keyof Values]?: NonNullable<Values[Key]>;
-  };
 }

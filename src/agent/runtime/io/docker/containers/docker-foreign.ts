@@ -5,7 +5,7 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ForeignContainer, ForeignContainers } from "../../../foreign-containers.ts";
-import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
+import { type DockerEngine, ignoreStatus } from "../docker-engine.ts";
 import { normalizeMountPath } from "../volumes/anonymous-volumes.ts";
 import { helperContainerLabel } from "../volumes/helper-containers.ts";
 import { containerDisplayName } from "./docker-orphans.ts";
@@ -18,11 +18,7 @@ export class DockerForeignContainers implements ForeignContainers {
   }
 
   async list(options: Abortable): Promise<readonly ForeignContainer[]> {
-    const all = await this.#engine.call(
-      "Cannot list containers",
-      (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
-      options,
-    );
+    const all = await this.#engine.listContainers("Cannot list containers", { all: true }, options);
     return all
       .map((container) => ({
         id: container.Id,
@@ -43,13 +39,7 @@ export class DockerForeignContainers implements ForeignContainers {
   }
 
   async startsAtBoot(id: string, options: Abortable): Promise<boolean> {
-    const inspected = await this.#engine
-      .call(
-        `Cannot inspect container ${id}`,
-        (abortSignal) => this.#engine.docker.getContainer(id).inspect({ abortSignal }),
-        options,
-      )
-      .catch(ignoreStatus(404));
+    const inspected = await this.#engine.inspectContainer(id, options).catch(ignoreStatus(404));
     // Docker applies `on-failure` at boot too, and a stopped container often has a non-zero status.
     return ["always", "on-failure"].includes(inspected?.HostConfig.RestartPolicy?.Name ?? "");
   }
@@ -70,10 +60,4 @@ export class DockerForeignContainers implements ForeignContainers {
       })
       .catch(ignoreStatus(304, 404));
   }
-}
-
-function ignoreStatus(...statuses: readonly number[]): (error: unknown) => undefined {
-  return (error) => {
-    if (!statuses.includes(engineStatusOf(error) ?? 0)) throw error;
-  };
 }

@@ -4,9 +4,19 @@ import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
 import { containerLabels } from "../../../container-labels.ts";
-import type { Container, RemovalHook, RemoveOptions } from "../../../container-runtime.ts";
+import type {
+  Container,
+  RemovalHook,
+  RemoveOptions,
+  StopOptions,
+} from "../../../container-runtime.ts";
 import { RuntimeError, stillRunningError } from "../../../errors.ts";
-import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import {
+  type DockerEngine,
+  engineStatusOf,
+  extractEngineMessage,
+  ignoreStatus,
+} from "../docker-engine.ts";
 import { type InspectedContainer, parseContainerInspection } from "./docker-container.ts";
 
 const killWaitMs = 30_000;
@@ -56,14 +66,7 @@ export class OwnedDockerContainers {
    * Sends the stop signal, waits for the grace period, then kills. Succeeds for a missing or
    * stopped container.
    */
-  async stop(
-    containerId: string,
-    options: {
-      readonly graceMs: number;
-      readonly stopSignal?: string;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<void> {
+  async stop(containerId: string, options: StopOptions): Promise<void> {
     const { signal, graceMs } = options;
     const inspected = await this.inspect(containerId, { signal });
     if (inspected?.container.state.kind !== "running") return;
@@ -85,24 +88,14 @@ export class OwnedDockerContainers {
     { signal }: Abortable,
   ): Promise<InspectedContainer | undefined> {
     if (!idOrName.test(containerIdOrName)) return undefined;
-    try {
-      const inspected = parseContainerInspection(
-        await this.#engine.call(
-          `Cannot inspect container ${containerIdOrName}`,
-          (abortSignal) =>
-            this.#engine.docker.getContainer(containerIdOrName).inspect({ abortSignal }),
-          { signal },
-        ),
-      );
-      const labels = inspected?.container.labels;
-      const isOwned =
-        labels?.[containerLabels.nodeId] === this.#owner.nodeId &&
-        labels[containerLabels.clusterId] === this.#owner.clusterId;
-      return inspected !== undefined && isOwned ? this.#recallLostNetwork(inspected) : undefined;
-    } catch (error) {
-      if (engineStatusOf(error) === 404) return undefined;
-      throw error;
-    }
+    const inspected = await this.#engine
+      .inspectContainer(containerIdOrName, { signal })
+      .then(parseContainerInspection, ignoreStatus(404));
+    const labels = inspected?.container.labels;
+    const isOwned =
+      labels?.[containerLabels.nodeId] === this.#owner.nodeId &&
+      labels[containerLabels.clusterId] === this.#owner.clusterId;
+    return inspected !== undefined && isOwned ? this.#recallLostNetwork(inspected) : undefined;
   }
 
   /** Podman 5.4 shows that a container has lost its network only while the container runs. */

@@ -69,16 +69,8 @@ export class DockerLister {
 
   async #fetch({ signal }: Abortable): Promise<readonly Container[]> {
     const { engine, labels, inspections } = this.#options;
-    const found = await engine.call(
-      "Cannot list containers",
-      (abortSignal) =>
-        engine.docker.listContainers({
-          all: true,
-          filters: { label: [...labels] },
-          abortSignal,
-        }),
-      { signal },
-    );
+    const query = { all: true, filters: { label: [...labels] } };
+    const found = await engine.listContainers("Cannot list containers", query, { signal });
     inspections.keepOnly(new Set(found.map(({ Id }) => Id)));
     const queue = [...found];
     const containers: Container[] = [];

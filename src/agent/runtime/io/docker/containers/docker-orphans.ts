@@ -12,7 +12,7 @@ import {
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
 import { hasAbandonedLocation } from "../../data-location.ts";
-import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
+import { type DockerEngine, ignoreStatus } from "../docker-engine.ts";
 
 /** How long a search that found no containers of other nodes stays valid. */
 const emptyResultTtlMs = 10_000;
@@ -86,11 +86,8 @@ export class DockerOrphans {
   /** Lists the running orphans. */
   async find({ signal }: Abortable): Promise<readonly ContainerInfo[]> {
     const filters = { label: [containerLabels.nodeId], status: ["running", "paused"] };
-    const all = await this.#engine.call(
-      "Cannot list the containers of other nodes",
-      (abortSignal) => this.#engine.docker.listContainers({ filters, abortSignal }),
-      { signal },
-    );
+    const errorPrefix = "Cannot list the containers of other nodes";
+    const all = await this.#engine.listContainers(errorPrefix, { filters }, { signal });
     const others = all.filter(({ Labels }) => {
       const { nodeId, clusterId } = this.#owner;
       const isOurs =
@@ -125,16 +122,12 @@ export class DockerOrphans {
       { container: containerDisplayName(container), for: name },
       "stopping a container of a former identity of this node; its data is kept, no action is needed",
     );
-    try {
-      await this.#engine.call(
-        errorPrefix,
-        (abortSignal) => this.#engine.docker.getContainer(container.Id).stop({ abortSignal }),
-        { signal, timeoutMs: stopTimeoutMs },
-      );
-    } catch (error) {
-      const status = engineStatusOf(error);
-      if (status !== 304 && status !== 404) throw error; // 304 and 404 mean that it has already stopped.
-    }
+    const stop = (abortSignal: AbortSignal) =>
+      this.#engine.docker.getContainer(container.Id).stop({ abortSignal });
+    // 304 and 404 mean that it has already stopped.
+    await this.#engine
+      .call(errorPrefix, stop, { signal, timeoutMs: stopTimeoutMs })
+      .catch(ignoreStatus(304, 404));
   }
 }
 

@@ -89,12 +89,7 @@ export class DockerImageStore implements ImageStore {
   /** Only Docker's classic store reads just the layers that it lacks. */
   async reusesLayers(options: Abortable): Promise<boolean> {
     if ((await this.#engine.identify(options)).name !== "docker") return false;
-    const errorPrefix = "Cannot get the engine's info";
-    const { DriverStatus } = await this.#engine.call(
-      errorPrefix,
-      () => this.#engine.docker.info(),
-      options,
-    );
+    const { DriverStatus } = await this.#engine.info(options);
     return !String(DriverStatus).includes("io.containerd.snapshotter");
   }
 

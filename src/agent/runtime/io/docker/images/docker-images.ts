@@ -8,7 +8,7 @@ import { isPinned, isPinTag, withoutPin } from "../../../../../model/spec/index.
 import type { PullOptions } from "../../../container-runtime.ts";
 import { RationedPullError, RuntimeError } from "../../../errors.ts";
 import { pauseImage } from "../../../sandbox.ts";
-import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import { type DockerEngine, extractEngineMessage, ignoreStatus } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 import { buildAuthConfig, isAuthError, isRateLimitError } from "./docker-login.ts";
 import { inspectImage } from "./incomplete-images.ts";
@@ -185,13 +185,9 @@ async function inspectVolumes(
   image: string,
   { signal }: Abortable,
 ): Promise<readonly string[] | undefined> {
-  try {
-    const found = await inspectImage(engine, image, { signal });
-    return Object.keys(imageSchema.safeParse(found).data?.Config?.Volumes ?? {});
-  } catch (error) {
-    if (engineStatusOf(error) === 404) return undefined;
-    throw error;
-  }
+  const found = await inspectImage(engine, image, { signal }).catch(ignoreStatus(404));
+  if (found === undefined) return undefined;
+  return Object.keys(imageSchema.safeParse(found).data?.Config?.Volumes ?? {});
 }
 
 async function pull(

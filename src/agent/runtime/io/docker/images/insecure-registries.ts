@@ -16,9 +16,7 @@ export async function isInsecureRegistry(
   registry: string,
   { signal }: Abortable,
 ): Promise<boolean> {
-  const info = await engine.call("Cannot get the engine's info", () => engine.docker.info(), {
-    signal,
-  });
+  const info = await engine.info({ signal });
   const { IndexConfigs, InsecureRegistryCIDRs } = configSchema.parse(info.RegistryConfig ?? {});
   const named = IndexConfigs?.[registry];
   if (named) return !named.Secure;

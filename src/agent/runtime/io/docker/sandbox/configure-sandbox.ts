@@ -18,11 +18,7 @@ export async function configureSandbox(
   { address, hosts, signal }: SandboxOptions,
 ): Promise<void> {
   // The engine mounts this file in all containers that share the sandbox's network.
-  const { HostsPath } = await engine.call(
-    `Cannot inspect container ${id}`,
-    (abortSignal) => engine.docker.getContainer(id).inspect({ abortSignal }),
-    { signal },
-  );
+  const { HostsPath } = await engine.inspectContainer(id, { signal });
   await using file = await openFile(HostsPath, constants.O_RDWR | constants.O_NOFOLLOW);
   const { buffer } = await file.read(Buffer.alloc(header.length), { position: 0 });
   if (buffer.includes(marker)) return;

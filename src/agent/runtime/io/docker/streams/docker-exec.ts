@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { Exec } from "dockerode";
 import type { Abortable } from "../../../../../lib/index.ts";
+import type { ExecResult } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { OwnedDockerContainers } from "../containers/docker-lifecycle.ts";
 import { type DockerEngine, redactArguments } from "../docker-engine.ts";
@@ -20,7 +21,7 @@ export async function execInDocker(
   }: { readonly containers: OwnedDockerContainers; readonly containerId: string },
   argv: readonly string[],
   { signal }: Abortable,
-): Promise<{ readonly exitCode: number; readonly output: string }> {
+): Promise<ExecResult> {
   const errorPrefix = `The command ${argv[0]?.split(/\s/)[0] ?? ""} cannot be run in the container`;
   const create = async () => {
     const launcher = await containers.assertOwned(containerId, { signal });

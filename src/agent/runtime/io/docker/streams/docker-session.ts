@@ -13,6 +13,7 @@ import type {
   TerminalSize,
 } from "../../../container-session.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { writeInput } from "../../write-input.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import { signalExec } from "./docker-exec.ts";
 import { readFrames } from "./docker-logs.ts";
@@ -166,16 +167,7 @@ export class DockerSession implements ContainerSession {
 
   async write(bytes: Uint8Array): Promise<void> {
     if (this.#resized !== undefined) await this.#resized;
-    const stream = this.#stream;
-    if (!stream.writable || stream.write(bytes)) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const resume = () => resolve();
-    stream.once("drain", resume);
-    stream.once("close", resume);
-    await promise.finally(() => {
-      stream.off("drain", resume);
-      stream.off("close", resume);
-    });
+    await writeInput(this.#stream, bytes);
   }
 
   endInput(): void {

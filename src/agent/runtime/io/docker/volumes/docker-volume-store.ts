@@ -25,7 +25,12 @@ import type {
   VolumeUser,
 } from "../../../volume-store.ts";
 import { probePath } from "../../path-probe.ts";
-import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import {
+  type DockerEngine,
+  engineStatusOf,
+  extractEngineMessage,
+  ignoreStatus,
+} from "../docker-engine.ts";
 import { buildMountSettings } from "./docker-mounts.ts";
 import { HelperContainers, helperContainerLabel } from "./helper-containers.ts";
 import { HostPaths } from "./host-paths.ts";
@@ -106,23 +111,14 @@ export class DockerVolumeStore implements VolumeStore {
   }
 
   async #inspect(name: string, callOptions: Abortable): Promise<Volume | undefined> {
-    try {
-      const errorPrefix = `Cannot inspect volume ${name}`;
-      return parseVolume(
-        await this.#engine.call(errorPrefix, () => this.#getVolume(name).inspect(), callOptions),
-      );
-    } catch (error) {
-      if (engineStatusOf(error) === 404) return undefined;
-      throw error;
-    }
+    return await this.#engine
+      .call(`Cannot inspect volume ${name}`, () => this.#getVolume(name).inspect(), callOptions)
+      .then(parseVolume, ignoreStatus(404));
   }
 
   async users(callOptions: Abortable): Promise<readonly VolumeUser[]> {
-    const containers = await this.#engine.call(
-      "Cannot list the containers that use volumes",
-      (abortSignal) => this.#engine.docker.listContainers({ all: true, abortSignal }),
-      callOptions,
-    );
+    const errorPrefix = "Cannot list the containers that use volumes";
+    const containers = await this.#engine.listContainers(errorPrefix, { all: true }, callOptions);
     return containers.flatMap(({ Id, Names, State, Labels, Mounts }) => {
       if (Labels[helperContainerLabel] !== undefined) return [];
       const user = {
@@ -242,13 +238,11 @@ export class DockerVolumeStore implements VolumeStore {
   async remove(name: string, { signal }: Abortable): Promise<void> {
     await this.#helpers.sweep();
     using _released = await this.#keeper.release(name, { signal });
-    try {
-      const errorPrefix = `Cannot remove volume ${name}`;
-      const options = { signal, timeoutMs: removalTimeoutMs };
-      await this.#engine.call(errorPrefix, () => this.#getVolume(name).remove(), options);
-    } catch (error) {
-      if (engineStatusOf(error) !== 404) throw error;
-    }
+    const remove = () => this.#getVolume(name).remove();
+    const options = { signal, timeoutMs: removalTimeoutMs };
+    await this.#engine
+      .call(`Cannot remove volume ${name}`, remove, options)
+      .catch(ignoreStatus(404));
   }
 
   async *read(name: string, { path, copy, signal }: ReadOptions): AsyncGenerator<Uint8Array> {

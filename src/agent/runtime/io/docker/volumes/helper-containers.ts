@@ -100,8 +100,10 @@ export class HelperContainers {
 
   async #removeOrphans(): Promise<void> {
     const filters = { label: [`${helperContainerLabel}=${this.#nodeId}`] };
-    const helpers = await this.#call("Cannot list containers", (abortSignal) =>
-      this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
+    const helpers = await this.#engine.listContainers(
+      "Cannot list containers",
+      { all: true, filters },
+      { signal: this.#engine.closedSignal },
     );
     this.#mayHaveOrphans = false;
     for (const { Id, Labels } of helpers) {
@@ -112,10 +114,8 @@ export class HelperContainers {
 
   /** After a failure, the next sweep tries again. */
   async #remove(id: string): Promise<void> {
-    await this.#call(`Cannot remove container ${id}`, () =>
-      this.#engine.docker.getContainer(id).remove({ force: true }),
-    ).catch((error: unknown) => {
-      this.#mayHaveOrphans ||= engineStatusOf(error) !== 404;
+    await this.#engine.forceRemoveContainer(id).catch(() => {
+      this.#mayHaveOrphans = true;
     });
   }
 

@@ -5,7 +5,7 @@
 import { chown, stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import type { Abortable } from "../../../../../lib/index.ts";
-import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
+import { type DockerEngine, ignoreStatus } from "../docker-engine.ts";
 import { encodeRootEntry, prefixTarEntries, readTarOwner } from "./tar-entries.ts";
 import type { TarEntry } from "./tar-parser.ts";
 
@@ -20,12 +20,9 @@ export async function openPodmanExport(
   const path = `/volumes/${encodeURIComponent(volume)}/export`;
   const open = (abortSignal: AbortSignal) =>
     engine.dialLibpod(path, { isStream: true, abortSignal });
-  try {
-    return await engine.stream(`Cannot read volume ${volume}`, open, options);
-  } catch (error) {
-    if (engineStatusOf(error) === 404) return undefined;
-    throw error;
-  }
+  return await engine
+    .stream(`Cannot read volume ${volume}`, open, options)
+    .catch(ignoreStatus(404));
 }
 
 /** Converts an export to Docker's layout: `./`, `./a`, `./a/b`. */

@@ -77,11 +77,8 @@ async function findVolumesInUse(
     // Podman has no state `restarting`, and rejects it.
     status: ["running", "paused", ...((await engine.isPodman({ signal })) ? [] : ["restarting"])],
   };
-  const users = await engine.call(
-    "Cannot list the containers that use the volumes",
-    (abortSignal) => engine.docker.listContainers({ filters, abortSignal }),
-    { signal },
-  );
+  const errorPrefix = "Cannot list the containers that use the volumes";
+  const users = await engine.listContainers(errorPrefix, { filters }, { signal });
   // Other services with `volumes_from` share them deliberately, and the keeper never writes.
   const { service, hasVolumeSources } = containerLabels;
   const conflicting = users

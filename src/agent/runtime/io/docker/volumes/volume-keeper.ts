@@ -7,7 +7,7 @@ import { storageKind } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import { pauseImage } from "../../../sandbox.ts";
 import type { Volume } from "../../../volume-store.ts";
-import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
+import type { DockerEngine } from "../docker-engine.ts";
 import { isImageMissing } from "../docker-failures.ts";
 import { buildMountSettings } from "./docker-mounts.ts";
 import { helperContainerLabel, keeperLabel } from "./helper-containers.ts";
@@ -53,7 +53,8 @@ export class VolumeKeeper {
       return keeper.State === "running" && differences.size === 0;
     });
     if (current === undefined && wanted.length > 0) await this.#start(wanted, this.#labels);
-    for (const keeper of keepers) if (keeper !== current) await this.#remove(keeper.Id);
+    for (const keeper of keepers)
+      if (keeper !== current) await this.#engine.forceRemoveContainer(keeper.Id);
   }
 
   /**
@@ -72,7 +73,7 @@ export class VolumeKeeper {
       // On a full disk no container starts, but removing a volume must work. The node's next
       // call of `keep` starts the keeper, or reports why it cannot.
       if (others.length > 0) await this.#start(others, keeper.Labels).catch(() => undefined);
-      await this.#remove(keeper.Id);
+      await this.#engine.forceRemoveContainer(keeper.Id);
     }
     return release.move();
   }
@@ -127,25 +128,13 @@ export class VolumeKeeper {
       return await create();
     });
     await this.#call(errorPrefix, () => container.start()).catch(async (error: unknown) => {
-      await this.#remove(container.id);
+      await this.#engine.forceRemoveContainer(container.id);
       throw error;
     });
   }
 
   #list(filters: Record<string, string[]>, options: Abortable): Promise<ContainerInfo[]> {
-    return this.#engine.call(
-      "Cannot list containers",
-      (abortSignal) => this.#engine.docker.listContainers({ all: true, filters, abortSignal }),
-      options,
-    );
-  }
-
-  async #remove(id: string): Promise<void> {
-    await this.#call(`Cannot remove container ${id}`, () =>
-      this.#engine.docker.getContainer(id).remove({ force: true }),
-    ).catch((error: unknown) => {
-      if (engineStatusOf(error) !== 404) throw error;
-    });
+    return this.#engine.listContainers("Cannot list containers", { all: true, filters }, options);
   }
 
   #call<T>(errorPrefix: string, work: (abortSignal: AbortSignal) => Promise<T>): Promise<T> {
