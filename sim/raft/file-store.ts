@@ -1,6 +1,5 @@
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
-import type { LogStorage } from "../../src/raft/log-storage.ts";
-import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { LogStorage, SaveBatch } from "../../src/raft/log-storage.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import type { RaftSimContext } from "./context.ts";
 import type { AfterDelay } from "./memory-store.ts";

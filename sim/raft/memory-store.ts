@@ -1,4 +1,5 @@
-import { MemoryLogStorage, type SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { SaveBatch } from "../../src/raft/log-storage.ts";
+import { MemoryLogStorage } from "../../src/raft/memory-log-storage.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import type { RaftSimContext } from "./context.ts";
 import { isNew, isOutdated, type OpenedLog, type SimStore, type StoreTask } from "./store.ts";

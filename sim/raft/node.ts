@@ -1,7 +1,7 @@
 // A node in the Raft simulation, which can crash, restart and pause.
 
 import type { NodeId } from "../../src/lib/index.ts";
-import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { SaveBatch } from "../../src/raft/log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
 import type { RaftSimContext } from "./context.ts";
 import { FileStore } from "./file-store.ts";

@@ -1,6 +1,5 @@
 import { assert, type NodeId } from "../../src/lib/index.ts";
-import type { Entry, HardState } from "../../src/raft/log-storage.ts";
-import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { Entry, HardState, SaveBatch } from "../../src/raft/log-storage.ts";
 import type { Message, Outgoing } from "../../src/raft/message.ts";
 import { decodeProposal } from "../../src/raft/proposal.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";

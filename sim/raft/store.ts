@@ -1,7 +1,6 @@
 // The storage interface of a node in the Raft simulation.
 
-import type { LogStorage, SnapshotMeta } from "../../src/raft/log-storage.ts";
-import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { LogStorage, SaveBatch, SnapshotMeta } from "../../src/raft/log-storage.ts";
 import type { RaftOptions } from "../../src/raft/raft.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 

@@ -3,8 +3,7 @@
 
 import { type NodeId, nodeId, seededRandom } from "../../src/lib/index.ts";
 import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Entry } from "../../src/raft/log-storage.ts";
-import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
+import type { Entry, SaveBatch } from "../../src/raft/log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
 import { Violation } from "./checker.ts";
 import { RaftClients } from "./clients.ts";

@@ -117,8 +117,12 @@ const packr = new PeerCodec({ maxValues: 4 * maxMembers + 8 });
 
 /** Encodes the `data` of a `configuration` entry. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
+  return new Uint8Array(packr.pack(configurationToWire(configuration)));
+}
+
+export function configurationToWire(configuration: Configuration): readonly unknown[] {
   const { voters, votersOutgoing, learners, learnersNext } = configuration;
-  return new Uint8Array(packr.pack([voters, votersOutgoing, learners, learnersNext]));
+  return [voters, votersOutgoing, learners, learnersNext];
 }
 
 /** @throws RaftError `malformed_message` if the bytes are not a valid configuration. */
@@ -132,7 +136,7 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
   return parseConfiguration(parts);
 }
 
-/** Checks the shape that {@link encodeConfiguration} packs. */
+/** Checks the shape that {@link configurationToWire} returns. */
 export function parseConfiguration(parts: unknown): Configuration {
   if (!Array.isArray(parts) || parts.length !== 4) {
     throw malformedMessageError("A configuration must have four lists of members.");

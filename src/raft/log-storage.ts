@@ -39,6 +39,10 @@ export type Configuration = {
 
 export type SnapshotMeta = EntryId & { readonly configuration: Configuration };
 
+export type EntryRange = { readonly from: number; readonly to: number; readonly maxBytes: number };
+
+export type SaveBatch = { readonly hardState?: HardState; readonly entries: readonly Entry[] };
+
 /** Synchronous read access to the durable part of the log. */
 export interface LogReader {
   /** Index of the oldest retained entry, or `lastIndex() + 1` if there is none. */
@@ -48,11 +52,7 @@ export interface LogReader {
   /** Term of an entry or of the snapshot's index. Undefined if compacted or absent. */
   term(index: number): number | undefined;
   /** Returns entries `from` to `to` inclusive, up to `maxBytes` but at least one. */
-  entries(range: {
-    readonly from: number;
-    readonly to: number;
-    readonly maxBytes: number;
-  }): readonly Entry[];
+  entries(range: EntryRange): readonly Entry[];
   /** Metadata of the newest snapshot, if any. */
   snapshotMeta(): SnapshotMeta | undefined;
 }
@@ -68,10 +68,7 @@ export interface LogStorage extends LogReader, AsyncDisposable {
    * Resolves once the whole batch is durable. Entries must be consecutive. An entry at an existing
    * index replaces that entry and everything after it.
    */
-  save(batch: {
-    readonly hardState?: HardState;
-    readonly entries: readonly Entry[];
-  }): Promise<void>;
+  save(batch: SaveBatch): Promise<void>;
   /**
    * Durably stores a snapshot of the state machine at `meta.index`. If the log lacks that entry, as
    * with a snapshot from the leader, the log is emptied and continues after it.

@@ -1,11 +1,13 @@
 import { assert } from "../lib/index.ts";
-import type { Entry, HardState, LogStorage, SnapshotMeta } from "./log-storage.ts";
+import type {
+  Entry,
+  EntryRange,
+  HardState,
+  LogStorage,
+  SaveBatch,
+  SnapshotMeta,
+} from "./log-storage.ts";
 import { entrySize, type Snapshot } from "./raft-log.ts";
-
-export type SaveBatch = {
-  readonly hardState?: HardState;
-  readonly entries: readonly Entry[];
-};
 
 /**
  * In-memory log storage for tests and the simulator. The `…Now` methods write synchronously, so
@@ -35,15 +37,7 @@ export class MemoryLogStorage implements LogStorage {
     return this.#entries[index - this.#firstIndex]?.term;
   }
 
-  entries({
-    from,
-    to,
-    maxBytes,
-  }: {
-    readonly from: number;
-    readonly to: number;
-    readonly maxBytes: number;
-  }): readonly Entry[] {
+  entries({ from, to, maxBytes }: EntryRange): readonly Entry[] {
     assert(from >= this.#firstIndex, "compacted entries are never read");
     const result: Entry[] = [];
     let bytes = 0;

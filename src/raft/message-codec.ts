@@ -2,12 +2,12 @@
 
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
-import { parseConfiguration } from "./configuration.ts";
-import { assertEntriesContiguous, entryToWire, parseEntries } from "./entry-codec.ts";
-import { maxLogNumber } from "./log-storage.ts";
+import { configurationToWire } from "./configuration.ts";
+import { assertEntriesContiguous, entryToWire } from "./entry-codec.ts";
 import type { PeerMessage } from "./message.ts";
 import { forwardedProposalsSchema } from "./proposal.ts";
 import { malformedMessageError, RaftError } from "./raft-error.ts";
+import { entries, entryId, natural, position, snapshotMeta } from "./wire-schemas.ts";
 
 /** The frame size limit of the peer network. */
 export const maxRaftFrameBytes = 4 * 2 ** 20;
@@ -19,14 +19,7 @@ const maxErrorLength = 120;
 /** Enough for 4 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 20 });
 
-const natural = z.int().nonnegative();
-/** An index or term that the log format can store. */
-const position = z.int().nonnegative().max(maxLogNumber);
-const entryId = z.strictObject({ index: position, term: position });
 const roundId = z.string().max(maxRoundIdLength);
-const configuration = z.unknown().transform((parts) => parseConfiguration(parts));
-
-const entries = z.unknown().transform((list) => parseEntries(list));
 
 const messageSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("pre_vote_request"), term: position, lastEntry: entryId }),
@@ -62,7 +55,7 @@ const messageSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.literal("snapshot_offer"),
     term: position,
-    meta: z.strictObject({ index: position, term: position, configuration }),
+    meta: snapshotMeta,
     bytes: natural,
   }),
   z.strictObject({ kind: z.literal("timeout_now"), term: position }),
@@ -136,8 +129,7 @@ function toWire(message: PeerMessage): unknown {
     return { ...message, entries: message.entries.map(entryToWire) };
   }
   if (message.kind === "snapshot_offer") {
-    const { voters, votersOutgoing, learners, learnersNext } = message.meta.configuration;
-    const configuration = [voters, votersOutgoing, learners, learnersNext];
+    const configuration = configurationToWire(message.meta.configuration);
     return { ...message, meta: { ...message.meta, configuration } };
   }
   return message;

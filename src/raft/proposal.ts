@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
-import { maxLogNumber } from "./log-storage.ts";
 import { malformedMessageError, RaftError } from "./raft-error.ts";
+import { natural, position } from "./wire-schemas.ts";
 
 /** Size limit of one proposal, which must fit into a forwarding request of 1 MiB. */
 export const maxProposalBytes = 2 ** 20 - 16 * 2 ** 10;
@@ -47,9 +47,6 @@ export function decodeProposal(encoded: Uint8Array): Proposal | undefined {
 
 const packr = new PeerCodec({ maxValues: 2 ** 13 });
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
-const natural = z.int().nonnegative();
-/** An index or term that the log format can store. */
-const position = z.int().nonnegative().max(maxLogNumber);
 
 export const forwardedProposalsSchema = z.strictObject({
   kind: z.literal("propose"),

@@ -2,7 +2,7 @@
 // indexes.
 
 import { assert } from "../lib/index.ts";
-import type { Entry, EntryId, LogReader, SnapshotMeta } from "./log-storage.ts";
+import type { Entry, EntryId, EntryRange, LogReader, SnapshotMeta } from "./log-storage.ts";
 import { RaftError } from "./raft-error.ts";
 
 /** Approximate size of an entry without its data, on the wire and on disk. */
@@ -115,15 +115,7 @@ export class RaftLog {
   }
 
   /** Returns entries `from` to `to` inclusive, up to `maxBytes` but at least one. */
-  entries({
-    from,
-    to,
-    maxBytes,
-  }: {
-    readonly from: number;
-    readonly to: number;
-    readonly maxBytes: number;
-  }): readonly Entry[] {
+  entries({ from, to, maxBytes }: EntryRange): readonly Entry[] {
     const result: Entry[] = [];
     let bytes = 0;
     const stableTo = Math.min(to, this.stableIndex);

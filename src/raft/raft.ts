@@ -401,7 +401,7 @@ export class Raft {
       return { kind: "dropped", reason: "pending" };
     }
     const data = encodeConfiguration(nextConfiguration(current, target));
-    if (isSameBytes(data, encodeConfiguration(current))) return { kind: "unchanged" };
+    if (Buffer.compare(data, encodeConfiguration(current)) === 0) return { kind: "unchanged" };
     appendAsLeader(state, role, [{ kind: "configuration", data }]);
     advanceCommit(state, role);
     return { kind: "appended", index: log.lastIndex };
@@ -662,8 +662,4 @@ export class Raft {
     }
     state.electionElapsedTicks = 0;
   }
-}
-
-function isSameBytes(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, position) => byte === right[position]);
 }

@@ -4,10 +4,11 @@
 import { z } from "zod";
 import { type NodeId, nodeId } from "../../lib/index.ts";
 import { PeerCodec } from "../../transport/index.ts";
-import { parseConfiguration } from "../configuration.ts";
-import { assertEntriesContiguous, entryToWire, parseEntries } from "../entry-codec.ts";
-import { type Entry, type EntryId, maxLogNumber, type SnapshotMeta } from "../log-storage.ts";
+import { configurationToWire } from "../configuration.ts";
+import { assertEntriesContiguous, entryToWire } from "../entry-codec.ts";
+import type { Entry, EntryId, SnapshotMeta } from "../log-storage.ts";
 import { malformedMessageError, RaftError } from "../raft-error.ts";
+import { entries, entryId, natural, position, snapshotMeta } from "../wire-schemas.ts";
 
 /** Fits 1 MiB of entries, or one larger entry, plus the other fields. */
 export const maxFeedFrameBytes = 2 * 2 ** 20;
@@ -53,13 +54,7 @@ export type FeedFrame =
 
 /** Enough for 2 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 19 });
-const natural = z.int().nonnegative();
-/** An index or term that the log format can store. */
-const position = z.int().nonnegative().max(maxLogNumber);
-const entryId = z.strictObject({ index: position, term: position });
 const node = z.string().min(1).max(maxNodeIdLength).transform(nodeId);
-const configuration = z.unknown().transform((parts) => parseConfiguration(parts));
-const entries = z.unknown().transform((list) => parseEntries(list));
 
 const followSchema = z.strictObject({ kind: z.literal("follow"), index: position, term: position });
 
@@ -81,7 +76,7 @@ const frameSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.literal("snapshot"),
     term: position,
-    meta: z.strictObject({ index: position, term: position, configuration }),
+    meta: snapshotMeta,
     bytes: natural,
   }),
   z.strictObject({ kind: z.literal("redirect"), nodes: z.array(node).max(maxRedirects) }),
@@ -152,9 +147,8 @@ function toWire(frame: FeedFrame): unknown {
     };
   }
   if (frame.kind === "snapshot") {
-    const { voters, votersOutgoing, learners, learnersNext } = frame.meta.configuration;
-    const parts = [voters, votersOutgoing, learners, learnersNext];
-    return { ...frame, meta: { ...frame.meta, configuration: parts } };
+    const configuration = configurationToWire(frame.meta.configuration);
+    return { ...frame, meta: { ...frame.meta, configuration } };
   }
   return frame;
 }

@@ -7,6 +7,8 @@ import { lockDirectory } from "./directory-lock.ts";
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
+const readAt = promisify(read);
+const writeAt = promisify(write);
 const syncFile = promisify(fsync);
 
 /**
@@ -60,25 +62,13 @@ export const nodeDisk: Disk = {
   sizeOf: async (path) => (await stat(path)).size,
   open: (path, mode) => openSync(path, openFlags[mode], 0o600),
   close: closeSync,
-  // Use callbacks: a FileHandle lowers the rate of small durable writes by a third.
-  read: (descriptor, target, offset) => {
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    read(descriptor, target, 0, target.byteLength, offset, (error, count) => {
-      if (error === null) resolve(count);
-      else reject(error);
-    });
-    return promise;
-  },
+  // Use descriptors: a FileHandle lowers the rate of small durable writes by a third.
+  read: async (descriptor, target, offset) =>
+    (await readAt(descriptor, target, 0, target.byteLength, offset)).bytesRead,
   readNow: (descriptor, target, offset) =>
     readSync(descriptor, target, 0, target.byteLength, offset),
-  write: (descriptor, data, offset) => {
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    write(descriptor, data, 0, data.byteLength, offset, (error, count) => {
-      if (error === null) resolve(count);
-      else reject(error);
-    });
-    return promise;
-  },
+  write: async (descriptor, data, offset) =>
+    (await writeAt(descriptor, data, 0, data.byteLength, offset)).bytesWritten,
   sync: syncFile,
   rename,
   remove: (path) => rm(path, { force: true }),

@@ -1,7 +1,7 @@
 // Durable Raft storage: a segmented write-ahead log plus snapshot files.
 
 import { assert, messageOf } from "../../lib/index.ts";
-import type { Entry, HardState, LogStorage, SnapshotMeta } from "../log-storage.ts";
+import type { Entry, EntryRange, HardState, LogStorage, SnapshotMeta } from "../log-storage.ts";
 import { entrySize } from "../raft-log.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
 import { assertLogComplete, findSnapshot, LogState } from "./log-state.ts";
@@ -31,7 +31,6 @@ export type FileLogStorageOptions = {
 };
 
 type SaveBatch = Parameters<LogStorage["save"]>[0];
-type EntryRange = Parameters<LogStorage["entries"]>[0];
 
 /**
  * Opens a node's log and recovers every write that was acknowledged as durable.

@@ -19,9 +19,8 @@ export class StorageError extends CodedError<StorageErrorCode> {}
 export function corruptLogError(
   { path, offset }: { readonly path: string; readonly offset: number },
   problem: string,
-  options?: ErrorOptions,
 ): StorageError {
   const remedy = `This node cannot recover from it. Rejoin as a new member, which keeps the volumes: ${rejoinCommand}`;
   const message = `The Raft log is corrupt: ${path} at offset ${offset}: ${problem}. ${remedy}`;
-  return new StorageError("corrupt_log", message, options);
+  return new StorageError("corrupt_log", message);
 }

@@ -6,6 +6,7 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  toError,
   Wakeup,
 } from "../../lib/index.ts";
 import type { PeerNetwork, PeerStream } from "../../transport/index.ts";
@@ -220,7 +221,7 @@ class PeerLink {
       await stream.close();
       stream.abort(new Error("The stream was idle."));
     } catch (error) {
-      stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      stream.abort(toError(error));
       throw error;
     } finally {
       await reading;
