@@ -1,8 +1,7 @@
 /** Plans the route table that the proxy process serves from desired and observed state. */
 
-export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./certificate-identity.ts";
+export { isCertificateForNode, nodeUri } from "./certificate-identity.ts";
 export type {
-  OldProxy,
   ProxyConfiguration,
   ProxyPortProblem,
   ProxyStats,

@@ -15,7 +15,6 @@ export {
   listNetworkNames,
 } from "./describe-services.ts";
 export {
-  type DiscoveryBackend,
   type DiscoveryStatus,
   discoveryBackends,
   discoveryStatusSchema,
@@ -65,7 +64,6 @@ export { resolveDnsName } from "./resolve-name.ts";
 export type {
   ConnectionFailure,
   ConnectionRoute,
-  ConnectionSource,
   ServiceConnection,
   TaskDestination,
 } from "./service-connection.ts";

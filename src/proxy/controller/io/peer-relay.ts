@@ -2,7 +2,7 @@
 // connections.
 
 import { connect, type Socket } from "node:net";
-import { type Logger, messageOf, type NodeId, raceAbort } from "../../../lib/index.ts";
+import { type Logger, messageOf, type NodeId, raceAbort, toError } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   type DuplexProtocol,
@@ -91,7 +91,7 @@ async function pipeBoth(socket: Socket, stream: PeerStream, closing: AbortSignal
     await Promise.all([pipeToStream(socket, stream, signal), pipeToSocket(stream, socket, signal)]);
   } catch (error) {
     socket.destroy();
-    stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
+    stream.abort(toError(error));
   }
 }
 

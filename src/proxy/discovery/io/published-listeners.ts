@@ -1,7 +1,7 @@
 // Binds published UDP ports and large port ranges, within the file descriptor limit.
 
-import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
+import { readOpenFilesMax } from "../../../lib/io/read-file.ts";
 import type { PublishedRange } from "../discovery-table.ts";
 import { listPublishedRanges, selectPublishers } from "../published-ranges.ts";
 import { compareServices, type ServiceDirectory } from "../service-directory.ts";
@@ -44,7 +44,7 @@ export class PublishedListeners implements Disposable {
         binding,
       ]),
     );
-    this.#filesMax ??= await readOpenFilesMax();
+    this.#filesMax ??= readOpenFilesMax();
     let capacity = this.#filesMax * socketShare;
     // Close first, since a port that moves to another address may conflict with its old socket.
     for (const [key, open] of this.#open) {
@@ -132,9 +132,4 @@ function listBindAddresses(host: string | undefined): readonly string[] {
     .flatMap((addresses = []) => addresses)
     .filter(({ family, scopeid }) => family === "IPv4" || (host !== "0.0.0.0" && scopeid === 0))
     .map(({ address }) => address);
-}
-
-async function readOpenFilesMax(): Promise<number> {
-  const limits = await readFile("/proc/self/limits", "utf8").catch(() => "");
-  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity);
 }

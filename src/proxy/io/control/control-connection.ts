@@ -1,5 +1,6 @@
 // The daemon's end of the proxy control socket, which matches responses to requests.
 
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { Cell, onAbort, type ReadableCell } from "../../../lib/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
@@ -50,19 +51,11 @@ export class ControlConnection implements Disposable {
 
   /** @throws ProxyError `proxy_unreachable` if nothing listens on the socket. */
   static async open(path: string): Promise<ControlConnection> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
     const socket = connect({ path });
-    socket.once("connect", resolve);
-    socket.once("error", (cause) => {
-      reject(
-        new ProxyError(
-          "proxy_unreachable",
-          `Cannot connect to the proxy at ${path}. Check that the daemon is running: it starts the proxy.`,
-          { cause },
-        ),
-      );
+    await once(socket, "connect").catch((cause: unknown) => {
+      const message = `Cannot connect to the proxy at ${path}. Check that the daemon is running: it starts the proxy.`;
+      throw new ProxyError("proxy_unreachable", message, { cause });
     });
-    await promise;
     return new ControlConnection(socket);
   }
 

@@ -1,9 +1,9 @@
 // The proxy's control server: a private unix socket whose requests are handled in order.
 
 import { statSync, unlinkSync } from "node:fs";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "../../../lib/index.ts";
-import { listenPrivately } from "../../../lib/io/private-socket.ts";
+import { isListening, listenPrivately } from "../../../lib/io/private-socket.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import {
   type ControlRequest,
@@ -117,16 +117,6 @@ function serve(socket: Socket, handle: ControlHandler): void {
 
 function refusal(message: string): ControlResponse {
   return { kind: "refused", message };
-}
-
-async function isListening(path: string): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const socket = connect({ path });
-  socket.once("connect", () => resolve(true));
-  socket.once("error", () => resolve(false));
-  const isConnected = await promise;
-  socket.destroy();
-  return isConnected;
 }
 
 function removeIfExists(path: string): void {

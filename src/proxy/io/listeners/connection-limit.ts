@@ -1,7 +1,7 @@
 // Limits client connections across all listeners and workers, evicting idle ones at the limit.
 
-import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import { readOpenFilesMax } from "../../../lib/io/read-file.ts";
 import { Slab } from "../../slab.ts";
 import { clientConnectionsMax, clientsShareOfFiles, evictionSampleSize } from "../limits.ts";
 
@@ -98,14 +98,4 @@ export class ConnectionLimit {
 
 function computeConnectionsMax(): number {
   return Math.min(clientConnectionsMax, Math.floor(readOpenFilesMax() * clientsShareOfFiles));
-}
-
-function readOpenFilesMax(): number {
-  try {
-    const files = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-    return Number(files ?? Number.POSITIVE_INFINITY);
-  } catch {
-    // The file exists only on Linux.
-    return Number.POSITIVE_INFINITY;
-  }
 }

@@ -3,7 +3,8 @@ import { readProxyHeader } from "../../http/proxy-header.ts";
 import type { ProxyContext } from "../context.ts";
 import { createClientOrigin, setProxiedAddresses } from "../http1/origin.ts";
 import { headTimeoutMs } from "../limits.ts";
-import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
+import { DelegatingConnection } from "./delegating-connection.ts";
+import type { ServeSocket } from "./tcp-listener.ts";
 
 /** How long a client that awaits the server's greeting is held. It allows for lost packets. */
 const optionalHeaderTimeoutMs = 2_000;
@@ -25,13 +26,13 @@ export function withProxyProtocol(
       : serve(socket);
 }
 
-class ProxyHeaderConnection implements ServedConnection {
+class ProxyHeaderConnection extends DelegatingConnection {
   readonly #socket: Socket;
   readonly #deadlineMs: number;
   readonly #onTimeout: () => void;
-  #delegate: ServedConnection | undefined;
 
   constructor(socket: Socket, serve: ServeSocket, { failures, middleware, nowMs }: ProxyContext) {
+    super();
     const { address } = createClientOrigin(socket);
     const isOptional = !middleware.namesProxy(address);
     this.#socket = socket;
@@ -40,7 +41,7 @@ class ProxyHeaderConnection implements ServedConnection {
     const onEnd = () => socket.destroy();
     const handOver = (headerLength: number) => {
       socket.off("data", onData).off("end", onEnd).pause().unshift(bytes.subarray(headerLength));
-      this.#delegate = serve(socket);
+      this.delegate = serve(socket);
       // Adding a listener does not resume an explicitly paused socket.
       if (socket.listenerCount("data") > 0) socket.resume();
     };
@@ -63,25 +64,11 @@ class ProxyHeaderConnection implements ServedConnection {
     socket.on("data", onData).on("end", onEnd).resume();
   }
 
-  get idleSinceMs(): number | undefined {
-    return this.#delegate?.idleSinceMs;
-  }
-
-  drain(): void {
-    if (this.#delegate === undefined) this.destroy();
-    else this.#delegate.drain();
-  }
-
-  drainForShutdown(): void {
-    this.#delegate?.drainForShutdown();
-  }
-
   destroy(): void {
-    (this.#delegate ?? this.#socket).destroy();
+    (this.delegate ?? this.#socket).destroy();
   }
 
-  checkDeadline(nowMs: number): void {
-    if (this.#delegate !== undefined) this.#delegate.checkDeadline(nowMs);
-    else if (nowMs >= this.#deadlineMs) this.#onTimeout();
+  protected checkWait(nowMs: number): void {
+    if (nowMs >= this.#deadlineMs) this.#onTimeout();
   }
 }

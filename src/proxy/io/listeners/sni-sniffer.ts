@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { type ClientHello, parseClientHello } from "../../http/client-hello.ts";
 import { clientHandshakeTimeoutMs, helloSilenceMs } from "../limits.ts";
+import { DelegatingConnection } from "./delegating-connection.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
 type SnifferOptions = {
@@ -14,40 +15,27 @@ type SnifferOptions = {
 };
 
 /** Holds a connection until its ClientHello is complete. The handler then reads from the start. */
-export class SniSniffer implements ServedConnection {
+export class SniSniffer extends DelegatingConnection {
   readonly #socket: Socket;
   readonly #options: SnifferOptions;
   #chunks: Buffer[] = [];
   #missingBytes = 1;
-  #delegate: ServedConnection | undefined;
 
   constructor(socket: Socket, options: SnifferOptions) {
+    super();
     this.#socket = socket;
     this.#options = options;
+    this.waitingSinceMs = options.sinceMs;
     socket.on("data", this.#onData).on("end", this.#onEnd).resume();
   }
 
-  get idleSinceMs(): number | undefined {
-    return this.#delegate ? this.#delegate.idleSinceMs : this.#options.sinceMs;
-  }
-
-  drain(): void {
-    if (this.#delegate === undefined) this.destroy();
-    else this.#delegate.drain();
-  }
-
-  drainForShutdown(): void {
-    this.#delegate?.drainForShutdown();
-  }
-
   destroy(): void {
-    (this.#delegate ?? this.#socket).destroy();
+    (this.delegate ?? this.#socket).destroy();
   }
 
-  checkDeadline(nowMs: number): void {
+  protected checkWait(nowMs: number): void {
     const { isShared, sinceMs } = this.#options;
-    if (this.#delegate !== undefined) this.#delegate.checkDeadline(nowMs);
-    else if (nowMs - sinceMs >= clientHandshakeTimeoutMs) this.destroy();
+    if (nowMs - sinceMs >= clientHandshakeTimeoutMs) this.destroy();
     else if (isShared && this.#chunks.length === 0 && nowMs - sinceMs >= helloSilenceMs)
       this.#decide(undefined, undefined);
   }
@@ -69,7 +57,7 @@ export class SniSniffer implements ServedConnection {
     this.#chunks = [];
     socket.off("data", this.#onData).off("end", this.#onEnd).pause();
     if (read !== undefined) socket.unshift(read);
-    this.#delegate = this.#options.serve(hello);
+    this.delegate = this.#options.serve(hello);
     // Adding a listener does not resume an explicitly paused socket.
     if (socket.listenerCount("data") > 0) socket.resume();
   }

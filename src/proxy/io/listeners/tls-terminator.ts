@@ -9,6 +9,7 @@ import { clientHandshakesMax, clientHandshakeTimeoutMs } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import { allowDeferredEnd } from "../sockets/direct-io.ts";
 import { linger } from "../sockets/linger.ts";
+import { DelegatingConnection } from "./delegating-connection.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
 
 const acmeProtocol = "acme-tls/1";
@@ -98,16 +99,16 @@ function hangUp(socket: Socket): ServedConnection {
 type HandshakeLimits = { readonly handshakes: Set<ServedConnection>; readonly deadlineMs: number };
 
 /** Performs the handshake, then delegates to the application protocol. */
-class SecureConnection implements ServedConnection {
+class SecureConnection extends DelegatingConnection {
   readonly #socket: TLSSocket;
   readonly #limits: HandshakeLimits;
-  #delegate: ServedConnection | undefined;
 
   constructor(
     plain: Socket,
     { secureContext, protocols, serve }: HandshakeOptions,
     limits: HandshakeLimits,
   ) {
+    super();
     const socket = new TLSSocket(plain, {
       isServer: true,
       secureContext,
@@ -126,21 +127,8 @@ class SecureConnection implements ServedConnection {
       Object.assign(socket, { secureConnecting: false });
       socket.off("end", destroy).off("close", destroy);
       limits.handshakes.delete(this);
-      this.#delegate = serve(socket);
+      this.delegate = serve(socket);
     });
-  }
-
-  get idleSinceMs(): number | undefined {
-    return this.#delegate?.idleSinceMs;
-  }
-
-  drain(): void {
-    if (this.#delegate === undefined) this.destroy();
-    else this.#delegate.drain();
-  }
-
-  drainForShutdown(): void {
-    this.#delegate?.drainForShutdown();
   }
 
   destroy(): void {
@@ -148,8 +136,7 @@ class SecureConnection implements ServedConnection {
     this.#socket.destroy();
   }
 
-  checkDeadline(nowMs: number): void {
-    if (this.#delegate !== undefined) this.#delegate.checkDeadline(nowMs);
-    else if (nowMs >= this.#limits.deadlineMs) this.destroy();
+  protected checkWait(nowMs: number): void {
+    if (nowMs >= this.#limits.deadlineMs) this.destroy();
   }
 }

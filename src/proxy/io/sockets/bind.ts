@@ -1,5 +1,6 @@
 // Binds TCP servers: dual-stack, shared with SO_REUSEPORT, or on an inherited socket.
 
+import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { takeInheritedSocket } from "../../../lib/io/inherited-sockets.ts";
 
@@ -61,11 +62,5 @@ async function listen(
     | { readonly fd: number }
     | { readonly host: string; readonly port: number; readonly reusePort?: boolean },
 ): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  server.once("error", reject);
-  server.listen(where, 1024, resolve);
-  await promise.finally(() => {
-    server.off("error", reject);
-    server.off("listening", resolve);
-  });
+  await once(server.listen(where, 1024), "listening");
 }

@@ -1,5 +1,6 @@
 // Opens outbound TCP and unix connections, and handles socket errors.
 
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { formatSeconds } from "../../../lib/units.ts";
 import { setPeerTimeout } from "./peer-timeout.ts";
@@ -56,12 +57,9 @@ export function connectTcp({
 
 /** Rejects if nothing listens at `path`. */
 export async function connectUnix(path: string): Promise<Socket> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const socket = connect({ path, allowHalfOpen: true });
   absorbErrors(socket);
-  socket.once("connect", resolve);
-  socket.once("error", reject);
-  await promise;
+  await once(socket, "connect");
   return socket;
 }
 

@@ -1,7 +1,7 @@
 // Forwards queries for external names to upstream DNS servers, with staggered failover.
 
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { tryReadFile } from "../../../../lib/io/read-file.ts";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
 import { isAnswer, queryDnsServer } from "./dns-exchange.ts";
 import type { DnsMessage } from "./dns-message.ts";
@@ -119,15 +119,7 @@ function raceTimeout<T>(ms: number, promise: Promise<T>): Promise<T | undefined>
 
 /** Reads the file for each query, as musl does. That is cheaper than the socket and never stale. */
 function readNameservers(resolvConf: string): readonly string[] {
-  const listed = readFileOrEmpty(resolvConf).match(/(?<=^nameserver[ \t]+)[^\s#;]+/gm);
+  const listed = tryReadFile(resolvConf)?.match(/(?<=^nameserver[ \t]+)[^\s#;]+/gm);
   // Without entries, resolv.conf(5) defaults to the local host.
   return listed ?? ["127.0.0.1"];
-}
-
-function readFileOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
 }
